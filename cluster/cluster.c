@@ -383,6 +383,13 @@ int cluster_report_drain(struct cluster *cluster, bool draining)
 			   span_of(bytes, content_pack_drain(draining, bytes)), 0);
 }
 
+int cluster_report_note(struct cluster *cluster, enum note note, struct span bytes)
+{
+	if (bytes.len > NOTE_MAX_BYTES)
+		return err_new(-EINVAL);
+	return post_report(cluster, CONTENT_NOTES + note, bytes, 0);
+}
+
 /* --- what all must do ----------------------------------------------------------------------- */
 
 struct word {

@@ -137,6 +137,8 @@ struct service_load {
 int cluster_report_load(struct cluster *cluster, uint32_t requests_per_second,
 			uint32_t open_connections, const struct service_load *services, size_t n);
 int cluster_report_drain(struct cluster *cluster, bool draining);
+/* At most NOTE_MAX_BYTES. */
+int cluster_report_note(struct cluster *cluster, enum note note, struct span bytes);
 
 /* Changes of the keyring, for the whole cluster: whoever hears of one takes it. What does not fit
  * the keyring any more when it gets there is logged. Any thread. Errors: -ENOMEM. */

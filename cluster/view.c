@@ -55,6 +55,13 @@ const char *view_str(struct view *view, const char *s)
 	return arena_copy_str(&whole_of(view)->arena, span_str(s));
 }
 
+struct span view_bytes(struct view *view, struct span bytes)
+{
+	void *copy = bytes.len ? arena_take(&whole_of(view)->arena, bytes.len) : NULL;
+
+	return copy ? span_of(memcpy(copy, bytes.at, bytes.len), bytes.len) : SPAN_NONE;
+}
+
 struct view_service *view_services(struct view *view, size_t n)
 {
 	size_t len;

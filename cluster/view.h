@@ -47,8 +47,21 @@ struct view_service {
 	enum health_state health;
 	uint16_t share_pct; /* of its origins' capacity that works */
 	uint16_t n_origins, n_origins_up;
-	uint32_t load_rps; /* 0 also for who is not among the 64 busiest */
+	uint32_t load_rps;     /* 0 also for who is not among the 64 busiest */
+	uint32_t capacity_rps; /* 0: it has no limit but the edge's */
 };
+
+/* What members tell each other for steering. The cluster carries the bytes and does not read them;
+ * cluster/notes has what they mean. */
+enum note {
+	NOTE_SIGHTS, /* how other regions look from where it stands; the others are of GTMs alone */
+	NOTE_ASKS,   /* what to look at */
+	NOTE_RESCUE, /* where a region takes what it cannot serve */
+	NOTE_GATES,  /* how many of its clients each region is given */
+	NOTE_ORDERS, /* what operators have said */
+	N_NOTES,
+};
+enum { NOTE_MAX_BYTES = 32 * 1024 };
 
 /* A group secret, as operators tell it from others; bytes are in no view. */
 struct view_secret {
@@ -64,7 +77,8 @@ struct view_member {
 	const char *region; /* as its certificate says */
 	unsigned roles;
 	enum member_state state;
-	bool remembered; /* from before we were started: nobody has told us since */
+	bool was_refused; /* dead, and not by silence: its host has said that nobody listens */
+	bool remembered;  /* from before we were started: nobody has told us since */
 	enum member_post post;
 	/* We know it by what `told_by` says of their region: no incarnation, and of its services
 	 * health and load alone. */
@@ -80,13 +94,17 @@ struct view_member {
 	uint32_t capacity_rps; /* 0: not said */
 	uint32_t load_rps;
 	uint32_t open_connections;
+	/* Of the fullest of what else it has a limit on (connections, processors, a metric); may be
+	 * over 1,000. 0: it has none. */
+	uint32_t busy_permille;
 	bool load_is_share; /* of its region's, by capacity: its own does not travel so far */
 	bool draining;
 	uint64_t confirmed;  /* of what we said (cluster_issue()): it has done all up to here */
 	const char *version; /* of its software */
 	struct view_service *services; /* sorted by name */
 	size_t n_services;
-	uint8_t has_secrets; /* bit i: the view's i-th */
+	struct span notes[N_NOTES]; /* empty: it has said none */
+	uint8_t has_secrets;        /* bit i: the view's i-th */
 };
 
 enum { VIEW_NAME_MAX = 64, VIEW_MAX_LAGGARDS = 6 };
@@ -136,4 +154,5 @@ const struct view_service *view_service_by_name(const struct view_member *member
  * own for strings and services. */
 struct view *view_new(size_t n_members);
 const char *view_str(struct view *view, const char *s);          /* copies into the view */
+struct span view_bytes(struct view *view, struct span bytes);    /* likewise; empty: no memory */
 struct view_service *view_services(struct view *view, size_t n); /* zeroed, of the view */

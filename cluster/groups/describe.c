@@ -76,6 +76,15 @@ static void add_services(struct door *door, const struct member *member, struct 
 	}
 }
 
+static void add_notes(const struct member *member, struct view *view, struct view_member *out)
+{
+	for (uint32_t note = 0; note < N_NOTES; note++) {
+		if (content_allowed(CONTENT_NOTES + note, out->roles))
+			out->notes[note] =
+				view_bytes(view, facts_bytes(&member->facts, CONTENT_NOTES + note));
+	}
+}
+
 bool describe_member(struct groups *groups, const struct member *member, struct view *view,
 		     struct view_member *out)
 {
@@ -83,6 +92,7 @@ bool describe_member(struct groups *groups, const struct member *member, struct 
 
 	out->id = member->id;
 	out->state = member->state;
+	out->was_refused = member->state == MEMBER_DEAD && member->was_refused;
 	out->incarnation = member->incarnation;
 	out->gossip_addr = member->alive.addr;
 	out->name = view_str(view, certificate->name);
@@ -91,6 +101,7 @@ bool describe_member(struct groups *groups, const struct member *member, struct 
 	add_node(&groups->door, facts_bytes(&member->facts, CONTENT_NODE), view, out);
 	add_services(&groups->door, member, view, out);
 	add_load(groups, member, out);
+	add_notes(member, view, out);
 	(void)content_unpack_drain(&groups->door, facts_bytes(&member->facts, CONTENT_DRAIN),
 				   &out->draining);
 	return out->name && out->region;

@@ -21,6 +21,7 @@ struct member {
 	/* SUSPECT: who accuses it, in the order of coming; DEAD, LEFT: the one claim. */
 	struct swim_claim against[MEMBER_MAX_ACCUSERS];
 	size_t n_against;
+	bool was_refused; /* DEAD: one of its accusers was, by TCP */
 	struct facts facts;
 	mono_t since; /* in this state */
 	/* When it came back from the gone, and, if as a new process, the generation that its facts

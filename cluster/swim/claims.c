@@ -114,6 +114,15 @@ static const struct swim_claim *witness_beside(const struct member *member,
 	return NULL;
 }
 
+static size_t n_refused(const struct member *member)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < member->n_against; i++)
+		n += member->against[i].refused;
+	return n;
+}
+
 /* A death travels with one other witness, so that it can be believed at once, and as one claim when
  * there is none. The witness stands first: it is read first. */
 static void set_death(struct member *member, const struct swim_claim *death)
@@ -121,6 +130,7 @@ static void set_death(struct member *member, const struct swim_claim *death)
 	const struct swim_claim *witness = witness_beside(member, &death->signer);
 	struct swim_claim kept;
 
+	member->was_refused = n_refused(member) > 0;
 	member->n_against = 0;
 	if (witness) {
 		kept = *witness;
@@ -163,15 +173,6 @@ static void declare_dead(struct swim *swim, struct member *member, bool at_once)
 	queue_change(swim, member);
 	if (at_once)
 		gossip_urgent(swim, member);
-}
-
-static size_t n_refused(const struct member *member)
-{
-	size_t n = 0;
-
-	for (size_t i = 0; i < member->n_against; i++)
-		n += member->against[i].refused;
-	return n;
 }
 
 static uint32_t least_suspicion_ms(const struct swim *swim, const struct member *member)

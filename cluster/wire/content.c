@@ -13,7 +13,8 @@
 
 bool content_is_urgent(uint32_t key)
 {
-	return key == CONTENT_DRAIN || key == CONTENT_POST || content_is_services(key);
+	return key == CONTENT_DRAIN || key == CONTENT_POST || content_is_services(key) ||
+	       key == CONTENT_NOTES + NOTE_SIGHTS || key == CONTENT_NOTES + NOTE_ORDERS;
 }
 
 bool content_allowed(uint32_t key, unsigned roles)
@@ -21,6 +22,8 @@ bool content_allowed(uint32_t key, unsigned roles)
 	bool is_of_edges = key == CONTENT_LOAD || key == CONTENT_POST || content_is_services(key) ||
 			   content_is_roster(key);
 
+	if (content_is_note(key))
+		return key == CONTENT_NOTES + NOTE_SIGHTS || (roles & ROLE_GTM) != 0;
 	return !is_of_edges || (roles & ROLE_EDGE) != 0;
 }
 

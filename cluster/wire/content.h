@@ -12,6 +12,7 @@
  *               not know, and it leaves the cluster's part nowhere but in sealed packets
  *     evictions the authority's last word on who is out (cluster/identity/evictions.h)
  *     post      what it is to its region: one byte, enum member_post
+ *     notes     bytes that those above the cluster read (enum note)
  *     roster    all edges of the region that it speaks for, in pages (cluster/wire/roster.h)
  */
 #pragma once
@@ -21,7 +22,7 @@
 #include "cluster/wire/door.h"
 
 enum {
-	CONTENT_MAX_BYTES = 8192,   /* of one fact, but a roster */
+	CONTENT_MAX_BYTES = 8192,   /* of one fact, but a roster or a note */
 	CONTENT_PAGE_SERVICES = 48, /* the longest fit */
 	CONTENT_MAX_PAGES = 16,
 	CONTENT_MAX_SERVICES = CONTENT_PAGE_SERVICES * CONTENT_MAX_PAGES,
@@ -39,9 +40,14 @@ enum content_key {
 	CONTENT_KEYRING = 4,
 	CONTENT_EVICTIONS = 5,
 	CONTENT_POST = 6,
+	CONTENT_NOTES = 7,     /* and one more for each of enum note */
 	CONTENT_SERVICES = 16, /* and the pages behind it */
 	CONTENT_ROSTER = 32,   /* likewise */
 };
+static inline bool content_is_note(uint32_t key)
+{
+	return key >= CONTENT_NOTES && key < CONTENT_NOTES + N_NOTES;
+}
 static inline bool content_is_services(uint32_t key)
 {
 	return key >= CONTENT_SERVICES && key < CONTENT_SERVICES + CONTENT_MAX_PAGES;

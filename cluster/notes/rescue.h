@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rescue: where a region takes the requests that it cannot serve, as GTMs tell the edges
+ * (NOTE_RESCUE). They say it ahead of any need. Pure; any thread.
+ */
+#pragma once
+
+#include "cluster/view.h"
+#include "core/buf.h"
+
+enum { RESCUE_MAX_TARGETS = 3 };
+#define RESCUE_ANY_RPS UINT32_MAX
+
+struct rescue_row {
+	const char *service, *region;
+	bool is_drained; /* an operator has taken the region out: it is to serve none itself */
+	struct rescue_target {
+		const char *region;
+		uint32_t room_rps;     /* for all edges of the asking region together */
+	} targets[RESCUE_MAX_TARGETS]; /* the best first */
+	size_t n_targets;
+};
+
+/* A GTM's note, behind what `out` holds. Errors: -ENOMEM, -EMSGSIZE. */
+int rescue_pack(const struct rescue_row *rows, size_t n, struct buf *out);
