@@ -35,6 +35,8 @@ target_sources(cluster PRIVATE
 	identity/evictions.c
 	identity/identity.c
 	identity/keyring.c
+	latency/digest.c
+	latency/rtt_table.c
 	member/member.c
 	member/suspicion.c
 	secrets/secrets.c

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "cluster/latency/digest.h"
 #include "cluster/timing.h"
 #include "cluster/view.h"
 #include "core/buf.h"
@@ -95,13 +96,26 @@ struct cluster_keeper {
 	int64_t rotation_ms; /* how long one is in use */
 };
 
+/* ---- how far clients are ------------------------------------------------------------------- */
+
+/* Gets all that the edges have measured, and then what is new. docs/mechanism/latency.md */
+struct cluster_surveyor {
+	struct mailbox *mailbox; /* open until cluster_stop() has returned */
+	/* Runs in the mailbox's thread; all is borrowed for the call. The region is that of the
+	 * sender's certificate; the rows are as digest_unpack() gives them. One may come twice. */
+	void (*fn)(const char *region, const struct member_id *from, const struct digest_row *rows,
+		   size_t n, void *arg);
+	void *arg;
+};
+
 struct cluster_start {
 	const struct node_conf *node;       /* borrowed until cluster_stop() */
 	const struct cluster_conf *cluster; /* likewise */
 	enum member_role role; /* what this program is; the certificate must allow it */
 	struct sock_registry *socks;
-	const struct cluster_doer *doer;     /* NULL: nothing is for us to do */
-	const struct cluster_keeper *keeper; /* NULL: nothing is for us to keep */
+	const struct cluster_doer *doer;         /* NULL: nothing is for us to do */
+	const struct cluster_keeper *keeper;     /* NULL: nothing is for us to keep */
+	const struct cluster_surveyor *surveyor; /* NULL: none */
 };
 
 /* Checks identity, certificate and keyring, binds, and starts the thread. Errors are logged with

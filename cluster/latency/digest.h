@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "core/buf.h"
 #include "core/net/addr.h"
 
 /* A network of clients in one word: its first 48 bits from the top (IPv4 has 24 at most), then a
@@ -21,6 +22,10 @@ static inline bool net_is_v4(net_key net)
 static inline unsigned net_bits(net_key net)
 {
 	return net & 0xff;
+}
+static inline enum net_width net_width_of(net_key net)
+{
+	return net_is_v4(net) ? (24 - net_bits(net)) / 4 : (48 - net_bits(net)) / 8;
 }
 /* The one of that width in which it begins. */
 static inline net_key net_widen(net_key net, enum net_width width)
@@ -54,3 +59,25 @@ struct digest_row {
 	uint32_t n_samples; /* the power of two below their number, old ones counting less */
 	uint32_t age_s;     /* of the last sample */
 };
+
+/* Times are kept in steps, eight to a doubling, from 256 us to 15 s; a spread as the steps that it
+ * reaches above its median. Each gives the nearest that there is. */
+enum { DIGEST_MAX_STEP = 127, DIGEST_MAX_SPREAD_STEPS = 15 };
+unsigned digest_step(uint64_t us);
+uint32_t digest_step_us(unsigned step);
+unsigned digest_spread_steps(const struct digest_row *row);
+uint32_t digest_spread_us(unsigned step, unsigned spread_steps);
+
+enum {
+	DIGEST_MAX_ROWS = 1024,
+	DIGEST_MAX_BYTES = 18 + 13 * DIGEST_MAX_ROWS, /* a row of IPv4 has about 5 */
+	DIGEST_MAX_AGE_S = 365 * 86400,
+};
+
+/* Sorts at most DIGEST_MAX_ROWS rows and appends them, rounded as struct digest_row says. Errors:
+ * -ENOMEM (`out` has failed). */
+int digest_pack(struct digest_row *rows, size_t n, struct buf *out);
+/* What one digest_pack() has appended, no more. `ret_rows` has room for DIGEST_MAX_ROWS; their
+ * networks are of the six lengths, without a bit beyond. False: malformed, and the rows are
+ * spoiled. */
+bool digest_unpack(struct span bytes, struct digest_row *ret_rows, size_t *ret_n);

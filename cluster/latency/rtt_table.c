@@ -1,0 +1,362 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rtt_table: a network has its last samples, a byte each, and a weight that halves with time. It
+ * lives in one of two buckets and never moves, so a reader's place is the number of a slot. Each
+ * width has buckets of its own: who loses his slot, or gets none, counts for the next wider
+ * network.
+ */
+#include "cluster/latency/rtt_table.h"
+
+#include "core/error.h"
+#include "core/hash.h"
+#include "core/obj.h"
+
+#define RTT_TABLE_KIND OBJ_KIND('r', 't', 't', 't')
+#define NO_SLOT        UINT32_MAX
+
+enum {
+	BUCKET_SLOTS = 8, /* their keys are a cache line */
+	MAX_KEPT = 23,
+	/* In the long run one sample is kept in this time: a median is not that of one burst. */
+	KEEP_EVERY_S = 2,
+	MAX_WEIGHT = UINT8_MAX,
+	HALF_LIFE_S = 4 * 3600,
+	RETELL_S = 3600,
+	NEWS_STEPS = 2,
+	GRACE_S = 120,    /* a new network cannot lose its slot */
+	MAX_IN_GRACE = 2, /* of a full bucket: the others are safe from any flood of new ones */
+	OUTDATED_S = 600, /* a row that is so much older than ours adds nothing */
+};
+
+struct entry {
+	int32_t born_s, last_s;
+	uint32_t next_touched; /* belongs to the slot, as does is_touched */
+	bool is_touched;
+	uint8_t weight;                  /* at last_s */
+	uint8_t credit;                  /* samples that may be kept just now */
+	uint8_t told_step, told_samples; /* no samples: it is to be told */
+	uint8_t n_kept;
+	uint8_t kept[MAX_KEPT]; /* steps, the newest first */
+};
+
+struct rtt_table {
+	uint32_t kind;
+	uint64_t seed;
+	uint32_t first_bucket[NET_WIDEST + 2]; /* of each width, and the end */
+	uint32_t n_slots, n_nets;
+	net_key *nets;      /* by slot; 0: free. Buckets fill from the front. */
+	uint32_t *editions; /* in which it was news last */
+	struct entry *entries;
+	uint32_t first_touched, last_touched; /* the queue of those that may be news */
+	uint32_t edition;                     /* the last that anybody has begun to read */
+	bool has_news;                        /* for the next one */
+};
+
+int rtt_table_new(size_t max_bytes, uint64_t seed, struct rtt_table **ret_table)
+{
+	const size_t slot_bytes = sizeof(net_key) + sizeof(uint32_t) + sizeof(struct entry);
+	struct rtt_table *table = OBJ_NEW(struct rtt_table, RTT_TABLE_KIND);
+
+	MUST(max_bytes >= RTT_TABLE_MIN_BYTES && max_bytes <= UINT32_MAX);
+	if (!table)
+		return err_new(-ENOMEM);
+	uint32_t n_buckets = (uint32_t)((max_bytes - sizeof(*table)) / slot_bytes / BUCKET_SLOTS);
+
+	table->seed = seed;
+	table->first_bucket[NET_WIDE] = n_buckets - n_buckets / 32 * 3;
+	table->first_bucket[NET_WIDEST] = n_buckets - n_buckets / 32;
+	table->first_bucket[NET_WIDEST + 1] = n_buckets;
+	table->n_slots = n_buckets * BUCKET_SLOTS;
+	table->first_touched = NO_SLOT;
+	table->nets = calloc(table->n_slots, sizeof(*table->nets));
+	table->editions = calloc(table->n_slots, sizeof(*table->editions));
+	table->entries = calloc(table->n_slots, sizeof(*table->entries));
+	if (!table->nets || !table->editions || !table->entries) {
+		rtt_table_free(table);
+		return err_new(-ENOMEM);
+	}
+	*ret_table = table;
+	return 0;
+}
+
+void rtt_table_free(struct rtt_table *table)
+{
+	if (!table)
+		return;
+	free(table->nets);
+	free(table->editions);
+	free(table->entries);
+	OBJ_FREE(table);
+}
+
+size_t rtt_table_n_nets(const struct rtt_table *table)
+{
+	return table->n_nets;
+}
+
+/* --- one network ---------------------------------------------------------------------------- */
+
+static int32_t seconds(mono_t now)
+{
+	return (int32_t)(now.ns / (NS_PER_MS * MS_PER_S));
+}
+
+/* That have ended since its last sample. They count from its birth, so not all end at once. */
+static int32_t periods(const struct entry *entry, int32_t now_s, int32_t period_s)
+{
+	if (now_s <= entry->last_s)
+		return 0;
+	return (now_s - entry->born_s) / period_s - (entry->last_s - entry->born_s) / period_s;
+}
+
+static uint8_t decayed(const struct entry *entry, int32_t now_s, uint8_t count)
+{
+	int32_t n = periods(entry, now_s, HALF_LIFE_S);
+
+	return n < 8 ? (uint8_t)(count >> n) : 0;
+}
+
+static void grow_older(struct entry *entry, int32_t now_s)
+{
+	int32_t credit = entry->credit + periods(entry, now_s, KEEP_EVERY_S);
+
+	if (periods(entry, now_s, RETELL_S) > 0)
+		entry->told_samples = 0;
+	entry->credit = (uint8_t)MIN(credit, MAX_KEPT);
+	entry->weight = decayed(entry, now_s, entry->weight);
+	entry->n_kept = decayed(entry, now_s, entry->n_kept);
+	entry->last_s = MAX(entry->last_s, now_s);
+}
+
+static void keep(struct entry *entry, unsigned step)
+{
+	memmove(entry->kept + 1, entry->kept, MAX_KEPT - 1);
+	entry->kept[0] = (uint8_t)step;
+	if (entry->n_kept < MIN(entry->weight, MAX_KEPT))
+		entry->n_kept++;
+}
+
+/* Samples that have the row's median and spread. */
+static void keep_like(struct entry *entry, const struct digest_row *row)
+{
+	unsigned step = digest_step(row->rtt_us);
+	unsigned spread = digest_spread_steps(row);
+	const unsigned like[] = { step, MIN(step + spread, (unsigned)DIGEST_MAX_STEP),
+				  step - MIN(step, spread) };
+
+	for (uint32_t i = 0; i < row->n_samples && i < MAX_KEPT; i++)
+		keep(entry, like[i % ARRAY_LEN(like)]);
+}
+
+/* Half of the samples or more are in these steps. */
+static bool has_half(const struct entry *entry, int least, int most)
+{
+	unsigned n = 0;
+
+	for (size_t i = 0; i < entry->n_kept; i++)
+		n += (entry->kept[i] >= least) & (entry->kept[i] <= most);
+	return 2 * n >= entry->n_kept;
+}
+
+/* The least distance from a step within which half of them are. From 0, that is their median. */
+static unsigned reach_of_half(const struct entry *entry, int from, int max)
+{
+	int reach = max;
+
+	for (int bit = (max + 1) / 2; bit > 0; bit /= 2)
+		if (has_half(entry, from - (reach - bit), from + (reach - bit)))
+			reach -= bit;
+	return (unsigned)reach;
+}
+
+static bool is_news(const struct entry *entry)
+{
+	return entry->weight >= 2 * entry->told_samples ||
+	       has_half(entry, 0, entry->told_step - NEWS_STEPS) ||
+	       !has_half(entry, 0, entry->told_step + NEWS_STEPS - 1);
+}
+
+static struct digest_row row_of(const struct rtt_table *table, uint32_t slot, int32_t now_s)
+{
+	const struct entry *entry = &table->entries[slot];
+	unsigned step = reach_of_half(entry, 0, DIGEST_MAX_STEP);
+
+	MUST(entry->weight > 0 && entry->n_kept > 0);
+	return (struct digest_row){
+		.net = table->nets[slot],
+		.rtt_us = digest_step_us(step),
+		.spread_us = digest_spread_us(
+			step, reach_of_half(entry, (int)step, DIGEST_MAX_SPREAD_STEPS)),
+		.n_samples = 1U << (31 - __builtin_clz(entry->weight)),
+		.age_s = (uint32_t)MAX(now_s - entry->last_s, 0),
+	};
+}
+
+/* --- who has a slot ------------------------------------------------------------------------- */
+
+/* The lighter of `other` and those of a full bucket that may have to go. */
+static uint32_t lightest(const struct rtt_table *table, uint32_t first, uint32_t other,
+			 int32_t now_s)
+{
+	const struct entry *entries = table->entries;
+	unsigned least = other == NO_SLOT ? MAX_WEIGHT + 1
+					  : decayed(&entries[other], now_s, entries[other].weight);
+	unsigned n_in_grace = 0;
+	uint32_t found = other;
+
+	for (uint32_t slot = first; slot < first + BUCKET_SLOTS; slot++) {
+		unsigned weight = decayed(&entries[slot], now_s, entries[slot].weight);
+
+		if (now_s - entries[slot].born_s < GRACE_S) {
+			n_in_grace++;
+		} else if (weight < least) {
+			least = weight;
+			found = slot;
+		}
+	}
+	return n_in_grace < MAX_IN_GRACE ? found : other;
+}
+
+/* Its own, else a free one of the emptier bucket, else one that it may take, else NO_SLOT. */
+static uint32_t slot_for(const struct rtt_table *table, net_key net, int32_t now_s)
+{
+	const uint32_t *range = &table->first_bucket[net_width_of(net)];
+	uint64_t hash = hash_fixed(span_of(&net, sizeof(net)), table->seed);
+	uint64_t n_buckets = range[1] - range[0];
+	const uint32_t first[] = {
+		(range[0] + (uint32_t)((hash >> 32) * n_buckets >> 32)) * BUCKET_SLOTS,
+		(range[0] + (uint32_t)((hash & UINT32_MAX) * n_buckets >> 32)) * BUCKET_SLOTS,
+	};
+
+	/* No slot becomes free again, so it cannot be behind one that is. */
+	for (uint32_t i = 0; i < 2 * BUCKET_SLOTS; i++) {
+		uint32_t slot = first[i % 2] + i / 2;
+
+		if (table->nets[slot] == net || table->nets[slot] == 0)
+			return slot;
+	}
+	return lightest(table, first[1], lightest(table, first[0], NO_SLOT, now_s), now_s);
+}
+
+/* The slot is this network's from now on, and is about to get samples of that time. */
+static struct entry *touch(struct rtt_table *table, uint32_t slot, net_key net, int32_t at_s)
+{
+	struct entry *entry = &table->entries[slot];
+
+	if (!entry->is_touched) {
+		if (table->first_touched == NO_SLOT)
+			table->first_touched = slot;
+		else
+			table->entries[table->last_touched].next_touched = slot;
+		table->last_touched = slot;
+		entry->next_touched = NO_SLOT;
+	}
+	if (table->nets[slot] != net) {
+		table->n_nets += table->nets[slot] == 0;
+		table->nets[slot] = net;
+		*entry = (struct entry){ .born_s = at_s,
+					 .last_s = at_s,
+					 .next_touched = entry->next_touched,
+					 .credit = MAX_KEPT };
+	}
+	entry->is_touched = true;
+	grow_older(entry, at_s);
+	return entry;
+}
+
+/* Rows repeat samples that were told before: all that is sure is that each has one more. */
+static void take(struct entry *entry, const struct digest_row *row, int32_t at_s)
+{
+	uint32_t weight = MAX(entry->weight + 1U, row->n_samples);
+
+	if (entry->last_s - at_s > OUTDATED_S)
+		return;
+	entry->weight = (uint8_t)MIN(weight, (uint32_t)MAX_WEIGHT);
+	if (row->n_samples > 1) {
+		keep_like(entry, row);
+	} else if (entry->credit > 0) {
+		entry->credit--;
+		keep(entry, digest_step(row->rtt_us));
+	}
+}
+
+/* False: there was no room for all, and `row` is now what is left over: itself, or another. */
+static bool place(struct rtt_table *table, struct digest_row *row, int32_t now_s)
+{
+	const struct digest_row comer = *row;
+	int32_t at_s = now_s - (int32_t)MIN(comer.age_s, (uint32_t)DIGEST_MAX_AGE_S);
+	uint32_t slot = slot_for(table, comer.net, now_s);
+
+	if (slot == NO_SLOT)
+		return false;
+	bool has_room = table->nets[slot] == comer.net || table->nets[slot] == 0;
+
+	if (!has_room)
+		*row = row_of(table, slot, now_s);
+	take(touch(table, slot, comer.net, at_s), &comer, at_s);
+	return has_room;
+}
+
+void rtt_table_merge(struct rtt_table *table, const struct digest_row *row, mono_t now)
+{
+	struct digest_row rest = *row;
+
+	MUST(net_width_of(rest.net) <= NET_WIDEST);
+	while (!place(table, &rest, seconds(now)) && net_width_of(rest.net) < NET_WIDEST) {
+		rest.net = net_widen(rest.net, net_width_of(rest.net) + 1);
+		rest.n_samples = 1; /* one voice among its neighbours */
+	}
+}
+
+void rtt_table_add(struct rtt_table *table, net_key net, uint32_t rtt_us, mono_t now)
+{
+	const struct digest_row row = { .net = net, .rtt_us = rtt_us, .n_samples = 1 };
+
+	rtt_table_merge(table, &row, now);
+}
+
+/* --- telling -------------------------------------------------------------------------------- */
+
+bool rtt_table_next_news(struct rtt_table *table, mono_t now, struct digest_row *ret_row)
+{
+	while (table->first_touched != NO_SLOT) {
+		uint32_t slot = table->first_touched;
+		struct entry *entry = &table->entries[slot];
+
+		table->first_touched = entry->next_touched;
+		entry->is_touched = false;
+		if (!is_news(entry))
+			continue;
+		*ret_row = row_of(table, slot, seconds(now));
+		entry->told_step = (uint8_t)digest_step(ret_row->rtt_us);
+		entry->told_samples = (uint8_t)ret_row->n_samples;
+		table->editions[slot] = table->edition + 1;
+		table->has_news = true;
+		return true;
+	}
+	return false;
+}
+
+size_t rtt_table_read(struct rtt_table *table, struct rtt_bookmark *mark, mono_t now, size_t max,
+		      struct digest_row *ret_rows)
+{
+	const uint32_t known = mark->known;
+	uint32_t slot = mark->slot;
+	size_t n = 0;
+
+	MUST(max > 0);
+	if (slot == 0) {
+		table->edition += table->has_news;
+		table->has_news = false;
+		mark->reading = table->edition;
+	}
+	if (known == table->edition)
+		slot = table->n_slots;
+	for (; slot < table->n_slots && n < max; slot++)
+		if (table->editions[slot] > known)
+			ret_rows[n++] = row_of(table, slot, seconds(now));
+	mark->slot = slot < table->n_slots ? slot : 0;
+	if (mark->slot == 0)
+		mark->known = mark->reading;
+	return n;
+}
