@@ -39,6 +39,7 @@ target_sources(cluster PRIVATE
 	latency/rtt_table.c
 	member/member.c
 	member/suspicion.c
+	notes/rescue.c
 	secrets/secrets.c
 	state/state.c
 	swim/claims.c

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "cluster/view.h"
+#include "core/arena.h"
 #include "core/buf.h"
 
 enum { RESCUE_MAX_TARGETS = 3 };
@@ -21,5 +22,11 @@ struct rescue_row {
 	size_t n_targets;
 };
 
-/* A GTM's note, behind what `out` holds. Errors: -ENOMEM, -EMSGSIZE. */
+/* A GTM's note, behind what `out` holds: each name once, and 4 bytes a row and 3 a target. A room
+ * above 4,095 is rounded down to 12 bits. Errors: -ENOMEM, -EMSGSIZE (more than NOTE_MAX_BYTES, or
+ * than 255 regions). */
 int rescue_pack(const struct rescue_row *rows, size_t n, struct buf *out);
+/* The rows of one region, in the arena; their names are borrowed from the note. False: it is no
+ * such note, or the arena is full. */
+bool rescue_unpack(struct span note, const char *region, struct arena *arena,
+		   struct rescue_row **ret_rows, size_t *ret_n);
