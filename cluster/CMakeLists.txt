@@ -40,6 +40,7 @@ target_sources(cluster PRIVATE
 	member/member.c
 	member/suspicion.c
 	notes/rescue.c
+	notes/sights.c
 	secrets/secrets.c
 	state/state.c
 	swim/claims.c

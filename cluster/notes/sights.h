@@ -18,6 +18,7 @@ struct sight {
 /* A member's note, behind what `out` holds. Errors: -ENOMEM, -EMSGSIZE. */
 int sights_pack(const struct sight *sights, size_t n, struct buf *out);
 
-/* Calls fn with each sight of a note; what is not such a note has none. */
+/* Calls fn with each sight of a note; what is not such a note has none. No service and region
+ * come twice, whatever the note says: a member has one voice. Strings live during the call. */
 typedef void (*sight_fn)(const struct sight *sight, void *arg);
 void sights_read(struct span note, sight_fn fn, void *arg);

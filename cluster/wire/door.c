@@ -6,6 +6,7 @@
  */
 #include "cluster/wire/door.h"
 
+#include "core/error.h"
 #include "core/obj.h"
 
 static void *take_piece(void *arg, size_t size)
@@ -63,6 +64,21 @@ size_t door_pack(const ProtobufCMessage *message, uint8_t *at, size_t max)
 	size_t len = protobuf_c_message_get_packed_size(message);
 
 	return len > max ? 0 : protobuf_c_message_pack(message, at);
+}
+
+int door_pack_note(const ProtobufCMessage *message, struct buf *out)
+{
+	size_t len = protobuf_c_message_get_packed_size(message);
+
+	if (len > NOTE_MAX_BYTES || len > out->max_bytes - out->len)
+		return -EMSGSIZE;
+	if (len == 0)
+		return 0;
+	uint8_t *at = buf_room(out, len);
+	if (!at)
+		return err_new(-ENOMEM);
+	buf_grew(out, protobuf_c_message_pack(message, at));
+	return 0;
 }
 
 ProtobufCBinaryData door_lend_addr(const struct addr *addr, uint8_t *at)

@@ -11,6 +11,7 @@
 
 #include "cluster/view.h"
 #include "core/arena.h"
+#include "core/buf.h"
 
 /* An unpacked message costs more than its bytes: pointers, headers, arrays. */
 enum { DOOR_COST_FACTOR = 24, DOOR_COST_BASE = 4096 };
@@ -34,6 +35,8 @@ void door_empty(struct door *door);
 
 /* The packed size, or 0 and nothing written when it is larger than max. */
 size_t door_pack(const ProtobufCMessage *message, uint8_t *at, size_t max);
+/* Behind what `out` holds. Errors: -ENOMEM, -EMSGSIZE (for `out`, or for a note). */
+int door_pack_note(const ProtobufCMessage *message, struct buf *out);
 
 static inline struct span door_bytes(const ProtobufCBinaryData *bytes)
 {
