@@ -113,7 +113,7 @@ struct cluster {
 	bool view_due;
 	unsigned n_service_pages;
 
-	mono_t started_at, refused_at, alone_at;
+	mono_t started_at, refused_at, alone_at, heard_at;
 	struct rejections {
 		mono_t until; /* from then on they are counted anew */
 		unsigned n;
@@ -128,7 +128,9 @@ int drive_start(struct cluster *cluster);
 void drive_stop(struct cluster *cluster);
 void drive_step(struct cluster *cluster, const struct swim_event *event);
 struct swim_self drive_self(const struct cluster *cluster); /* borrows from the identity */
-void drive_view_changed(struct cluster *cluster);           /* there is something new to show */
+void drive_view_changed(struct cluster *cluster);
+/* Nobody has said anything to us for several probes. */
+bool drive_is_deaf(const struct cluster *cluster); /* there is something new to show */
 void drive_publish(struct cluster *cluster, uint32_t key, struct span bytes);
 /* NULL: he is in no group of ours. */
 const struct certificate *drive_certificate(const struct cluster *cluster,

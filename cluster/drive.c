@@ -182,8 +182,18 @@ static void on_act(void *arg, const struct swim_actions *actions)
 
 void drive_step(struct cluster *cluster, const struct swim_event *event)
 {
+	if (event->kind == SWIM_RECEIVED)
+		cluster->heard_at = loop_now(cluster->thread.loop);
 	loop_timer_set(&cluster->swim_timer,
 		       groups_step(cluster->groups, loop_now(cluster->thread.loop), event));
+}
+
+bool drive_is_deaf(const struct cluster *cluster)
+{
+	enum { DEAF_PROBES = 4 };
+
+	return mono_diff_ms(loop_now(cluster->thread.loop), cluster->heard_at) >
+	       (int64_t)DEAF_PROBES * cluster->groups_conf.numbers[LEVEL_WAN].probe_period_ms;
 }
 
 void drive_publish(struct cluster *cluster, uint32_t key, struct span bytes)
@@ -519,6 +529,8 @@ static void on_second(void *arg)
 	drive_keys_second(cluster);
 	say_when_alone(cluster);
 	remembered_second(cluster);
+	if (cluster->view && cluster->view->is_deaf != drive_is_deaf(cluster))
+		drive_view_changed(cluster);
 }
 
 static void on_seeds(const struct addr *addrs, size_t n, void *arg)

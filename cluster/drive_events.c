@@ -265,18 +265,10 @@ static void on_recalled(void *arg, const struct signed_event *event)
 		(void)events_recall(cluster->events, event);
 }
 
-static uint64_t wall_us(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_REALTIME, &now);
-	return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
-
 static int core_new(struct cluster *cluster)
 {
 	const struct events_self self = { .id = cluster->identity->certificate.id,
-					  .least_number = wall_us(),
+					  .least_number = (uint64_t)wall_read_us(),
 					  .certificate = identity_certificate(cluster->identity) };
 	uint64_t seed;
 	int r = crypto_random(&seed, sizeof(seed));

@@ -105,10 +105,20 @@ static void on_written(struct mail *mail, bool dropped)
 	saving_free(CONTAINER_OF(mail, struct saving, errand.mail));
 }
 
-/* Who is alone, or has been told nothing yet, knows less than the file. */
+static bool knows_an_edge(const struct view *view)
+{
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		if ((view->members[i].roles & ROLE_EDGE) && member_is_live(view->members[i].state))
+			return true;
+	}
+	return false;
+}
+
+/* Who is cut off, or has been told nothing yet, knows less than the file. */
 static bool knows_more(const struct cluster *cluster)
 {
-	return !cluster->past && !groups_alone(cluster->groups);
+	return !cluster->past && !groups_alone(cluster->groups) && knows_an_edge(cluster->view) &&
+	       !cluster->view->is_deaf;
 }
 
 static void save(struct cluster *cluster)

@@ -130,6 +130,7 @@ struct view {
 	bool is_regional; /* we are a ward: those are the edges of our region, and there may be more
 			   */
 	bool is_incomplete; /* some region has wards, and nobody has told us of them yet */
+	bool is_deaf;       /* we hear nobody: whom we take for dead may well live */
 	struct view_report beyond;
 	uint64_t keyring_revision;
 	struct view_secret secrets[VIEW_MAX_SECRETS];

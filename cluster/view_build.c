@@ -36,6 +36,7 @@ struct view *view_build(struct cluster *cluster)
 	if (cluster->events)
 		view->beyond = *events_beyond(cluster->events);
 	add_keyring(&cluster->keyring, view);
+	view->is_deaf = drive_is_deaf(cluster);
 	view->number = ++cluster->view_number;
 	return view;
 }

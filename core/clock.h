@@ -29,6 +29,15 @@ static inline mono_t mono_read(void)
 	return (mono_t){ (int64_t)ts.tv_sec * 1000000000 + ts.tv_nsec };
 }
 
+/* Since 1970, for what loop_wall_s() is too coarse for. Any thread. */
+static inline int64_t wall_read_us(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_REALTIME, &ts);
+	return (int64_t)ts.tv_sec * 1000000 + ts.tv_nsec / 1000;
+}
+
 static inline mono_t mono_add_ms(mono_t t, int64_t ms)
 {
 	return (mono_t){ t.ns + ms * NS_PER_MS };

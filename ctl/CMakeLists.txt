@@ -7,6 +7,7 @@ target_sources(ctl-lib PRIVATE
 	cmd_drain.c
 	cmd_explain.c
 	cmd_keyring.c
+	cmd_override.c
 	cmd_pool.c
 	cmd_purge.c
 	cmd_status.c

@@ -7,13 +7,6 @@
 #include "ctl/command.h"
 #include "ctl/table.h"
 
-static const char *string_at(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text ? text : "-";
-}
-
 static void add_zone(struct grid *table, struct buf *records, const json_t *zone)
 {
 	const json_t *key;

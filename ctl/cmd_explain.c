@@ -7,13 +7,6 @@
 #include "ctl/command.h"
 #include "ctl/table.h"
 
-static const char *string_at(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text ? text : "-";
-}
-
 static void print_answer(struct buf *out, const json_t *answer)
 {
 	const json_t *address;

@@ -13,13 +13,6 @@
 static const char usage[] = "usage: meridianctl keyring list | install | use N | remove N "
 			    "[--force] [--json] [--admin ADDRESS]";
 
-static const char *string_at(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text ? text : "-";
-}
-
 /* "eu-west-2 (dead), …" */
 static void add_missing(struct grid *table, const json_t *without)
 {

@@ -42,13 +42,6 @@ static int pools_ask(struct ctl *ctl, const struct wish *wish, const char *metho
 /* ---- list --------------------------------------------------------------------------------------
  */
 
-static const char *string_at(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text ? text : "";
-}
-
 static const char *state_of(const json_t *origin)
 {
 	return json_is_true(json_object_get(origin, "draining")) ? "draining"
@@ -124,8 +117,9 @@ static void troubles_print(struct buf *out, const json_t *pools)
 
 	json_array_foreach(pools, i, pool)
 	{
-		const char *trouble = string_at(json_object_get(pool, "discover"), "trouble");
-		if (!trouble[0])
+		const char *trouble = json_string_value(
+			json_object_get(json_object_get(pool, "discover"), "trouble"));
+		if (!trouble || !trouble[0])
 			continue;
 		buf_add_str(out, "\n");
 		text_add_plain(out, string_at(pool, "name"));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl status: one member's view of the cluster, as three tables: members, regions,
- * services.
+ * meridianctl status: one member's view of the cluster, as tables: members, regions,
+ * services, and what a GTM makes of them.
  */
 #include "core/error.h"
 #include "core/obj.h"
@@ -9,18 +9,6 @@
 #include "ctl/table.h"
 
 enum { MAX_REGIONS = 1024 };
-
-static const char *string_at(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text ? text : "";
-}
-
-static long long number_at(const json_t *object, const char *key)
-{
-	return (long long)json_integer_value(json_object_get(object, key));
-}
 
 static bool is_alive(const json_t *member)
 {
@@ -223,6 +211,45 @@ static int print_services(struct buf *out, const json_t *members)
 	return r < 0 ? err_pass(r) : 0;
 }
 
+static void steering_row(struct grid *table, const json_t *name, const json_t *site)
+{
+	bool is_up = json_is_true(json_object_get(site, "up"));
+	const char *why = string_at(
+		site, json_is_string(json_object_get(site, "why_fewer")) ? "why_fewer" : "why");
+
+	grid_cell(table, "%s", string_at(name, "name"));
+	grid_cell(table, "%.24s", string_at(site, "region"));
+	grid_cell(table, "%s%s", is_up ? "up" : "down",
+		  json_is_true(json_object_get(name, "fail_open")) ? ", fail open" : "");
+	load_cell(table, number_at(site, "full_pct"), json_object_get(site, "full_pct") ? 100 : 0);
+	grid_cell(table, "%lld%%", number_at(site, "admits_own_pct"));
+	grid_cell(table, "%lld%%", number_at(site, "admits_guests_pct"));
+	grid_cell(table, "%s", strcmp(why, "up") == 0 ? "" : why);
+}
+
+/* Of a GTM. */
+static int print_steering(struct buf *out, const json_t *names)
+{
+	static const char *const headings[] = { "NAME", "REGION",  "VERDICT", ">FULL",
+						">OWN", ">GUESTS", "WHY" };
+	const json_t *name, *site;
+	struct grid *table;
+	size_t i, k;
+	int r = grid_new(headings, ARRAY_LEN(headings), &table);
+
+	if (r < 0)
+		return err_pass(r);
+	json_array_foreach(names, i, name)
+	{
+		json_array_foreach(json_object_get(name, "regions"), k, site)
+			steering_row(table, name, site);
+	}
+	buf_add_byte(out, '\n');
+	r = grid_print(table, out);
+	grid_free(table);
+	return err_pass(r);
+}
+
 static int compare_members(const void *a, const void *b)
 {
 	const json_t *const *x = a, *const *y = b;
@@ -262,6 +289,8 @@ static int print_status(struct buf *out, const json_t *root)
 	buf_add_byte(out, '\n');
 	if (r == 0)
 		r = print_services(out, members);
+	if (r == 0 && json_array_size(json_object_get(root, "steering")))
+		r = print_steering(out, json_object_get(root, "steering"));
 	buf_add_str(out, "\n* as seen by ");
 	text_add_plain(out, string_at(root, "node"));
 	buf_add_str(out, " (");

@@ -25,6 +25,11 @@ const struct command commands[] = {
 	  cmd_dnssec },
 	{ "drain", "on|off [--admin ADDRESS]", "takes an edge out of the answers, or back in",
 	  cmd_drain },
+	{ "override",
+	  "[REGION up|down|drain|clear [--service NAME] [--share PERCENT] [--for TIME] [--ramp "
+	  "TIME] [--reason TEXT]] [--json] [--admin ADDRESS]",
+	  "tells all GTMs, through one, what a region is to get; or shows what they were told",
+	  cmd_override },
 	{ "purge",
 	  "URL | --prefix URL | --tag TAG | --all [--soft] [--wait | --here | --source NAME "
 	  "--number N] [--admin ADDRESS]",
@@ -160,4 +165,16 @@ const char *command_admin(const char *given)
 	const char *set = given ? given : getenv("MERIDIAN_ADMIN");
 
 	return set && set[0] != '\0' ? set : default_admin;
+}
+
+const char *string_at(const json_t *object, const char *key)
+{
+	const char *text = json_string_value(json_object_get(object, key));
+
+	return text ? text : "-";
+}
+
+long long number_at(const json_t *object, const char *key)
+{
+	return (long long)json_integer_value(json_object_get(object, key));
 }

@@ -38,6 +38,7 @@ int cmd_explain(struct ctl *ctl, int argc, char **argv);
 int cmd_dnssec(struct ctl *ctl, int argc, char **argv);
 int cmd_drain(struct ctl *ctl, int argc, char **argv);
 int cmd_keyring(struct ctl *ctl, int argc, char **argv);
+int cmd_override(struct ctl *ctl, int argc, char **argv);
 int cmd_pool(struct ctl *ctl, int argc, char **argv);
 int cmd_purge(struct ctl *ctl, int argc, char **argv);
 
@@ -69,3 +70,7 @@ int command_show(struct ctl *ctl, const struct ask *ask, bool as_json,
 		 const struct command_view *view);
 /* `--admin`, else $MERIDIAN_ADMIN, else the usual one. */
 const char *command_admin(const char *given);
+
+/* Of what a member has answered; "-" and 0 where it has no such thing. */
+const char *string_at(const json_t *object, const char *key);
+long long number_at(const json_t *object, const char *key);

@@ -4,7 +4,9 @@ target_sources(gtm-lib PRIVATE
 	arrival.c
 	control.c
 	control_book.c
+	control_logbook.c
 	control_reload.c
+	control_steer.c
 	control_zones.c
 	dnssec_page.c
 	follower.c
@@ -20,6 +22,7 @@ target_sources(gtm-lib PRIVATE
 	gtm_transfers.c
 	incoming.c
 	notifier.c
+	override_page.c
 	parents.c
 	pin.c
 	pull.c
@@ -65,7 +68,9 @@ target_sources(gtm-lib PRIVATE
 	zone/zone_text.c
 )
 target_link_libraries(gtm-lib PUBLIC cluster core PkgConfig::FSTRM PkgConfig::LDNS m)
+add_subdirectory(decide)
 add_subdirectory(geo)
+add_subdirectory(near)
 add_subdirectory(sign)
 add_subdirectory(steer)
 

@@ -15,6 +15,12 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 	[METRIC_RELOADS]        = { "meridian_config_reloads_total",        METRIC_COUNTER, "configurations taken at a reload" },
 	[METRIC_RELOADS_FAILED] = { "meridian_config_reloads_failed_total", METRIC_COUNTER, "configurations refused at a reload" },
 	[METRIC_TABLES]         = { "meridian_gtm_steer_tables_total",      METRIC_COUNTER, "steer tables made, from views and reloads" },
+	[METRIC_CUT_OFF]        = { "meridian_gtm_fail_static",             METRIC_GAUGE,   "1: most regions are not heard, and are answered as they last were" },
+	[METRIC_SITES_DOWN]     = { "meridian_gtm_sites_down",              METRIC_GAUGE,   "services that are down, once for each region" },
+	[METRIC_SITES_SPILLED]  = { "meridian_gtm_sites_spilled",           METRIC_GAUGE,   "services that admit only a part of their clients, once for each region" },
+	[METRIC_NETWORKS]       = { "meridian_gtm_measured_networks",       METRIC_GAUGE,   "networks of clients of which edges have told a latency" },
+	[METRIC_TRIALS]         = { "meridian_gtm_trial_networks",          METRIC_GAUGE,   "of them, those that are sent elsewhere now, to learn" },
+	[METRIC_ROWS_DROPPED]   = { "meridian_gtm_latency_dropped_total",   METRIC_COUNTER, "measurements for which steering.latency.max_networks had no room" },
 };
 /* clang-format on */
 
@@ -61,6 +67,7 @@ static void on_taken(void *arg)
 
 	if (control->cluster)
 		cluster_hand_over(TAKE(control->cluster));
+	control->has_successor = true;
 	LOG_INFO("gtm.succeeded");
 	drain(control);
 }
@@ -195,12 +202,14 @@ static int join_cluster(struct control *control)
 	const struct cluster_keeper keeper = { .mailbox = &control->mailbox,
 					       .fn = on_secrets,
 					       .rotation_ms = COOKIE_ROTATION_MS };
+	const struct cluster_surveyor surveyor = { &control->mailbox, control_on_digest, control };
 	const struct cluster_start start = {
 		.node = &gtm->node,
 		.cluster = &gtm->cluster.conf,
 		.role = ROLE_GTM,
 		.socks = control->socks,
 		.keeper = &keeper,
+		.surveyor = &surveyor,
 	};
 
 	if (!gtm->cluster.set)
@@ -247,7 +256,7 @@ static int make(struct control *control)
 	if (r == 0)
 		r = gtm_plan_begin(control->plan);
 	if (r == 0)
-		r = control_renew_world(control);
+		r = control_renew_pilot(control);
 	if (r == 0)
 		r = crowd_counts_new(&control->counts);
 	if (r == 0)
@@ -305,6 +314,7 @@ void control_free(struct control *control)
 		return;
 	control->ending = true;
 	errands_free(control->toil);
+	control_close_logbook(control);
 	cluster_stop(control->cluster);
 	sock_offer_close(control->offer);
 	notifier_free(control->notifier);
@@ -327,6 +337,8 @@ void control_free(struct control *control)
 	process_free(control->process);
 	metric_block_free(control->metrics);
 	loop_undefer(control->loop, &control->steer_task);
+	loop_timer_stop(&control->steer_timer);
+	pilot_free(control->pilot);
 	view_unref(control->view);
 	gtm_world_unref(control->world);
 	gtm_plan_unref(control->plan);

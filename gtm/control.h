@@ -7,6 +7,7 @@
 
 #include "core/admin.h"
 #include "core/process.h"
+#include "gtm/decide/pilot.h"
 #include "gtm/gtm_plan.h"
 
 struct control;
@@ -29,3 +30,7 @@ void control_free(struct control *control); /* NULL is fine */
 const struct gtm_plan *control_plan(const struct control *control);
 const struct gtm_world *control_world(const struct control *control);
 const struct view *control_view(const struct control *control); /* NULL: none yet */
+struct pilot *control_pilot(const struct control *control);
+struct moment control_moment(const struct control *control);
+/* After the pilot was told something: what comes of it is answered and said at once. */
+void control_steer(struct control *control);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * control_priv: what control.c (the life of the process), control_zones.c (what is served),
- * control_book.c (its steered names' signatures) and control_reload.c (another configuration)
- * share.
+ * control_steer.c (what is decided), control_logbook.c (what is kept of that), control_book.c (its
+ * steered names' signatures) and control_reload.c (another configuration) share.
  */
 #pragma once
 
@@ -20,7 +20,18 @@
 #include "gtm/worker.h"
 #include "gtm/zone_changes.h"
 
-enum control_metric { METRIC_RELOADS, METRIC_RELOADS_FAILED, METRIC_TABLES, CONTROL_METRIC_N };
+enum control_metric {
+	METRIC_RELOADS,
+	METRIC_RELOADS_FAILED,
+	METRIC_TABLES,
+	METRIC_CUT_OFF,
+	METRIC_SITES_DOWN,
+	METRIC_SITES_SPILLED,
+	METRIC_NETWORKS,
+	METRIC_TRIALS,
+	METRIC_ROWS_DROPPED,
+	CONTROL_METRIC_N
+};
 
 struct control {
 	uint32_t kind;
@@ -40,8 +51,14 @@ struct control {
 	struct gtm_plan *first; /* what cannot change without a restart is read from it */
 	struct gtm_plan *plan;
 	struct gtm_world *world;
-	struct view *view;           /* the last; NULL: none yet */
-	struct loop_task steer_task; /* makes a table of it */
+	struct view *view;             /* the last; NULL: none yet */
+	struct pilot *pilot;           /* owned; of `plan` */
+	struct loop_task steer_task;   /* steps it after a view */
+	struct loop_timer steer_timer; /* and each second */
+	bool lacks_table;              /* of its course */
+	uint64_t orders_saved;         /* their revision */
+	mono_t logbook_at;             /* when it is written next */
+	bool has_successor;            /* whose the logbook is */
 	/* Owned: what takes long with zones, one after the other on a thread of its own: reading a
 	 * configuration, zones of primaries, signatures. Who has work for it sends it an errand. */
 	struct errands *toil;
@@ -63,13 +80,30 @@ struct control {
 
 /* ---- control_zones.c ------------------------------------------------------------------------ */
 
-/* From the present plan and view, for all workers. Errors: -ENOMEM, -EIO. */
+/* From the present plan and course, for all workers. Errors: -ENOMEM, -EIO. */
 int control_renew_world(struct control *control);
-void control_on_view(struct view *view, void *arg);
 /* Errors: -ENOMEM. */
 int control_open_zones(struct control *control);
 /* After the plan was changed: signatures and zones of primaries are those of the new one. */
 void control_watch_zones(struct control *control);
+
+/* ---- control_steer.c ------------------------------------------------------------------------ */
+
+/* A pilot for the present plan, who goes on from the last one or from the disk, and a world.
+ * Errors: -ENOMEM, -EIO; the last ones stay. */
+int control_renew_pilot(struct control *control);
+void control_on_view(struct view *view, void *arg);
+void control_on_digest(const char *region, const struct member_id *from,
+		       const struct digest_row *rows, size_t n, void *arg);
+
+/* ---- control_logbook.c ---------------------------------------------------------------------- */
+
+/* What goes wrong in these is logged. */
+void control_read_logbook(struct control *control);
+/* Writes what is due. */
+void control_keep_logbook(struct control *control);
+/* Writes all, when `toil` has ended. */
+void control_close_logbook(struct control *control);
 
 /* ---- control_book.c ------------------------------------------------------------------------- */
 

@@ -26,7 +26,8 @@ static void run_reload(struct errand *errand)
 {
 	struct control_reload *reload = CONTAINER_OF(errand, struct control_reload, errand);
 	const struct gtm_plan *before = reload->before;
-	const struct gtm_plan_served served = { reload->zones_before, &reload->control->ending };
+	const struct gtm_plan_served served = { reload->zones_before, &reload->control->ending,
+						before->steering.geo != NULL };
 
 	reload->r = gtm_plan_read(reload->control->path, &served, &reload->errors, &reload->plan);
 	if (reload->r != GTM_PLAN_MADE)
@@ -95,7 +96,7 @@ static int take_plan(struct control *control, struct gtm_plan *plan)
 	if (r < 0)
 		return err_pass(r);
 	control->plan = gtm_plan_ref(plan);
-	r = control_renew_world(control);
+	r = control_renew_pilot(control);
 	if (r < 0) {
 		control->plan = old;
 		gtm_plan_unref(plan);

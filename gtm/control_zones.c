@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * control_zones: what workers serve from: the present plan with its zones as they change, and a
- * steer table for each view of the cluster.
+ * steer table for each course.
  */
 #include "gtm/control_priv.h"
 
 int control_renew_world(struct control *control)
 {
 	struct gtm_world *world;
-	int r = gtm_world_new(control->plan, control->view, &world);
+	int r = gtm_world_new(control->plan, pilot_course(control->pilot), control->world, &world);
 
 	if (r < 0)
 		return err_pass(r);
@@ -19,27 +19,6 @@ int control_renew_world(struct control *control)
 	for (size_t i = 0; r == 0 && i < control->n_workers; i++)
 		r = worker_set_world(control->workers[i], world);
 	return err_pass(r);
-}
-
-static void on_steer(void *arg)
-{
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	int r = control_renew_world(control);
-
-	if (r < 0)
-		LOG_ERROR("steer.table", kv_err(r), kv_str("then", "the last table stays in use"));
-}
-
-/* Of views that have come while a large table was made, the last one counts. */
-void control_on_view(struct view *view, void *arg)
-{
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-
-	view_unref(control->view);
-	control->view = view;
-	control->steer_task.fn = on_steer;
-	control->steer_task.arg = control;
-	loop_defer_soon(control->loop, &control->steer_task);
 }
 
 /* ---- zones that change ---------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 
 #include "core/error.h"
 #include "gtm/dnssec_page.h"
+#include "gtm/override_page.h"
 
 static json_t *zones_json(const struct zone_set *zones)
 {
@@ -38,6 +39,9 @@ static void on_status(struct admin_request *request, void *arg)
 		admin_fail(request, 500, "out of memory");
 		return;
 	}
+	json_object_set_new(
+		root, "overrides",
+		orders_to_json(pilot_orders(control_pilot(control)), control_moment(control).now));
 	if (control_view(control))
 		json_object_set_new(root, "view", view_to_json(control_view(control)));
 	request->content_type = "application/json";
@@ -110,7 +114,9 @@ static void on_explain(struct admin_request *request, void *arg)
 		return;
 	}
 	CLEANUP(json_drop)
-	json_t *root = steer_explain(control_world(control)->steer, index, &client);
+	json_t *root =
+		steer_explain(control_world(control)->steer, index, &client,
+			      pilot_survey(control_pilot(control)), control_moment(control).now);
 	if (!root) {
 		admin_fail(request, 500, "out of memory");
 		return;
@@ -130,5 +136,7 @@ int gtm_admin_pages(struct admin *admin, struct control *control)
 			       "?name=NAME&client=PREFIX: which region, and why");
 	if (r == 0)
 		r = dnssec_page(admin, control);
+	if (r == 0)
+		r = override_page(admin, control);
 	return err_pass(r);
 }

@@ -16,7 +16,7 @@
 #define DAY_MS (86400 * S)
 
 static const struct conf_choice policies[] = {
-	{ "nearest", STEER_NEAREST }, { "failover", STEER_FAILOVER }, { "weighted", STEER_WEIGHTED }, { "all", STEER_ALL }, { NULL, 0 }
+	{ "nearest", STEER_NEAREST }, { "latency", STEER_LATENCY }, { "failover", STEER_FAILOVER }, { "weighted", STEER_WEIGHTED }, { "all", STEER_ALL }, { NULL, 0 }
 };
 
 static const struct conf_key weight_keys[] = {
@@ -55,7 +55,9 @@ static const struct conf_section https_section = {
 static const struct conf_key steer_keys[] = {
 	CONF_STRING  (struct gtm_steer_conf, name,    CONF_REQUIRED, CONF_NO_INITIAL, "the name, in the zone, that is steered; it has A and AAAA by steering alone"),
 	CONF_STRING  (struct gtm_steer_conf, service, CONF_REQUIRED, CONF_NO_INITIAL, "the service whose health decides, as edges call it"),
-	CONF_CHOICE (struct gtm_steer_conf, policy, policies, "nearest", "how a region is chosen: the nearest that is up; the first of `regions` that is up (failover); by `weights`; or all that are up at once"),
+	CONF_CHOICE (struct gtm_steer_conf, policy, policies, "nearest", "how a region is chosen: the nearest that is up, by measured latency or else by geography; the same without geography (latency); the first of `regions` that is up (failover); by `weights`; or all that are up at once"),
+	CONF_BOOL   (struct gtm_steer_conf, explore, "true", "its clients may be sent to a region that could be nearer, for a while, so that this is measured (`steering.latency`)"),
+	CONF_LIST_OF(struct gtm_steer_conf, needs, n_needs, CONF_TYPE_STRING, CONF_OPTIONAL, "other services: where one of them does not work, this one is down, under all its names"),
 	CONF_LIST_OF(struct gtm_steer_conf, regions, n_regions, CONF_TYPE_STRING, CONF_OPTIONAL, "the regions that the name may be answered with, in the order of a failover; without them, all"),
 	CONF_MAP    (struct gtm_steer_conf, weights, n_weights, &weight_section, "with `policy: weighted`: which part of the clients each region gets: `{eu-west: 3, us-east: 1}`"),
 	CONF_LIST   (struct gtm_steer_conf, overrides, n_overrides, &override_section, CONF_OPTIONAL, "clients that go elsewhere"),
@@ -269,7 +271,8 @@ static const struct conf_key gtm_keys[] = {
 	CONF_LIST   (struct gtm_conf, regions,   n_regions, &region_section, CONF_OPTIONAL, "the regions"),
 	CONF_MAP    (struct gtm_conf, fallback,  n_fallback, &fallback_section, "steered names and what they answer before anything is known"),
 	CONF_SECTION(struct gtm_conf, geography, &geography_section, CONF_OPTIONAL, "where clients are"),
-	CONF_PATH   (struct gtm_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "a folder for what shall outlast a restart: the signatures of zones that are signed here, so that they are not all made anew"),
+	CONF_SECTION(struct gtm_conf, steering,  &steer_rules_section, CONF_OPTIONAL, "how regions are chosen"),
+	CONF_PATH   (struct gtm_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "a folder for what shall outlast a restart: the signatures of zones that are signed here, so that they are not all made anew; overrides and measured latency, which are in `cluster.identity` without it"),
 	CONF_END
 };
 const struct conf_section gtm_section = {
@@ -415,6 +418,7 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 	for (size_t i = 0; i < gtm->dns.n_zones; i++)
 		check_zone(conf, gtm, i);
 	check_regions(conf, gtm);
+	steer_rules_check(conf, &gtm->steering);
 	for (size_t i = 0; i < gtm->n_fallback; i++) {
 		if (gtm->fallback[i].name && !is_steered(gtm, gtm->fallback[i].name))
 			conf_fault(conf, &gtm->fallback[i].addresses,

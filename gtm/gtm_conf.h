@@ -28,6 +28,9 @@ struct gtm_override_conf {
 struct gtm_steer_conf {
 	const char *name, *service;
 	int policy;
+	bool explore;
+	const char **needs;
+	size_t n_needs;
 	const char **regions;
 	size_t n_regions;
 	struct gtm_weight_conf *weights;
@@ -138,6 +141,7 @@ struct gtm_conf {
 	struct gtm_fallback_conf *fallback;
 	size_t n_fallback;
 	struct geography_conf geography;
+	struct steer_rules steering;
 	const char *state_folder; /* NULL: none */
 };
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * gtm_plan: see the header. What is wrong with the configuration and with each zone file is said
- * all at once. A geography that cannot be read is no error: it was warned of, and regions are tried
- * in order.
+ * all at once. A geography that cannot be read is no error, unless it is to replace one
+ * that can: it was warned of, and regions are tried in order.
  */
 #include "gtm/gtm_plan.h"
 
@@ -27,7 +27,6 @@ static void plan_free(struct snapshot *snapshot)
 	if (plan->book)
 		snapshot_unref(sign_book_snapshot(plan->book));
 	gtm_steering_fini(&plan->steering);
-	geo_ranking_unref(plan->geo);
 	gtm_transfers_fini(&plan->transfers);
 	response_limit_free(plan->limit);
 	dnstap_free(plan->audience.tap);
@@ -116,40 +115,13 @@ int gtm_plan_rehearse(const struct gtm_plan *plan, const struct zone_set *zones,
 {
 	const struct gtm_seal seal = { plan, zones, book };
 	struct steer_table *table;
-	int r = steer_table_new(&plan->steering.conf, plan->geo, view, &table);
+	int r = steer_table_first(&plan->steering.conf, view, &table);
 
 	if (r < 0)
 		return err_pass(r);
 	r = gtm_seal(&seal, table);
 	snapshot_unref(steer_table_snapshot(table));
 	return err_pass(r);
-}
-
-/* ---- steering ------------------------------------------------------------------------------ */
-
-static int load_geography(struct gtm_plan *plan)
-{
-	const struct geography_conf *geography = &plan->gtm->geography;
-	struct geo_place places[GEO_MAX_REGIONS];
-	const char **path = NULL;
-
-	if (!geography->database || plan->gtm->n_regions == 0)
-		return 0;
-	if (geography->n_country_path) {
-		path = conf_alloc(plan->conf, (geography->n_country_path + 1) * sizeof(*path));
-		if (!path)
-			return err_new(-ENOMEM);
-		memcpy(path, geography->country_path, geography->n_country_path * sizeof(*path));
-		path[geography->n_country_path] = NULL;
-	}
-	for (size_t i = 0; i < plan->gtm->n_regions; i++) {
-		const struct node_location *location = &plan->gtm->regions[i].location;
-		places[i] = (struct geo_place){ location->latitude, location->longitude,
-						location->set };
-	}
-	const struct geo_conf conf = { geography->database, path };
-	int r = geo_ranking_new(&conf, places, plan->gtm->n_regions, &plan->geo);
-	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
 /* ---- zones --------------------------------------------------------------------------------- */
@@ -345,8 +317,12 @@ static int fill(struct gtm_plan *plan, const struct gtm_plan_served *served,
 	if (r < 0 || conf_n_errors(plan->conf) || zone_errors->len)
 		return err_pass(r);
 	r = gtm_steering_read(plan->conf, plan->gtm, &plan->steering);
-	if (r == 0)
-		r = load_geography(plan);
+	if (r == 0 && served->has_geography && plan->gtm->geography.database &&
+	    plan->gtm->n_regions && !plan->steering.geo)
+		conf_fault(plan->conf, &plan->gtm->geography.database,
+			   "%s cannot be used, and clients would lose their places: put a sound "
+			   "database there",
+			   plan->gtm->geography.database);
 	if (r == 0)
 		r = open_book(plan);
 	if (r == 0 && plan->gtm->dns.response_limit.set)
@@ -400,7 +376,8 @@ static void world_free(struct snapshot *snapshot)
 	free(world);
 }
 
-int gtm_world_new(struct gtm_plan *plan, struct view *view, struct gtm_world **ret_world)
+int gtm_world_new(struct gtm_plan *plan, struct course *course, const struct gtm_world *before,
+		  struct gtm_world **ret_world)
 {
 	struct gtm_world *world = calloc(1, sizeof(*world));
 
@@ -409,7 +386,7 @@ int gtm_world_new(struct gtm_plan *plan, struct view *view, struct gtm_world **r
 	snapshot_init(&world->snapshot, world_free);
 	world->plan = gtm_plan_ref(plan);
 	world->zones = zone_set_of(snapshot_ref(zone_set_snapshot(plan->zones)));
-	int r = steer_table_new(&plan->steering.conf, plan->geo, view, &world->steer);
+	int r = steer_table_new(course, before ? before->steer : NULL, &world->steer);
 	if (r == 0)
 		r = gtm_seal(&(struct gtm_seal){ plan, world->zones, plan->book }, world->steer);
 	if (r < 0) {

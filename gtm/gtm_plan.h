@@ -6,7 +6,6 @@
  */
 #pragma once
 
-#include "gtm/geo/geo.h"
 #include "gtm/gtm_conf.h"
 #include "gtm/gtm_signing.h"
 #include "gtm/gtm_steering.h"
@@ -19,8 +18,7 @@ struct gtm_plan {
 	struct snapshot snapshot;
 	struct conf *conf; /* owned; all that `gtm` points to */
 	const struct gtm_conf *gtm;
-	struct zone_set *zones;  /* a reference; the control thread's: gtm_plan_set_zones() */
-	struct geo_ranking *geo; /* a reference; NULL: none */
+	struct zone_set *zones; /* a reference; the control thread's: gtm_plan_set_zones() */
 	/* Likewise; NULL: no steered name is signed. */
 	struct sign_book *book;
 	struct gtm_steering steering;   /* owned */
@@ -40,6 +38,7 @@ enum gtm_plan_outcome {
 struct gtm_plan_served {
 	const struct zone_set *zones; /* whose signatures may be good still */
 	const _Atomic bool *ending;   /* he ends, and nobody needs another plan */
+	bool has_geography;
 };
 /* Reads the file and all that it names. Blocks. `served` may be NULL. Errors: -ENOMEM, -ECANCELED.
  */
@@ -72,6 +71,7 @@ struct gtm_world {
 	struct zone_set *zones;    /* a reference: the plan's when this was made */
 	struct steer_table *steer; /* a reference; made from plan->steer */
 };
-/* `view` may be NULL. Errors: -ENOMEM. */
-int gtm_world_new(struct gtm_plan *plan, struct view *view, struct gtm_world **ret_world);
+/* `course`: of the plan's steering. `before` only saves work, and may be NULL. Errors: -ENOMEM. */
+int gtm_world_new(struct gtm_plan *plan, struct course *course, const struct gtm_world *before,
+		  struct gtm_world **ret_world);
 void gtm_world_unref(struct gtm_world *world); /* NULL is fine */

@@ -5,6 +5,7 @@
 #include "gtm/gtm_steering.h"
 
 #include "core/error.h"
+#include "core/hash.h"
 #include "core/log.h"
 #include "core/obj.h"
 #include "gtm/geo/place.h"
@@ -20,9 +21,7 @@ static int make_regions(struct conf *conf, const struct gtm_conf *gtm, struct st
 		const struct gtm_region_conf *region = &gtm->regions[i];
 		regions[i] = (struct steer_region_conf){
 			.name = region->name,
-			.latitude = region->location.latitude,
-			.longitude = region->location.longitude,
-			.has_location = region->location.set,
+			.name_hash = hash_fixed(span_str(region->name), 0),
 			.addresses = region->addresses,
 			.n_addresses = region->n_addresses,
 			.static_addresses = region->static_addresses,
@@ -231,11 +230,14 @@ static int make_name(struct conf *conf, const struct gtm_conf *gtm,
 	*name = (struct steer_name_conf){
 		.name = steer->name,
 		.service = steer->service,
+		.needs = steer->needs,
+		.n_needs = steer->n_needs,
 		.policy = (enum steer_policy)steer->policy,
 		.ttl_s = (uint32_t)(steer->ttl_ms / MS_PER_S),
 		.failover_ttl_s = (uint32_t)(steer->failover_ttl_ms / MS_PER_S),
 		.n_answers = steer->answers,
 	};
+	name->explores = steer->explore && steer_is_by_distance(name);
 	if (name->policy == STEER_WEIGHTED && (!steer->n_weights || steer->n_regions))
 		conf_fault(conf, &steer->policy, "expected `weights` with it, and no `regions`");
 	if (name->policy != STEER_WEIGHTED && steer->n_weights)
@@ -272,12 +274,80 @@ static int make_names(struct conf *conf, const struct gtm_conf *gtm, struct gtm_
 	return err_pass(r);
 }
 
+/* ---- distances ------------------------------------------------------------------------------ */
+
+static int load_geography(struct conf *conf, const struct geography_conf *geography,
+			  struct gtm_steering *steering)
+{
+	const char **path = conf_alloc(conf, (geography->n_country_path + 1) * sizeof(*path));
+	const struct geo_conf geo = { geography->database,
+				      geography->n_country_path ? path : NULL };
+	struct ground *ground = &steering->ground;
+
+	if (!path)
+		return err_new(-ENOMEM);
+	if (!geography->database || ground->n_regions == 0)
+		return 0;
+	for (size_t i = 0; i < geography->n_country_path; i++)
+		path[i] = geography->country_path[i];
+	int r = geo_ranking_new(&geo, ground->places, ground->n_regions, &steering->geo);
+	ground->geo = steering->geo;
+	return r == -ENOMEM ? err_pass(r) : 0;
+}
+
+static int make_pins(struct conf *conf, const struct gtm_conf *gtm, struct ground *ground)
+{
+	struct near_pin *pins = conf_alloc(conf, (gtm->steering.n_pins + 1) * sizeof(*pins));
+	int r = pins ? 0 : err_new(-ENOMEM);
+
+	for (size_t i = 0; pins && r == 0 && i < gtm->steering.n_pins; i++) {
+		const struct steer_pin_conf *pin = &gtm->steering.pins[i];
+
+		pins[i] = (struct near_pin){ pin->clients, pin->n_clients, NULL, pin->n_regions };
+		r = index_regions(conf, gtm, pin->regions, pin->n_regions, &pins[i].regions);
+	}
+	ground->pins = pins;
+	ground->n_pins = gtm->steering.n_pins;
+	return err_pass(r);
+}
+
+static int make_ground(struct conf *conf, const struct gtm_conf *gtm, struct gtm_steering *steering)
+{
+	struct ground *ground = &steering->ground;
+
+	steering->conf.ground = ground;
+	ground->conf = &gtm->steering.latency;
+	ground->n_regions = gtm->n_regions;
+	for (size_t i = 0; i < gtm->n_regions; i++) {
+		const struct node_location *location = &gtm->regions[i].location;
+
+		ground->names[i] = gtm->regions[i].name;
+		ground->places[i] = (struct geo_place){ location->latitude, location->longitude,
+							location->set };
+	}
+	for (size_t i = 0; i < steering->conf.n_names; i++)
+		ground->ranks_by_latency |= steering->conf.names[i].policy == STEER_LATENCY;
+	int r = make_pins(conf, gtm, ground);
+	if (r == 0)
+		r = load_geography(conf, &gtm->geography, steering);
+	return err_pass(r == 0 ? ground_lay(ground) : r);
+}
+
+/* ---- all of it ------------------------------------------------------------------------------ */
+
 int gtm_steering_read(struct conf *conf, const struct gtm_conf *gtm,
 		      struct gtm_steering *ret_steering)
 {
 	int r = make_regions(conf, gtm, &ret_steering->conf);
 
-	return r == 0 ? err_pass(make_names(conf, gtm, ret_steering)) : err_pass(r);
+	ret_steering->conf.rules = &gtm->steering;
+	if (r == 0)
+		r = make_names(conf, gtm, ret_steering);
+	if (r == 0)
+		r = steer_conf_gather_services(conf, &ret_steering->conf);
+	if (r == 0)
+		r = make_ground(conf, gtm, ret_steering);
+	return err_pass(r);
 }
 
 void gtm_steering_fini(struct gtm_steering *steering)
@@ -291,5 +361,7 @@ void gtm_steering_fini(struct gtm_steering *steering)
 		overrides.in = steering->conf.names[i].overrides;
 		steer_overrides_free(overrides.out);
 	}
+	ground_fini(&steering->ground);
+	geo_ranking_unref(steering->geo);
 	country_map_unref(steering->countries);
 }

@@ -7,8 +7,10 @@
 #include "gtm/gtm_conf.h"
 
 struct gtm_steering {
-	struct steer_conf conf;        /* in conf's memory */
-	const uint32_t *zone_of_name;  /* likewise: of each name */
+	struct steer_conf conf;       /* in conf's memory */
+	const uint32_t *zone_of_name; /* likewise: of each name */
+	struct ground ground;
+	struct geo_ranking *geo;       /* a reference; NULL: none */
 	struct country_map *countries; /* a reference; NULL: no override asks for one */
 };
 

@@ -7,7 +7,9 @@
  */
 #include "core/net/geo_db.h"
 
+#include <fcntl.h>
 #include <maxminddb.h>
+#include <sys/mman.h>
 
 #include "core/error.h"
 #include "core/obj.h"
@@ -23,6 +25,18 @@ struct geo_db {
 
 #define DB_KIND OBJ_KIND('m', 'm', 'd', 'b')
 
+/* The library maps the file, so whoever writes over it would change what we read, and whoever makes
+ * it shorter would end us with SIGBUS. Memory of our own takes the mapping's place. */
+static bool part_from_file(const MMDB_s *mmdb, const char *path)
+{
+	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
+	size_t len = (size_t)mmdb->file_size;
+	void *at = mmap((void *)(uintptr_t)mmdb->file_content, len, PROT_READ | PROT_WRITE,
+			MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_POPULATE, -1, 0);
+
+	return fd >= 0 && at != MAP_FAILED && read(fd, at, len) == (ssize_t)len;
+}
+
 int geo_db_open(const char *path, const char *const *country_path, struct geo_db **ret_db,
 		const char **ret_why)
 {
@@ -36,6 +50,11 @@ int geo_db_open(const char *path, const char *const *country_path, struct geo_db
 		OBJ_FREE(db);
 		return err_new(status == MMDB_FILE_OPEN_ERROR ? -ENOENT : -EINVAL);
 	}
+	if (!part_from_file(&db->mmdb, path)) {
+		*ret_why = "it could not be read to its end";
+		geo_db_close(db);
+		return err_new(-EINVAL);
+	}
 	db->country_path = country_path;
 	*ret_db = db;
 	return 0;
@@ -47,6 +66,11 @@ void geo_db_close(struct geo_db *db)
 		return;
 	MMDB_close(&db->mmdb);
 	OBJ_FREE(db);
+}
+
+int64_t geo_db_made_s(const struct geo_db *db)
+{
+	return (int64_t)MIN(db->mmdb.metadata.build_epoch, (uint64_t)INT64_MAX);
 }
 
 static bool read_value(MMDB_entry_s *entry, const char *const *path, uint32_t type,
@@ -103,7 +127,8 @@ struct fold {
 	struct seen *seen;
 	uint32_t skip_node; /* the IPv4 subtree inside an IPv6 tree; UINT32_MAX: none */
 	struct frame stack[MAX_DEPTH + 1];
-	unsigned depth;
+	unsigned depth, max_depth;
+	size_t n_entered;
 	prefix_part result;
 	bool done;
 };
@@ -166,7 +191,7 @@ static int enter(struct fold *fold, uint64_t node)
 {
 	if (node == fold->skip_node)
 		return deliver(fold, prefix_tree_leaf(PREFIX_TREE_NONE));
-	if (fold->depth >= MAX_DEPTH)
+	if (fold->depth >= fold->max_depth || ++fold->n_entered > MAX_TREE_NODES)
 		return err_new(-EINVAL); /* a loop in a damaged file */
 	fold->stack[fold->depth++] = (struct frame){ .node = (uint32_t)node };
 	return 0;
@@ -210,6 +235,7 @@ static int start(struct fold *fold, bool v4)
 	bool v4_only = mmdb->metadata.ip_version == 4;
 
 	fold->skip_node = UINT32_MAX;
+	fold->max_depth = v4 ? 32 : MAX_DEPTH;
 	if (v4)
 		return enter(fold, v4_only ? 0 : mmdb->ipv4_start_node.node_value);
 	if (v4_only)

@@ -16,6 +16,8 @@ struct geo_db;
 int geo_db_open(const char *path, const char *const *country_path, struct geo_db **ret_db,
 		const char **ret_why);
 void geo_db_close(struct geo_db *db); /* NULL is fine */
+/* When it was made, as it says: seconds since 1970. */
+int64_t geo_db_made_s(const struct geo_db *db);
 
 struct geo_record {
 	char country[3];            /* ISO 3166-1, as the database has it; "": none */

@@ -10,7 +10,7 @@
 #include "core/error.h"
 #include "core/obj.h"
 
-enum { JUMP_BITS = 16, SMALL_JUMP_BITS = 8, SMALL_NODES = 2048, FIRST_NODES = 64 };
+enum { JUMP_BITS = 16, SMALL_JUMP_BITS = 8, SMALL_NODES = 2048, FIRST_NODES = 64, MAX_BITS = 128 };
 #define LEAF 0x80000000u
 
 struct node {
@@ -28,6 +28,7 @@ struct prefix_tree {
 	size_t n_nodes, cap, max_nodes;
 	struct jump *jumps; /* owned; NULL until finished */
 	unsigned jump_bits;
+	uint32_t root; /* when finished */
 };
 
 #define TREE_KIND OBJ_KIND('p', 't', 'r', 'e')
@@ -89,6 +90,68 @@ int prefix_tree_join(struct prefix_tree *tree, prefix_part zero, prefix_part one
 	return 0;
 }
 
+static unsigned bit_of(const uint8_t *key, unsigned depth)
+{
+	return key[depth / 8] >> (7 - depth % 8) & 1;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): no deeper than a key is long */
+static int repaint(struct prefix_tree *tree, const struct prefix_tree *from,
+		   const struct prefix_brush *brush, prefix_part *part)
+{
+	if (part->ref & LEAF) {
+		*part = prefix_tree_leaf(brush->fn(part->ref & ~LEAF, brush->arg));
+		return 0;
+	}
+	prefix_part zero = { from->nodes[part->ref].child[0] };
+	prefix_part one = { from->nodes[part->ref].child[1] };
+	int r = repaint(tree, from, brush, &zero);
+	if (r == 0)
+		r = repaint(tree, from, brush, &one);
+	return r == 0 ? prefix_tree_join(tree, zero, one, part) : r;
+}
+
+int prefix_tree_copy(struct prefix_tree *tree, const struct prefix_tree *from,
+		     struct prefix_brush brush, prefix_part *ret_part)
+{
+	MUST(from->jumps);
+	ret_part->ref = from->root;
+	return err_pass(repaint(tree, from, &brush, ret_part));
+}
+
+/* `part` takes the place of one half of `above`, and becomes what that is then. */
+static int put_back(struct prefix_tree *tree, uint32_t above, unsigned bit, prefix_part *part)
+{
+	if (above & LEAF) {
+		const prefix_part other = { above };
+		return prefix_tree_join(tree, bit ? other : *part, bit ? *part : other, part);
+	}
+	tree->nodes[above].child[bit] = part->ref;
+	if (tree->nodes[above].child[!bit] != part->ref)
+		part->ref = above;
+	return 0;
+}
+
+int prefix_tree_paint(struct prefix_tree *tree, prefix_part *root, const uint8_t *key,
+		      unsigned bits, struct prefix_brush brush)
+{
+	uint32_t path[MAX_BITS];
+	prefix_part part = *root;
+
+	MUST(bits <= MAX_BITS && !tree->jumps);
+	for (unsigned depth = 0; depth < bits; depth++) {
+		path[depth] = part.ref;
+		if (!(part.ref & LEAF))
+			part.ref = tree->nodes[part.ref].child[bit_of(key, depth)];
+	}
+	int r = repaint(tree, tree, &brush, &part);
+	while (r == 0 && bits-- > 0)
+		r = put_back(tree, path[bits], bit_of(key, bits), &part);
+	if (r == 0)
+		*root = part;
+	return err_pass(r);
+}
+
 /* Walks jump_bits of them, the highest first. */
 static struct jump walk_jump(const struct prefix_tree *tree, uint32_t ref, unsigned bits)
 {
@@ -109,8 +172,13 @@ int prefix_tree_finish(struct prefix_tree *tree, prefix_part root)
 	tree->jumps = calloc(1u << tree->jump_bits, sizeof(*tree->jumps));
 	if (!tree->jumps)
 		return err_new(-ENOMEM);
-	for (unsigned i = 0; i < 1u << tree->jump_bits; i++)
-		tree->jumps[i] = walk_jump(tree, root.ref, i);
+	tree->root = root.ref;
+	for (unsigned i = 0; i < 1u << tree->jump_bits;) {
+		const struct jump jump = walk_jump(tree, root.ref, i);
+
+		for (unsigned n = 1u << (tree->jump_bits - jump.depth); n > 0; n--)
+			tree->jumps[i++] = jump;
+	}
 	return 0;
 }
 
@@ -121,8 +189,7 @@ struct prefix_match prefix_tree_match(const struct prefix_tree *tree, const uint
 
 	while (!(at.ref & LEAF)) {
 		MUST(at.depth < key_bits);
-		unsigned bit = key[at.depth / 8] >> (7 - at.depth % 8) & 1;
-		at.ref = tree->nodes[at.ref].child[bit];
+		at.ref = tree->nodes[at.ref].child[bit_of(key, at.depth)];
 		at.depth++;
 	}
 	return (struct prefix_match){ .value = at.ref & ~LEAF, .depth = at.depth };

@@ -29,6 +29,19 @@ prefix_part prefix_tree_leaf(uint32_t value); /* PREFIX_TREE_NONE: nothing is kn
  */
 int prefix_tree_join(struct prefix_tree *tree, prefix_part zero, prefix_part one,
 		     prefix_part *ret_part);
+
+/* What a leaf's value becomes. */
+struct prefix_brush {
+	uint32_t (*fn)(uint32_t value, void *arg);
+	void *arg;
+};
+/* All of a finished tree, as a part of this one. Errors of both: as of prefix_tree_join(). */
+int prefix_tree_copy(struct prefix_tree *tree, const struct prefix_tree *from,
+		     struct prefix_brush brush, prefix_part *ret_part);
+/* Changes what lies inside the first `bits` of `key`. `root` must have no part twice. */
+int prefix_tree_paint(struct prefix_tree *tree, prefix_part *root, const uint8_t *key,
+		      unsigned bits, struct prefix_brush brush);
+
 /* The whole; after it the tree is only read. Errors: -ENOMEM. */
 int prefix_tree_finish(struct prefix_tree *tree, prefix_part root);
 

@@ -23,3 +23,9 @@ struct client_net client_net_of_addr(const struct addr *addr);
  */
 struct client_net client_net_of_ecs(uint16_t family, uint8_t source_bits, struct span bytes,
 				    const struct addr *resolver);
+
+/* Its 4 or 16 bytes. */
+static inline struct span client_net_ip(const struct client_net *client)
+{
+	return client->is_v4 ? span_of(client->key + 12, 4) : span_of(client->key, 16);
+}

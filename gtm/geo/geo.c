@@ -14,6 +14,9 @@
 #include "core/table.h"
 
 #include <stdatomic.h>
+#include <time.h>
+
+enum { DAY_S = 86400, STALE_DAYS = 365 };
 
 struct order { /* one ranking, while the trees are made */
 	UT_hash_handle hh;
@@ -26,6 +29,7 @@ struct geo_ranking {
 	_Atomic uint32_t n_refs;
 	struct geo_place places[GEO_MAX_REGIONS];
 	size_t n_places;
+	uint64_t stamp;
 	struct geo_db *db;           /* owned: for geo_locate() */
 	struct prefix_tree *v4, *v6; /* owned */
 	uint8_t *orders;             /* owned; n_places bytes each */
@@ -34,35 +38,6 @@ struct geo_ranking {
 };
 
 #define RANKING_KIND OBJ_KIND('g', 'e', 'o', 'r')
-
-static double distance_km(const struct geo_ranking *ranking, size_t region, struct geo_place from)
-{
-	const struct geo_place *place = &ranking->places[region];
-
-	return place->known && from.known ? place_distance_km(*place, from) : -1.0;
-}
-
-/* Nearest first; those of unknown distance last; else in the configured order. */
-static bool is_nearer(double a_km, double b_km)
-{
-	if (a_km < 0 || b_km < 0)
-		return a_km >= 0;
-	return a_km < b_km;
-}
-
-static void order_regions(const struct geo_ranking *ranking, struct geo_place from,
-			  uint8_t *ret_order)
-{
-	double km[GEO_MAX_REGIONS];
-
-	for (size_t i = 0; i < ranking->n_places; i++) {
-		size_t at = i;
-		km[i] = distance_km(ranking, i, from);
-		for (; at > 0 && is_nearer(km[i], km[ret_order[at - 1]]); at--)
-			ret_order[at] = ret_order[at - 1];
-		ret_order[at] = (uint8_t)i;
-	}
-}
 
 static int keep_order(struct geo_ranking *ranking, const uint8_t *regions)
 {
@@ -119,7 +94,9 @@ static int on_record(const struct geo_record *record, void *arg, uint32_t *ret_v
 		*ret_value = PREFIX_TREE_NONE;
 		return 0;
 	}
-	order_regions(ranking, place, regions);
+	double km[GEO_MAX_REGIONS];
+	place_distances_km(place, ranking->places, ranking->n_places, km);
+	place_order(km, ranking->n_places, regions);
 	TABLE_FIND(ranking->by_bytes, span_of(regions, ranking->n_places), found);
 	if (found) {
 		*ret_value = found->index;
@@ -140,8 +117,11 @@ static void forget_orders(struct geo_ranking *ranking)
 
 static int build(struct geo_ranking *ranking, const struct geo_conf *conf)
 {
-	const char *why = "out of memory";
+	const char *why = "it is damaged";
 
+	ranking->stamp = hash_file_stamp(conf->database, 0);
+	for (size_t i = 0; conf->country_path && conf->country_path[i]; i++)
+		ranking->stamp = hash_fixed(span_str(conf->country_path[i]), ranking->stamp);
 	int r = geo_db_open(conf->database, conf->country_path, &ranking->db, &why);
 	if (r == 0)
 		r = geo_db_fold(ranking->db, true, on_record, ranking, &ranking->v4);
@@ -150,7 +130,7 @@ static int build(struct geo_ranking *ranking, const struct geo_conf *conf)
 	forget_orders(ranking);
 	if (r < 0) {
 		LOG_WARN("geo.unavailable", kv_str("file", conf->database), kv_str("reason", why),
-			 kv_err(r), kv_str("then", "regions are tried in the configured order"));
+			 kv_err(r), kv_str("then", "it is not used"));
 		return err_pass(r);
 	}
 	if (ranking->n_orders == 0) {
@@ -159,6 +139,11 @@ static int build(struct geo_ranking *ranking, const struct geo_conf *conf)
 			 kv_str("then", "check geography.country_path"));
 		return err_new(-EINVAL);
 	}
+	int64_t age_days = (time(NULL) - geo_db_made_s(ranking->db)) / DAY_S;
+	if (age_days > STALE_DAYS)
+		LOG_WARN("geo.stale", kv_str("file", conf->database),
+			 kv_uint("age_days", (uint64_t)age_days),
+			 kv_str("do", "get a newer one, and reload: networks move"));
 	LOG_INFO("geo.loaded", kv_str("file", conf->database),
 		 kv_uint("rankings", ranking->n_orders),
 		 kv_uint("nodes_v4", prefix_tree_n_nodes(ranking->v4)),
@@ -203,33 +188,20 @@ void geo_ranking_unref(struct geo_ranking *ranking)
 	OBJ_FREE(ranking);
 }
 
-size_t geo_ranking_n_regions(const struct geo_ranking *ranking)
+struct geo_folded geo_folded(const struct geo_ranking *ranking)
 {
-	return ranking->n_places;
-}
-
-struct geo_match geo_rank(const struct geo_ranking *ranking, const struct client_net *client)
-{
-	struct prefix_match found = client->is_v4
-					    ? prefix_tree_match(ranking->v4, client->key + 12, 32)
-					    : prefix_tree_match(ranking->v6, client->key, 128);
-	struct geo_match match = { .scope_bits = found.depth };
-
-	if (found.value != PREFIX_TREE_NONE)
-		match.order = ranking->orders + (size_t)found.value * ranking->n_places;
-	return match;
+	return (struct geo_folded){ ranking->v4, ranking->v6, ranking->orders, ranking->n_orders,
+				    ranking->stamp };
 }
 
 void geo_locate(const struct geo_ranking *ranking, const struct client_net *client,
 		struct geo_origin *ret_origin)
 {
-	const struct addr addr = addr_from_ip(
-		client->is_v4 ? span_of(client->key + 12, 4) : span_of(client->key, 16), 0);
+	const struct addr addr = addr_from_ip(client_net_ip(client), 0);
 	struct geo_record record = { 0 };
 
 	(void)geo_db_find(ranking->db, &addr, &record);
 	*ret_origin = (struct geo_origin){ .place = place_of(&record) };
 	memcpy(ret_origin->country, record.country, sizeof(record.country));
-	for (size_t i = 0; i < ranking->n_places; i++)
-		ret_origin->km[i] = distance_km(ranking, i, ret_origin->place);
+	place_distances_km(ret_origin->place, ranking->places, ranking->n_places, ret_origin->km);
 }

@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "core/net/prefix_tree.h"
 #include "gtm/geo/client_net.h"
 #include "gtm/geo/place.h"
 
@@ -30,18 +31,17 @@ int geo_ranking_new(const struct geo_conf *conf, const struct geo_place *places,
 		    struct geo_ranking **ret_ranking);
 struct geo_ranking *geo_ranking_ref(struct geo_ranking *ranking);
 void geo_ranking_unref(struct geo_ranking *ranking); /* NULL is fine */
-size_t geo_ranking_n_regions(const struct geo_ranking *ranking);
 
-struct geo_match {
-	const uint8_t
-		*order; /* region indexes, nearest first; NULL: nothing is known of this client */
-	uint8_t scope_bits; /* shortest prefix around the client inside which the order is one, in
-			     * the family's own counting */
+/* Borrowed from the ranking. */
+struct geo_folded {
+	const struct prefix_tree *v4, *v6; /* a leaf's value is the number of an order */
+	const uint8_t *orders;             /* of all regions' indexes each, the nearest first */
+	size_t n_orders;
+	uint64_t stamp; /* of the file, and how it was read */
 };
-/* One longest-prefix match; no allocation, no lock. */
-struct geo_match geo_rank(const struct geo_ranking *ranking, const struct client_net *client);
+struct geo_folded geo_folded(const struct geo_ranking *ranking);
 
-/* For people: what the database says of this client, and how far each region is. Opens the
+/* What the database says of this client, and how far each region is. Opens the
  * database. */
 struct geo_origin {
 	char country[3]; /* "" when the record has none */

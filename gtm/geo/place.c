@@ -52,3 +52,26 @@ double place_distance_km(struct geo_place a, struct geo_place b)
 
 	return 2 * earth_radius_km * asin(fmin(1.0, sqrt(h)));
 }
+
+void place_distances_km(struct geo_place from, const struct geo_place *places, size_t n,
+			double *ret_km)
+{
+	for (size_t i = 0; i < n; i++)
+		ret_km[i] = from.known && places[i].known ? place_distance_km(places[i], from) : -1;
+}
+
+static bool is_nearer(double a_km, double b_km)
+{
+	return a_km >= 0 && (b_km < 0 || a_km < b_km);
+}
+
+void place_order(const double *km, size_t n, uint8_t *ret_order)
+{
+	for (size_t i = 0; i < n; i++) {
+		size_t at = i;
+
+		for (; at > 0 && is_nearer(km[i], km[ret_order[at - 1]]); at--)
+			ret_order[at] = ret_order[at - 1];
+		ret_order[at] = (uint8_t)i;
+	}
+}

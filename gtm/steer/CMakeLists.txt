@@ -2,6 +2,7 @@ target_sources(gtm-lib PRIVATE
 	explain.c
 	hints.c
 	overrides.c
+	report.c
 	route.c
 	seal.c
 	steer.c

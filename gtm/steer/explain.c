@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * explain: a steering decision told step by step, and the table for /status. It walks the very
+ * explain: a steering decision told step by step. It walks the very
  * table that answers queries; the MMDB is opened for the numbers alone.
  */
 #include "core/obj.h"
@@ -9,7 +9,7 @@
 __attribute__((format(printf, 3, 4))) static void add_step(json_t *steps, const char *step,
 							   const char *fmt, ...)
 {
-	char text[512];
+	char text[2048];
 	va_list args;
 
 	va_start(args, fmt);
@@ -21,8 +21,7 @@ __attribute__((format(printf, 3, 4))) static void add_step(json_t *steps, const 
 static void explain_client(json_t *steps, const struct client_net *client,
 			   const struct geo_origin *origin)
 {
-	struct addr addr = addr_from_ip(
-		client->is_v4 ? span_of(client->key + 12, 4) : span_of(client->key, 16), 0);
+	struct addr addr = addr_from_ip(client_net_ip(client), 0);
 	unsigned bits = client->is_v4 ? client->bits - 96 : client->bits;
 	char text[ADDR_TEXT_MAX];
 
@@ -43,108 +42,126 @@ static const char *site_name(const struct steer_table *table, int site)
 	return site == table->everywhere ? "all regions" : table->conf->regions[site].name;
 }
 
-static void explain_route(json_t *steps, const struct steer_table *table, const char *why,
-			  const struct steer_route *route, const struct geo_origin *origin)
+static void explain_measured(json_t *steps, const struct ground *ground,
+			     const struct network *network, mono_t now)
 {
-	char text[512];
-	size_t used = 0;
+	static const char *const credits[] = {
+		[CREDIT_GOOD] = "that fits its place",
+		[CREDIT_DOUBTED] = "that is slow for its place",
+		[CREDIT_NONE] = "geography is not believed",
+	};
+	const struct prefix prefix = net_prefix(network->key);
+	char text[PREFIX_TEXT_MAX];
+	struct evidence evidence;
 
-	text[0] = '\0';
-	for (size_t i = 0; i < route->n && used + 1 < sizeof(text); i++) {
-		const char *name = site_name(table, route->order[i]);
-		double km =
-			route->order[i] < table->conf->n_regions ? origin->km[route->order[i]] : -1;
-		int n = km >= 0 && table->geo ? snprintf(text + used, sizeof(text) - used,
-							 "%s%s %.0f km", i ? ", " : "", name, km)
-					      : snprintf(text + used, sizeof(text) - used, "%s%s",
-							 i ? ", " : "", name);
-		used += n > 0 ? (size_t)n : 0;
+	network_evidence(network, ground, now, &evidence);
+	prefix_text(&prefix, text);
+	for (size_t i = 0; i < ground->n_regions; i++) {
+		const struct evidence_of *of = &evidence.of[i];
+
+		if (of->n_samples)
+			add_step(
+				steps, "latency",
+				"%s to %s: %.1f ms, give or take %.1f; %u samples%s, told %u s ago",
+				text, ground->names[i], of->rtt_ms, of->error_ms, of->n_samples,
+				evidence.measured & region_bit(i) ? "" : " (too few)", of->age_s);
 	}
-	add_step(steps, "rank", "%s: %s", why, text);
+	if (!evidence.measured)
+		return;
+	uint8_t candidate = evidence_candidate(ground, &evidence, ~(region_set)0);
+	add_step(steps, "latency", "%s; %s is worth a trial (%u so far today)",
+		 credits[evidence.credit],
+		 candidate == NO_REGION ? "no other region" : ground->names[candidate],
+		 network->n_trials);
+	if (!mono_before(now, network->challenged_at[NEAR_BY_ALL]))
+		add_step(steps, "latency",
+			 "an order with %s first has been better for %lld s of the %lld that it "
+			 "needs",
+			 ground->names[network->challenger[NEAR_BY_ALL]],
+			 (long long)(mono_diff_ms(now, network->challenged_at[NEAR_BY_ALL]) /
+				     MS_PER_S),
+			 (long long)(ground->conf->hold_ms / MS_PER_S));
 }
 
-static void explain_routes(json_t *steps, const struct steer_table *table, size_t name,
-			   const struct client_net *client, const struct geo_origin *origin)
+static const char *why_so(const struct steer_route *route, enum steer_policy policy,
+			  bool is_measured, bool is_located)
 {
+	static const char *const exceptions[] = {
+		[STEER_BY_OVERRIDE] = "an override says so",
+		[STEER_BY_PIN] = "a pin says so",
+		[STEER_BY_TRIAL] = "a trial, to learn how near that is",
+	};
 	static const char *const policies[] = {
 		[STEER_NEAREST] = "in the configured order",
+		[STEER_LATENCY] = "in the configured order",
 		[STEER_FAILOVER] = "the first that is up",
 		[STEER_WEIGHTED] = "by weight, for this client",
 		[STEER_ALL] = "of whatever region",
 	};
-	enum steer_policy policy = table->conf->names[name].policy;
-	struct steer_route route = steer_override_route(table, name, client);
 
-	if (route.n)
-		explain_route(steps, table, "an override says so", &route, origin);
-	route = steer_policy_route(table, name, client);
-	explain_route(steps, table,
-		      policy == STEER_NEAREST && origin->place.known && table->geo
-			      ? "by great circle"
-			      : policies[policy],
-		      &route, origin);
+	if (route->by != STEER_BY_POLICY)
+		return exceptions[route->by];
+	if (policy == STEER_NEAREST && is_located)
+		return is_measured ? "by measured latency, else by great circle"
+				   : "by great circle";
+	return is_measured ? "by measured latency" : policies[policy];
 }
 
-static void explain_sites(json_t *steps, const struct steer_table *table, size_t name_index)
+static void explain_order(json_t *steps, const struct steer_table *table, const char *why,
+			  struct span order, const struct geo_origin *origin)
 {
-	const struct steer_name_conf *conf = &table->conf->names[name_index];
-	const struct steer_row *row = &table->rows[name_index];
+	CLEANUP(buf_fini) struct buf text;
 
-	for (size_t i = 0; i < conf->n_regions; i++) {
-		const struct steer_site *site = &row->sites[conf->regions[i]];
-		const char *name = table->conf->regions[conf->regions[i]].name;
-		if (site->up && site->n_live)
-			add_step(steps, "health",
-				 "%s is up: it works for %u of %u live edges, %u%% of their "
-				 "capacity",
-				 name, site->n_works, site->n_live, site->share_pct);
-		else
-			add_step(steps, "health", "%s is %s: %s", name, site->up ? "up" : "down",
-				 site->why);
+	buf_init(&text, (size_t)STEER_MAX_REGIONS * 2 * VIEW_NAME_MAX);
+	for (size_t i = 0; i < order.len; i++) {
+		buf_printf(&text, "%s%s", i ? ", " : "", site_name(table, order.at[i]));
+		if (origin->place.known && order.at[i] != table->everywhere &&
+		    origin->km[order.at[i]] >= 0)
+			buf_printf(&text, " %.0f km", origin->km[order.at[i]]);
 	}
+	add_step(steps, "rank", "%s: %.*s", why, (int)text.len,
+		 text.len ? (const char *)text.at : "");
+}
+
+static void explain_standing(json_t *steps, const struct steer_region_conf *region,
+			     const struct standing *standing, const struct client_net *client)
+{
+	if (standing->why == finding_text(FINDING_WORKS))
+		add_step(steps, "health",
+			 "%s is up: it works for %u of %u live edges, %u%% of their capacity",
+			 region->name, standing->n_works, standing->n_live, standing->share_pct);
+	else
+		add_step(steps, "health", "%s is %s: %s", region->name,
+			 standing->is_up ? "up" : "down", standing->why);
+	if (standing->n_eyes)
+		add_step(steps, "outside", "%s answers %d of %u vantage points", region->name,
+			 standing->n_eyes - standing->n_failing, standing->n_eyes);
+	if (standing->is_up && standing->has_capacity)
+		add_step(steps, "room",
+			 "%s is %u%% full; %u%% was last expected for when resolvers have followed",
+			 region->name, standing->full_pct, standing->expected_pct);
+	if (standing->why_fewer)
+		add_step(steps, "room",
+			 "%s admits %.1f%% of its own clients and %.1f%% of others (%s); this one "
+			 "has drawn %.1f",
+			 region->name, standing->admits.own_permille / 10.0,
+			 standing->admits.guests_permille / 10.0, standing->why_fewer,
+			 steer_lot(steer_hash(client), region) / 10.0);
+}
+
+static void explain_sites(json_t *steps, const struct steer_table *table, size_t name,
+			  const struct client_net *client)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	const struct steer_row *row = &table->rows[name];
+
+	for (size_t i = 0; i < conf->n_regions; i++)
+		explain_standing(steps, &table->conf->regions[conf->regions[i]],
+				 &row->standings[conf->regions[i]], client);
+	if (table->course->is_cut_off)
+		add_step(steps, "fail-static", "most regions are not heard: as they last were");
 	if (row->fail_open)
 		add_step(steps, "fail-open", "no region is up: as if all were");
-}
-
-static json_t *answer_json(const struct steer_table *table, const struct steer_row *row,
-			   enum steer_family family, int region, const struct client_net *client)
-{
-	json_t *addresses = json_array();
-
-	if (region >= 0) {
-		const struct steer_site_family *site = &row->sites[region].families[family];
-		for (size_t i = 0; i < site->n_picks; i++) {
-			const uint16_t *picks =
-				site->buckets + steer_bucket(client) * site->n_picks;
-			const struct steer_edge *edge = &site->edges[picks[i]];
-			char text[ADDR_TEXT_MAX];
-			json_array_append_new(addresses, json_pack("{s:s, s:s}", "address",
-								   addr_ip_text(&edge->addr, text),
-								   "edge", edge->name));
-		}
-	}
-	return json_pack("{s:s?, s:o}", "region", site_name(table, region), "edges", addresses);
-}
-
-static void explain_edges(json_t *steps, json_t *answer, const char *family)
-{
-	size_t i;
-	json_t *edge;
-
-	json_array_foreach(json_object_get(answer, "edges"), i, edge)
-		add_step(steps, "edge", "%s %s: %s, by hash of the prefix, weighted by capacity",
-			 family, json_string_value(json_object_get(edge, "address")),
-			 json_string_value(json_object_get(edge, "edge")));
-}
-
-static json_t *plain_addresses(json_t *answer)
-{
-	json_t *addresses = json_array(), *edge;
-	size_t i;
-
-	json_array_foreach(json_object_get(answer, "edges"), i, edge)
-		json_array_append(addresses, json_object_get(edge, "address"));
-	return addresses;
 }
 
 static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *name)
@@ -161,63 +178,65 @@ static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *nam
 			 (int)name->ttl_s, "scope", 0);
 }
 
-json_t *steer_explain(const struct steer_table *table, size_t name_index,
-		      const struct client_net *client)
+/* `route`: that of the family which goes first. */
+static json_t *explain_answer(json_t *steps, const struct steer_table *table, size_t name,
+			      const struct client_net *client, const struct steer_route *route)
 {
-	const struct steer_name_conf *name = &table->conf->names[name_index];
-	const struct steer_row *row = &table->rows[name_index];
-	struct geo_origin origin = { 0 };
-	json_t *steps = json_array(), *answer;
-	uint8_t scope_bits;
+	json_t *addresses = json_array();
+	char text[ADDR_TEXT_MAX];
 
-	if (table->geo)
-		geo_locate(table->geo, client, &origin);
-	explain_client(steps, client, &origin);
-	if (!row->known) {
-		answer = explain_fallback(steps, name);
-	} else {
-		explain_routes(steps, table, name_index, client, &origin);
-		explain_sites(steps, table, name_index);
-		int region_v6 = steer_region(table, name_index, STEER_AAAA, client, &scope_bits);
-		int region = steer_region(table, name_index, STEER_A, client, &scope_bits);
-		CLEANUP(json_drop) json_t *v4 = answer_json(table, row, STEER_A, region, client);
-		CLEANUP(json_drop)
-		json_t *v6 = answer_json(table, row, STEER_AAAA, region_v6, client);
-		explain_edges(steps, v4, "A");
-		explain_edges(steps, v6, "AAAA");
-		json_t *addresses = plain_addresses(v4), *more = plain_addresses(v6);
-		json_array_extend(addresses, more);
-		json_decref(more);
-		json_t *chosen = json_incref(json_object_get(region >= 0 ? v4 : v6, "region"));
-		answer = json_pack("{s:o, s:o, s:i, s:i}", "region", chosen, "addresses", addresses,
-				   "ttl_s", (int)row->ttl_s, "scope", (int)scope_bits);
+	for (enum steer_family family = STEER_A; family <= STEER_AAAA; family++) {
+		int region = steer_route(table, name, family, client).region;
+		const struct steer_site_family *site =
+			region < 0 ? NULL : &table->rows[name].sites[region].families[family];
+
+		for (size_t i = 0; site && i < site->n_picks; i++) {
+			const struct steer_edge *edge =
+				&site->edges[site->buckets[steer_bucket(client) * site->n_picks +
+							   i]];
+
+			json_array_append_new(addresses,
+					      json_string(addr_ip_text(&edge->addr, text)));
+			add_step(steps, "edge",
+				 "%s %s: %s, by hash of the prefix, weighted by capacity",
+				 family == STEER_A ? "A" : "AAAA", text, edge->name);
+		}
 	}
-	return json_pack("{s:s, s:s, s:o, s:o}", "name", name->name, "service", name->service,
-			 "steps", steps, "answer", answer);
+	return json_pack("{s:s?, s:o, s:i, s:i}", "region", site_name(table, route->region),
+			 "addresses", addresses, "ttl_s", (int)table->rows[name].ttl_s, "scope",
+			 (int)route->scope_bits);
 }
 
-json_t *steer_to_json(const struct steer_table *table)
+json_t *steer_explain(const struct steer_table *table, size_t name, const struct client_net *client,
+		      const struct survey *survey, mono_t now)
 {
-	json_t *names = json_array();
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	const struct ground *ground = table->conf->ground;
+	const struct steer_row *row = &table->rows[name];
+	const struct network *network = survey && steer_is_by_distance(conf)
+						? survey_find(survey, ground, client_net_ip(client))
+						: NULL;
+	struct geo_origin origin = { 0 };
+	json_t *steps = json_array(), *answer;
 
-	for (size_t n = 0; n < table->conf->n_names; n++) {
-		const struct steer_row *row = &table->rows[n];
-		json_t *regions = json_array();
-		for (size_t i = 0; i < table->conf->n_regions; i++) {
-			const struct steer_site *site = &row->sites[i];
-			json_array_append_new(regions,
-					      json_pack("{s:s, s:b, s:s, s:i, s:i, s:i, s:i}",
-							"region", table->conf->regions[i].name,
-							"up", site->up, "why", site->why,
-							"live_edges", site->n_live, "working_edges",
-							site->n_works, "share_pct", site->share_pct,
-							"refused_addresses", site->n_refused));
-		}
-		json_array_append_new(names,
-				      json_pack("{s:s, s:s, s:b, s:b, s:o}", "name",
-						table->conf->names[n].name, "service",
-						table->conf->names[n].service, "known", row->known,
-						"fail_open", row->fail_open, "regions", regions));
+	if (ground->geo)
+		geo_locate(ground->geo, client, &origin);
+	explain_client(steps, client, &origin);
+	if (network)
+		explain_measured(steps, ground, network, now);
+	if (row->known) {
+		const struct steer_route route = steer_route(
+			table, name, steer_has_family(table, row, STEER_A) ? STEER_A : STEER_AAAA,
+			client);
+
+		explain_order(steps, table,
+			      why_so(&route, conf->policy, network, origin.place.known),
+			      route.order, &origin);
+		explain_sites(steps, table, name, client);
+		answer = explain_answer(steps, table, name, client, &route);
+	} else {
+		answer = explain_fallback(steps, conf);
 	}
-	return names;
+	return json_pack("{s:s, s:s, s:o, s:o}", "name", conf->name, "service", conf->service,
+			 "steps", steps, "answer", answer);
 }

@@ -1,79 +1,152 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * route: which regions a client tries, by the name's policy and its overrides, and the first that
- * can answer. A region that is down has no edges in the table, nor has one that is not for the
- * name.
+ * route: which region a client gets: by the name's overrides, a pin, a trial, or else the first in
+ * the policy's order that admits it. A region that is down has no edges in the table, nor has one
+ * that is not for the name.
  */
+#include "core/hash.h"
 #include "core/obj.h"
 #include "gtm/steer/table.h"
 
-enum { PREFIX_BITS_V4 = 24, PREFIX_BITS_V6 = 56 }; /* clients of one bucket: steer_bucket() */
+enum { PREFIX_BITS_V4 = 24, PREFIX_BITS_V6 = 56, MAPPED_BITS = 96 };
 
-struct steer_route steer_policy_route(const struct steer_table *table, size_t name,
-				      const struct client_net *client)
+struct asking {
+	const struct steer_table *table;
+	const struct steer_name_conf *name;
+	const struct steer_row *row;
+	enum steer_family family;
+	const struct client_net *client;
+};
+
+uint64_t steer_hash(const struct client_net *client)
 {
-	const struct steer_name_conf *conf = &table->conf->names[name];
-	const struct steer_row *row = &table->rows[name];
+	uint8_t key[16] = { 0 };
 
-	switch (conf->policy) {
+	memcpy(key, client->key,
+	       (client->is_v4 ? MAPPED_BITS + PREFIX_BITS_V4 : PREFIX_BITS_V6) / 8);
+	return hash_fixed(span_of(key, sizeof(key)), 0);
+}
+
+/* Another at each region: else whom one has turned away, all would. */
+unsigned steer_lot(uint64_t client_hash, const struct steer_region_conf *region)
+{
+	return (unsigned)((client_hash * (region->name_hash | 1) >> 32) * ALL_PERMILLE >> 32);
+}
+
+static uint64_t hash_client(const struct asking *asking, struct steer_route *route)
+{
+	uint8_t bits = asking->client->is_v4 ? PREFIX_BITS_V4 : PREFIX_BITS_V6;
+
+	route->scope_bits = MAX(route->scope_bits, bits);
+	return steer_hash(asking->client);
+}
+
+static bool can_answer(const struct asking *asking, uint8_t region)
+{
+	return asking->row->sites[region].families[asking->family].n_edges > 0;
+}
+
+static bool take_first(const struct asking *asking, enum steer_by by, struct span order,
+		       struct steer_route *route)
+{
+	route->by = by;
+	route->order = order;
+	for (size_t i = 0; i < order.len; i++) {
+		if (can_answer(asking, order.at[i])) {
+			route->region = order.at[i];
+			return true;
+		}
+	}
+	return false;
+}
+
+/* As gtm/decide/flow.c expects it. */
+static void take_admitting(const struct asking *asking, struct span order,
+			   struct steer_route *route)
+{
+	const struct standing *standings = asking->row->standings;
+
+	if (!take_first(asking, STEER_BY_POLICY, order, route) || !asking->row->is_spilled)
+		return;
+	uint64_t hash = hash_client(asking, route);
+	bool is_guest = false;
+	for (size_t i = 0; i < order.len; i++) {
+		uint8_t region = order.at[i];
+		const struct admits *admits = &standings[region].admits;
+		unsigned permille = is_guest ? admits->guests_permille : admits->own_permille;
+
+		is_guest |= (asking->row->known & region_bit(region)) != 0;
+		if (!can_answer(asking, region))
+			continue;
+		bool is_admitted =
+			steer_lot(hash, &asking->table->conf->regions[region]) < permille;
+		if (is_admitted || admits->rest > standings[route->region].admits.rest)
+			route->region = region;
+		if (is_admitted)
+			return;
+	}
+}
+
+static void take_nearest(const struct asking *asking, enum near_way way, struct steer_route *route)
+{
+	const struct steer_conf *conf = asking->table->conf;
+	const struct near_match match =
+		near_map_match(asking->table->course->map, client_net_ip(asking->client));
+	const struct near_leaf *leaf = match.leaf;
+	const struct near_pin *pin = leaf->pin ? &conf->ground->pins[leaf->pin - 1] : NULL;
+
+	route->scope_bits = MAX(route->scope_bits, match.scope_bits);
+	if (pin && take_first(asking, STEER_BY_PIN, span_of(pin->regions, pin->n_regions), route))
+		return;
+	if (leaf->trial != NO_REGION && asking->name->explores &&
+	    asking->row->standings[leaf->trial].is_roomy &&
+	    take_first(asking, STEER_BY_TRIAL, span_of(&leaf->trial, 1), route))
+		return;
+	take_admitting(asking, span_of(leaf->orders + way * conf->n_regions, conf->n_regions),
+		       route);
+}
+
+static bool take_override(const struct asking *asking, struct steer_route *route)
+{
+	const struct steer_override *override =
+		steer_overrides_find(asking->name->overrides, asking->client, &route->scope_bits);
+
+	return override && take_first(asking, STEER_BY_OVERRIDE,
+				      span_of(override->regions, override->n_regions), route);
+}
+
+struct steer_route steer_route(const struct steer_table *table, size_t name,
+			       enum steer_family family, const struct client_net *client)
+{
+	const struct asking asking = { table, &table->conf->names[name], &table->rows[name], family,
+				       client };
+	struct steer_route route = { .region = -1 };
+	size_t n = asking.name->n_regions;
+
+	if (asking.name->overrides && take_override(&asking, &route))
+		return route;
+	switch (asking.name->policy) {
 	case STEER_NEAREST:
+		take_nearest(&asking, NEAR_BY_ALL, &route);
+		break;
+	case STEER_LATENCY:
+		take_nearest(&asking, NEAR_BY_LATENCY, &route);
 		break;
 	case STEER_FAILOVER:
-		return (struct steer_route){ conf->regions, conf->n_regions, 0 };
+		take_admitting(&asking, span_of(asking.name->regions, n), &route);
+		break;
 	case STEER_WEIGHTED:
-		return (struct steer_route){ row->orders + steer_bucket(client) * conf->n_regions,
-					     conf->n_regions,
-					     client->is_v4 ? PREFIX_BITS_V4 : PREFIX_BITS_V6 };
+		take_admitting(&asking,
+			       span_of(asking.row->orders +
+					       hash_client(&asking, &route) % STEER_BUCKETS * n,
+				       n),
+			       &route);
+		break;
 	case STEER_ALL:
-		return (struct steer_route){ &table->everywhere, 1, 0 };
-	}
-	struct geo_match match = { 0 };
-	if (table->geo)
-		match = geo_rank(table->geo, client);
-	return (struct steer_route){ match.order ? match.order : table->configured_order,
-				     table->conf->n_regions, match.scope_bits };
-}
-
-struct steer_route steer_override_route(const struct steer_table *table, size_t name,
-					const struct client_net *client)
-{
-	const struct steer_overrides *overrides = table->conf->names[name].overrides;
-	struct steer_route route = { 0 };
-
-	if (!overrides)
-		return route;
-	const struct steer_override *override =
-		steer_overrides_find(overrides, client, &route.scope_bits);
-	if (override) {
-		route.order = override->regions;
-		route.n = override->n_regions;
+		(void)take_first(&asking, STEER_BY_POLICY, span_of(&table->everywhere, 1), &route);
+		break;
 	}
 	return route;
-}
-
-static int first_of(const struct steer_row *row, enum steer_family family,
-		    const struct steer_route *route)
-{
-	for (size_t i = 0; i < route->n; i++) {
-		if (row->sites[route->order[i]].families[family].n_edges > 0)
-			return route->order[i];
-	}
-	return -1;
-}
-
-int steer_region(const struct steer_table *table, size_t name, enum steer_family family,
-		 const struct client_net *client, uint8_t *ret_scope_bits)
-{
-	const struct steer_row *row = &table->rows[name];
-	struct steer_route route = steer_override_route(table, name, client);
-	int region = first_of(row, family, &route);
-
-	*ret_scope_bits = route.scope_bits;
-	if (region >= 0)
-		return region;
-	route = steer_policy_route(table, name, client);
-	*ret_scope_bits = MAX(*ret_scope_bits, route.scope_bits);
-	return first_of(row, family, &route);
 }
 
 bool steer_has_family(const struct steer_table *table, const struct steer_row *row,

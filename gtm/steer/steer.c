@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steer: see the header. The hot path: match, walk, hash. A site that is down has no edges in the
- * table, so the walk asks one question of each region: has it an edge for this type? (When every
- * region is down, table.c has put all edges back: fail open.)
+ * steer: see the header. The hot path: match, walk, hash. route.c finds the region.
  *
  * The ECS scope speaks of the region's choice: inside it every client is sent to the same region.
  * Which edge of the region answers is a matter of balance, by the client's /24 or /56; a resolver
@@ -10,20 +8,8 @@
  */
 #include "gtm/steer/steer.h"
 
-#include "core/hash.h"
 #include "core/obj.h"
 #include "gtm/steer/table.h"
-
-enum { HASH_BITS_V4 = 96 + 24, HASH_BITS_V6 = 56 };
-
-unsigned steer_bucket(const struct client_net *client)
-{
-	uint8_t key[16] = { 0 };
-	size_t n_bytes = (client->is_v4 ? HASH_BITS_V4 : HASH_BITS_V6) / 8;
-
-	memcpy(key, client->key, n_bytes);
-	return (unsigned)(hash_fixed(span_of(key, sizeof(key)), 0) % STEER_BUCKETS);
-}
 
 static int choose_fallback(const struct steer_row *row, enum steer_family family,
 			   struct steer_answer *answer)
@@ -48,21 +34,21 @@ static int choose_hints(const struct steer_table *table, size_t name,
 {
 	const struct steer_row *row = &table->rows[name];
 	const struct steer_signed *record = &row->fallback_hints;
-	uint8_t scope_bits = 0;
 
 	if (!row->known && row->n_fallback[STEER_A] + row->n_fallback[STEER_AAAA] == 0)
 		return STEER_NOTHING;
-	if (row->known) {
-		answer->region = steer_region(table, name, STEER_A, client, &scope_bits);
-		if (answer->region < 0)
-			answer->region = steer_region(table, name, STEER_AAAA, client, &scope_bits);
-	}
+	struct steer_route route = { .region = -1 };
+	if (row->known)
+		route = steer_route(table, name,
+				    steer_has_family(table, row, STEER_A) ? STEER_A : STEER_AAAA,
+				    client);
+	answer->region = route.region;
 	if (answer->region >= 0) {
 		const struct steer_hints *hints = &row->sites[answer->region].hints;
 		record = &hints->records[hints->buckets[steer_bucket(client)]];
 	}
 	if (!client->from_ecs || client->source_bits > 0)
-		answer->scope_bits = scope_bits;
+		answer->scope_bits = route.scope_bits;
 	answer->images[answer->n_images++] = record->image;
 	answer->signatures = record->signatures;
 	return STEER_CHOSEN;
@@ -87,10 +73,10 @@ int steer_choose(const struct steer_table *table, size_t name, uint16_t type,
 	if (!row->known)
 		return choose_fallback(row, family, answer);
 
-	uint8_t scope_bits;
-	int region = steer_region(table, name, family, client, &scope_bits);
+	const struct steer_route route = steer_route(table, name, family, client);
+	int region = route.region;
 	if (!client->from_ecs || client->source_bits > 0)
-		answer->scope_bits = scope_bits;
+		answer->scope_bits = route.scope_bits;
 	if (region < 0)
 		return STEER_CHOSEN; /* nobody has an address of this family: NODATA */
 

@@ -2,75 +2,26 @@
  *
  * steer: which region, and there which edge, a client is sent to.
  *
- * A steer table is an immutable snapshot: it is built on the control thread from the configuration,
- * the geography and the cluster's view, whenever one of them changed, and handed to each worker. It
- * has the answers ready as wire images, so a choice is: one longest-prefix match for the ranking of
- * regions, a walk over it to the first that is up, a hash of the prefix for the edge inside.
+ * A steer table is an immutable snapshot: it is built on the control thread from each new course
+ * (gtm/decide), and handed to each worker. It has the answers ready as wire images, so a choice is:
+ * one longest-prefix match for the ranking of regions, a walk over it to the first that is up and
+ * admits the client, a hash of the prefix for the edge inside.
  */
 #pragma once
 
-#include "cluster/view.h"
 #include "core/json.h"
-#include "core/snapshot.h"
-#include "gtm/geo/client_net.h"
+#include "gtm/decide/course.h"
 #include "gtm/steer/overrides.h"
 #include "gtm/zone/zone.h"
 
-enum { STEER_MAX_ANSWERS = 8, STEER_MAX_REGIONS = 64 };
-
-/* What the configuration says (gtm_conf.c binds it). */
-struct steer_region_conf {
-	const char *name;
-	double latitude, longitude;
-	bool has_location;
-	const struct prefix *addresses; /* what an edge of that region may claim */
-	size_t n_addresses;
-	/* Of edges that are not in the cluster: always held to be up. */
-	const struct addr *static_addresses;
-	size_t n_static_addresses;
-};
-enum { STEER_MAX_ALPN = 64 };
-/* What its HTTPS record says, besides addresses (RFC 9460). */
-struct steer_https_conf {
-	struct span alpn; /* in wire form, at most STEER_MAX_ALPN bytes; empty: not said */
-	uint16_t port;    /* 0: not said */
-};
-
-enum steer_policy {
-	STEER_NEAREST,
-	STEER_FAILOVER, /* the first of `regions` that is up */
-	STEER_WEIGHTED, /* clients are shared out by `weights` */
-	STEER_ALL,      /* the edges of all regions together */
-};
-struct steer_name_conf {
-	const char *name;    /* "api.example.com" */
-	const char *service; /* as edges call it */
-	enum steer_policy policy;
-	const uint8_t *regions;  /* that it may be answered with, by index */
-	const uint32_t *weights; /* of each of these */
-	size_t n_regions;
-	const struct steer_overrides *overrides; /* NULL: none */
-	uint32_t ttl_s;
-	uint32_t failover_ttl_s; /* while one of its regions is down */
-	unsigned n_answers;
-	const struct steer_https_conf *https; /* NULL: the name has no such record by steering */
-	const struct addr *fallback;          /* before anything is known */
-	size_t n_fallback;
-};
-struct steer_conf { /* borrowed for as long as tables made from it live */
-	const struct steer_region_conf *regions; /* in the configured order */
-	size_t n_regions;
-	const struct steer_name_conf *names; /* index = what steer_choose() is given */
-	size_t n_names;
-};
-
-struct geo_ranking; /* gtm/geo/geo.h */
 struct steer_table;
 
-/* `geo` may be NULL: the configured order for all. `view` may be NULL: nothing known yet.
- * References are taken. Control thread. Errors: -ENOMEM. */
-int steer_table_new(const struct steer_conf *conf, struct geo_ranking *geo, struct view *view,
+/* A reference is taken. `before` only saves work, and may be NULL. Errors: -ENOMEM. */
+int steer_table_new(struct course *course, const struct steer_table *before,
 		    struct steer_table **ret_table);
+/* That of a GTM which has seen nothing but this view, or none (NULL). Errors: -ENOMEM. */
+int steer_table_first(const struct steer_conf *conf, struct view *view,
+		      struct steer_table **ret_table);
 struct snapshot *steer_table_snapshot(struct steer_table *table);
 
 /* Who signs what a table answers (DNSSEC). What is handed out lives as long as `keeper`. Errors of
@@ -113,9 +64,9 @@ int steer_choose(const struct steer_table *table, size_t name, uint16_t type,
 void steer_table_log_changes(const struct steer_table *old_table,
 			     const struct steer_table *new_table);
 
-/* The same choice, told step by step with its numbers, for `meridianctl explain`. Owned by the
- * caller. */
-json_t *steer_explain(const struct steer_table *table, size_t name,
-		      const struct client_net *client);
+/* The same choice, told step by step with its numbers, for `meridianctl explain`. `survey`: that
+ * its map was made from, or NULL. Owned by the caller. */
+json_t *steer_explain(const struct steer_table *table, size_t name, const struct client_net *client,
+		      const struct survey *survey, mono_t now);
 /* Regions and services as this GTM sees them, for /status. */
 json_t *steer_to_json(const struct steer_table *table);

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * table: builds a steer table from the configuration and the cluster's view. Control thread.
- *
- * Of each region and name it asks, in this order: which live edges have the service, how much of
- * their capacity says that it works, which of their addresses may this region have. If no region is
- * left, the same is asked again as if everything worked: an answer that may fail is better than
- * none.
+ * table: builds a steer table from a course: for each name and each region that is up, the
+ * addresses of its working edges that the region may have. If no region is up, the same as if
+ * everything worked: an answer that may fail is better than none.
  */
 #include "gtm/steer/table.h"
 
@@ -13,8 +10,8 @@
 
 #include "core/error.h"
 #include "core/hash.h"
-#include "core/log.h"
 #include "core/obj.h"
+#include "gtm/decide/pilot.h"
 
 /* ---- who may answer ------------------------------------------------------------------------ */
 
@@ -27,34 +24,19 @@ static bool is_allowed(const struct steer_region_conf *region, const struct addr
 	return false;
 }
 
-static bool is_here(const struct view_member *member, const struct steer_region_conf *region)
-{
-	return (member->roles & ROLE_EDGE) && strcmp(member->region, region->name) == 0;
-}
+/* Whose addresses are answered: each is tried when the one before has left nobody. */
+enum muster {
+	MUSTER_SERVING,
+	MUSTER_WILLING, /* all that were not taken out by an operator */
+	MUSTER_ALL,
+};
 
-static bool is_live(const struct view_member *member)
-{
-	return member_is_live(member->state) && !member->draining;
-}
-
-static bool works(const struct view_service *service)
-{
-	return service->health == HEALTH_UP || service->health == HEALTH_DEGRADED;
-}
-
-static uint32_t weight_of(const struct view_member *member)
-{
-	return member->capacity_rps ? member->capacity_rps : 1;
-}
-
-/* Which members' addresses are used: those for whom it works; or, to fail open, all that were not
- * taken out by an operator. */
 static bool is_usable(const struct view_member *member, const struct view_service *service,
-		      bool fail_open)
+		      enum muster muster)
 {
-	if (fail_open)
-		return !member->draining && member->state != MEMBER_LEFT;
-	return is_live(member) && works(service);
+	if (muster == MUSTER_SERVING)
+		return signs_serves(member, service);
+	return member->state != MEMBER_LEFT && (muster == MUSTER_ALL || !member->draining);
 }
 
 /* ---- one site ------------------------------------------------------------------------------ */
@@ -83,7 +65,7 @@ static int add_member(struct steer_site *site, const struct steer_region_conf *r
 {
 	struct steer_edge edge = {
 		.name = member->name,
-		.weight = weight_of(member),
+		.weight = signs_weight(member),
 		.id_hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), 0),
 	};
 
@@ -118,56 +100,33 @@ static int add_static(struct steer_site *site, const struct steer_region_conf *r
 	return 0;
 }
 
-/* What the live edges of a region say of the service, by capacity. */
-static void judge(struct steer_site *site, const struct view *view,
-		  const struct steer_region_conf *region, const char *service_name)
+static int fill(struct steer_table *table, size_t name, uint8_t region, enum muster muster)
 {
-	uint64_t live = 0, working = 0;
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	struct steer_row *row = &table->rows[name];
+	struct steer_site *site =
+		&row->sites[conf->policy == STEER_ALL ? table->everywhere : region];
+	const struct standing *standing = &row->standings[region];
+	const struct course_crews *crews = &table->course->crews[region];
+	const struct crew *crew = standing->is_as_it_was ? crews->whole : crews->now;
 
-	for (size_t i = 0; view && i < view->n_members; i++) {
-		const struct view_member *member = &view->members[i];
-		if (!is_here(member, region))
-			continue;
-		const struct view_service *service = view_service_by_name(member, service_name);
-		site->known |= service != NULL;
-		if (!service || !is_live(member))
-			continue;
-		site->n_live++;
-		live += weight_of(member);
-		if (works(service)) {
-			site->n_works++;
-			working += weight_of(member);
-		}
-	}
-	if (live)
-		site->share_pct = (uint8_t)(working * 100 / live);
-	site->up = live && site->share_pct >= STEER_UP_SHARE_PCT;
-	site->why = site->up       ? "up"
-		    : !site->known ? "no edge has named the service"
-		    : !live        ? "no live edge"
-				   : "its edges say it does not work";
-	if (region->n_static_addresses > 0 && !site->up) {
-		site->up = site->known = true;
-		site->why = "static addresses";
-	}
-}
+	if (muster == MUSTER_SERVING ? !standing->is_up
+				     : muster == MUSTER_WILLING && standing->is_out)
+		return 0;
+	site->n_refused = conf->policy == STEER_ALL ? site->n_refused : 0;
+	for (size_t i = 0; i < crew->n; i++) {
+		const struct view_service *service =
+			view_service_by_name(crew->edges[i], conf->service);
 
-static int fill(struct steer_site *site, const struct view *view,
-		const struct steer_region_conf *region, const char *service_name,
-		const struct steer_row *row)
-{
-	for (size_t i = 0; view && i < view->n_members; i++) {
-		const struct view_member *member = &view->members[i];
-		if (!is_here(member, region))
+		if (!service ||
+		    !is_usable(crew->edges[i], service,
+			       standing->is_forced ? MAX(muster, MUSTER_WILLING) : muster))
 			continue;
-		const struct view_service *service = view_service_by_name(member, service_name);
-		if (!service || !is_usable(member, service, row->fail_open))
-			continue;
-		int r = add_member(site, region, member, row->ttl_s);
+		int r = add_member(site, &table->conf->regions[region], crew->edges[i], row->ttl_s);
 		if (r < 0)
 			return err_pass(r);
 	}
-	return err_pass(add_static(site, region, row->ttl_s));
+	return err_pass(add_static(site, &table->conf->regions[region], row->ttl_s));
 }
 
 /* ---- which edge comes first in a bucket ---------------------------------------------------- */
@@ -213,7 +172,8 @@ static bool draws_alike(const struct steer_site_family *a, const struct steer_si
 	return alike;
 }
 
-/* `before`: the same site of the name before, or NULL. Mostly it has the same edges. */
+/* `before`: the same site in the table before, or of the name before; or NULL. Mostly it has the
+ * same edges. */
 static int make_buckets(struct steer_site_family *family, unsigned n_answers,
 			const struct steer_site_family *before)
 {
@@ -228,7 +188,7 @@ static int make_buckets(struct steer_site_family *family, unsigned n_answers,
 		       STEER_BUCKETS * family->n_picks * sizeof(*family->buckets));
 		return 0;
 	}
-	for (unsigned i = 0; i < STEER_BUCKETS; i++)
+	for (unsigned i = 0; family->n_edges > 1 && i < STEER_BUCKETS; i++)
 		fill_bucket(family, i);
 	return 0;
 }
@@ -242,8 +202,8 @@ static void fill_order(const struct steer_conf *conf, const struct steer_name_co
 	double scores[STEER_MAX_REGIONS];
 
 	for (size_t i = 0; i < name->n_regions; i++) {
-		const char *region = conf->regions[name->regions[i]].name;
-		double mine = score(name->weights[i], hash_fixed(span_str(region), 0), bucket);
+		double mine =
+			score(name->weights[i], conf->regions[name->regions[i]].name_hash, bucket);
 		size_t at = i;
 		for (; at > 0 && scores[at - 1] < mine; at--) {
 			scores[at] = scores[at - 1];
@@ -284,61 +244,69 @@ static int make_fallback(struct steer_row *row, const struct steer_name_conf *na
 	return 0;
 }
 
-/* Each region has a site of its own, but where all answer together. */
-static int fill_sites(struct steer_table *table, struct steer_row *row,
-		      const struct steer_name_conf *name)
+static bool is_empty(const struct steer_table *table, const struct steer_row *row)
 {
+	return !steer_has_family(table, row, STEER_A) && !steer_has_family(table, row, STEER_AAAA);
+}
+
+/* Each region has a site of its own, but where all answer together. */
+static int fill_sites(struct steer_table *table, size_t name, const struct steer_row *before)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	struct steer_row *row = &table->rows[name];
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < name->n_regions; i++) {
-		uint8_t region = name->regions[i];
-		if (row->sites[region].up || row->fail_open)
-			r = fill(
-				&row->sites[name->policy == STEER_ALL ? table->everywhere : region],
-				table->view, &table->conf->regions[region], name->service, row);
+	for (enum muster muster = 0; row->known && muster <= MUSTER_ALL && is_empty(table, row);
+	     muster++) {
+		row->fail_open = muster > MUSTER_SERVING;
+		for (size_t i = 0; r == 0 && i < conf->n_regions; i++)
+			r = fill(table, name, conf->regions[i], muster);
 	}
+	row->is_spilled &= !row->fail_open;
 	for (size_t i = 0; r == 0 && i < (table->conf->n_regions + 1) * STEER_N_FAMILIES; i++) {
 		size_t site = i / STEER_N_FAMILIES, family = i % STEER_N_FAMILIES;
 
-		r = make_buckets(&row->sites[site].families[family], name->n_answers,
-				 row > table->rows ? &row[-1].sites[site].families[family] : NULL);
+		r = make_buckets(&row->sites[site].families[family], conf->n_answers,
+				 before ? &before->sites[site].families[family] : NULL);
 	}
 	return err_pass(r);
 }
 
-/* While one of its regions is down, clients shall not keep for long what they were told. */
-static void judge_all(const struct steer_table *table, struct steer_row *row,
-		      const struct steer_name_conf *name)
+static void sum_up(const struct steer_table *table, struct steer_row *row,
+		   const struct steer_name_conf *name)
 {
-	bool any_up = false, any_down = false;
+	bool any_down = false;
 
-	for (size_t i = 0; i < table->conf->n_regions; i++)
-		row->sites[i].why = "it is not for this name";
+	row->standings =
+		course_standings(table->course, steer_conf_service(table->conf, name->service));
 	for (size_t i = 0; i < name->n_regions; i++) {
-		struct steer_site *site = &row->sites[name->regions[i]];
-		judge(site, table->view, &table->conf->regions[name->regions[i]], name->service);
-		any_up |= site->up;
-		any_down |= site->known && !site->up;
-		row->known |= site->known;
+		const struct standing *standing = &row->standings[name->regions[i]];
+
+		if (standing->finding == FINDING_UNKNOWN)
+			continue;
+		row->known |= region_bit(name->regions[i]);
+		row->is_spilled |= standing->why_fewer != NULL;
+		any_down |= !standing->is_up;
 	}
-	row->fail_open = row->known && !any_up;
-	row->ttl_s = any_down ? MIN(name->ttl_s, name->failover_ttl_s) : name->ttl_s;
+	row->ttl_s = steer_name_ttl_s(name, any_down || table->course->is_cut_off);
 }
 
-static int make_row(struct steer_table *table, struct steer_row *row,
-		    const struct steer_name_conf *name)
+static int make_row(struct steer_table *table, size_t index, const struct steer_row *before)
 {
+	const struct steer_name_conf *name = &table->conf->names[index];
+	struct steer_row *row = &table->rows[index];
+
 	row->sites = calloc(table->conf->n_regions + 1, sizeof(*row->sites));
 	if (!row->sites)
 		return err_new(-ENOMEM);
-	judge_all(table, row, name);
+	sum_up(table, row, name);
 	int r = make_fallback(row, name);
 	if (r == 0)
 		r = make_orders(table->conf, name, row);
 	if (r == 0)
-		r = fill_sites(table, row, name);
+		r = fill_sites(table, index, before);
 	if (r == 0)
-		r = steer_hints_make(table, (size_t)(row - table->rows));
+		r = steer_hints_make(table, index);
 	return err_pass(r);
 }
 
@@ -371,27 +339,24 @@ static void free_table(struct snapshot *snapshot)
 	for (size_t i = 0; table->rows && i < table->conf->n_names; i++)
 		free_row(&table->rows[i], table->conf->n_regions);
 	free(table->rows);
-	geo_ranking_unref(table->geo);
-	view_unref(table->view);
+	snapshot_unref(&table->course->snapshot);
 	snapshot_unref(table->keeper);
 	OBJ_FREE(table);
 }
 
-int steer_table_new(const struct steer_conf *conf, struct geo_ranking *geo, struct view *view,
+int steer_table_new(struct course *course, const struct steer_table *before,
 		    struct steer_table **ret_table)
 {
-	MUST(conf->n_regions <= STEER_MAX_REGIONS);
-	MUST(!geo || geo_ranking_n_regions(geo) == conf->n_regions);
+	const struct steer_conf *conf = course->conf;
+	const struct steer_row *like = before && before->conf == conf ? before->rows : NULL;
 	struct steer_table *table = OBJ_NEW(struct steer_table, STEER_TABLE_KIND);
 	if (!table)
 		return err_new(-ENOMEM);
 
 	snapshot_init(&table->snapshot, free_table);
 	table->conf = conf;
-	table->geo = geo ? geo_ranking_ref(geo) : NULL;
-	table->view = view ? view_ref(view) : NULL;
-	for (size_t i = 0; i < conf->n_regions; i++)
-		table->configured_order[i] = (uint8_t)i;
+	table->course = course;
+	snapshot_ref(&course->snapshot);
 	table->everywhere = (uint8_t)conf->n_regions;
 
 	int r = 0;
@@ -399,7 +364,7 @@ int steer_table_new(const struct steer_conf *conf, struct geo_ranking *geo, stru
 	if (!table->rows)
 		r = err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < conf->n_names; i++)
-		r = make_row(table, &table->rows[i], &conf->names[i]);
+		r = make_row(table, i, i > 0 ? &table->rows[i - 1] : like);
 	if (r < 0) {
 		snapshot_unref(&table->snapshot);
 		return err_pass(r);
@@ -408,52 +373,22 @@ int steer_table_new(const struct steer_conf *conf, struct geo_ranking *geo, stru
 	return 0;
 }
 
+int steer_table_first(const struct steer_conf *conf, struct view *view,
+		      struct steer_table **ret_table)
+{
+	const struct moment any = { MONO_ZERO, 0 };
+	struct pilot *pilot = NULL;
+	int r = pilot_new(conf, NULL, any, &pilot);
+
+	if (r == 0)
+		r = pilot_step(pilot, view, any);
+	if (r >= 0)
+		r = steer_table_new(pilot_course(pilot), NULL, ret_table);
+	pilot_free(pilot);
+	return err_pass(r);
+}
+
 struct snapshot *steer_table_snapshot(struct steer_table *table)
 {
 	return &table->snapshot;
-}
-
-/* ---- what changed -------------------------------------------------------------------------- */
-
-static void log_site(const struct steer_table *table, size_t name, size_t region,
-		     const struct steer_site *old_site, const struct steer_site *new_site)
-{
-	const char *name_text = table->conf->names[name].name;
-	const char *region_text = table->conf->regions[region].name;
-
-	if (new_site->up && !(old_site && old_site->up))
-		LOG_INFO("steer.region_up", kv_str("name", name_text),
-			 kv_str("region", region_text), kv_uint("edges", new_site->n_works),
-			 kv_uint("share_pct", new_site->share_pct));
-	if (!new_site->up && old_site && old_site->up)
-		LOG_WARN("steer.region_down", kv_str("name", name_text),
-			 kv_str("region", region_text), kv_str("reason", new_site->why),
-			 kv_uint("live_edges", new_site->n_live),
-			 kv_uint("share_pct", new_site->share_pct));
-	if (new_site->n_refused > 0 && !(old_site && old_site->n_refused >= new_site->n_refused))
-		LOG_WARN("steer.address_refused", kv_str("name", name_text),
-			 kv_str("region", region_text), kv_uint("addresses", new_site->n_refused),
-			 kv_str("then", "see regions[].addresses: an edge claims what its region "
-					"may not have"));
-}
-
-void steer_table_log_changes(const struct steer_table *old_table,
-			     const struct steer_table *new_table)
-{
-	bool comparable = old_table && old_table->conf == new_table->conf;
-
-	for (size_t n = 0; n < new_table->conf->n_names; n++) {
-		const struct steer_row *new_row = &new_table->rows[n];
-		const struct steer_row *old_row = comparable ? &old_table->rows[n] : NULL;
-		for (size_t i = 0; i < new_table->conf->n_regions; i++)
-			log_site(new_table, n, i, old_row ? &old_row->sites[i] : NULL,
-				 &new_row->sites[i]);
-		if (new_row->fail_open && !(old_row && old_row->fail_open))
-			LOG_ERROR(
-				"steer.fail_open", kv_str("name", new_table->conf->names[n].name),
-				kv_str("then", "no region is up: clients are sent as if all were"));
-		if (!new_row->fail_open && old_row && old_row->fail_open)
-			LOG_INFO("steer.fail_open_ended",
-				 kv_str("name", new_table->conf->names[n].name));
-	}
 }

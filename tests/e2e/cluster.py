@@ -187,6 +187,7 @@ class Cluster:
                  "addresses": [f"127.{self.octet}.{number}.0/24"]}
                 for number, region in enumerate(self.regions, 1)],
             "geography": {"database": str(ROOT / "deploy/geo/country.mmdb")},
+            "steering": {"health": {"return_after": "0s", "slow_start": "0s", "flap_half_life": "0s"}},
         })
         gtm = Program(name, "meridian-gtm", config, self.folder)
         self.gtms[name] = gtm

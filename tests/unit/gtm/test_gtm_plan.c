@@ -10,6 +10,8 @@
 
 #include <cmocka.h>
 
+#include "gtm/decide/pilot.h"
+
 /* `other`: the name of a second zone with the same file; NULL: there is none. */
 static int read_plan_of_two(const char *zone, const char *other,
 			    const struct gtm_plan_served *served, struct buf *errors,
@@ -64,7 +66,11 @@ static void a_right_file_is_a_plan_and_a_world(void **state)
 	assert_int_equal(plan->steering.conf.n_names, 1);
 	assert_int_equal(plan->steering.conf.names[0].n_fallback, 1);
 	assert_int_equal(plan->steering.conf.names[0].ttl_s, 30);
-	assert_int_equal(gtm_world_new(plan, NULL, &world), 0);
+	struct pilot *pilot;
+	assert_int_equal(pilot_new(&plan->steering.conf, NULL, (struct moment){ 0 }, &pilot), 0);
+	assert_int_equal(pilot_step(pilot, NULL, (struct moment){ 0 }), PILOT_NEW_COURSE);
+	assert_int_equal(gtm_world_new(plan, pilot_course(pilot), NULL, &world), 0);
+	pilot_free(pilot);
 	gtm_plan_unref(plan);
 	gtm_world_unref(world);
 	buf_fini(&errors);

@@ -36,6 +36,24 @@ static struct client_net client(const char *text)
 	return client_net_of_addr(&addr);
 }
 
+struct geo_match {
+	const uint8_t *order;
+	uint8_t scope_bits;
+};
+
+static struct geo_match geo_rank(const struct geo_ranking *ranking, const struct client_net *net)
+{
+	const struct geo_folded folded = geo_folded(ranking);
+	const struct span ip = client_net_ip(net);
+	const struct prefix_match found =
+		prefix_tree_match(net->is_v4 ? folded.v4 : folded.v6, ip.at, (unsigned)ip.len * 8);
+
+	return (struct geo_match){ found.value == PREFIX_TREE_NONE
+					   ? NULL
+					   : folded.orders + found.value * 3,
+				   found.depth };
+}
+
 static void clients_of_three_continents_are_ranked_nearest_first(void **state)
 {
 	static const struct {

@@ -112,9 +112,6 @@ struct stage *stage_new(void)
 	for (size_t i = 0; i < 2; i++)
 		stage->regions[i] = (struct steer_region_conf){
 			.name = i ? "us" : "eu",
-			.latitude = places[i].latitude,
-			.longitude = places[i].longitude,
-			.has_location = true,
 			.static_addresses = &stage->sites[i],
 			.n_static_addresses = 1,
 		};
@@ -126,9 +123,21 @@ struct stage *stage_new(void)
 							    .ttl_s = 30,
 							    .failover_ttl_s = 30,
 							    .n_answers = 1 };
-	stage->conf = (struct steer_conf){ stage->regions, 2, stage->names, 2 };
+	void *rules;
+	MUST(conf_read_text(SPAN_LIT("{}"), "rules", &steer_rules_section, &stage->file, &rules) ==
+	     0);
+	stage->conf =
+		(struct steer_conf){ stage->regions,          2, stage->names, 2, .rules = rules,
+				     .ground = &stage->ground };
 	MUST(geo_ranking_new(&geo, places, 2, &stage->geo) == 0);
-	MUST(steer_table_new(&stage->conf, stage->geo, NULL, &stage->steer) == 0);
+	stage->ground = (struct ground){ &stage->conf.rules->latency,
+					 { "eu", "us" },
+					 { places[0], places[1] },
+					 2,
+					 .geo = stage->geo };
+	MUST(ground_lay(&stage->ground) == 0 &&
+	     steer_conf_gather_services(stage->file, &stage->conf) == 0);
+	MUST(steer_table_first(&stage->conf, NULL, &stage->steer) == 0);
 	MUST(zone_set_new(&stage->zones) == 0);
 	stage->zone = stage_zone("example.test", zone_text, steered, 2);
 	MUST(zone_set_add(stage->zones, stage->zone) == 0);
@@ -175,6 +184,8 @@ void stage_free(struct stage *stage)
 	loop_free(stage->loop);
 	snapshot_unref(steer_table_snapshot(stage->steer));
 	snapshot_unref(zone_set_snapshot(stage->zones));
+	ground_fini(&stage->ground);
+	conf_free(stage->file);
 	geo_ranking_unref(stage->geo);
 	free(stage);
 }

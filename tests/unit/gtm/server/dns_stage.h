@@ -16,6 +16,8 @@ struct stage {
 	struct zone_set *zones;
 	struct zone *zone; /* the one in it */
 	struct steer_table *steer;
+	struct conf *file;
+	struct ground ground;
 	struct geo_ranking *geo;
 	struct addr sites[2];
 	struct steer_region_conf regions[2];

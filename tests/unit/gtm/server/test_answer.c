@@ -228,7 +228,7 @@ static void a_name_with_nothing_known_is_servfail_and_says_why(void **state)
 
 	for (size_t i = 0; i < 2; i++)
 		stage->regions[i].n_static_addresses = 0;
-	assert_int_equal(steer_table_new(&stage->conf, stage->geo, NULL, &steer), 0);
+	assert_int_equal(steer_table_first(&stage->conf, NULL, &steer), 0);
 	stage->serving.steer = steer;
 	stage_ask(stage, &(struct ask){ .name = "dark.geo.example.test", .type = 1, .edns = true },
 		  &reply);

@@ -11,7 +11,7 @@
 static char *explain(struct world *w, const char *ip)
 {
 	struct client_net net = world_client(ip);
-	CLEANUP(json_drop) json_t *json = steer_explain(w->table, 0, &net);
+	CLEANUP(json_drop) json_t *json = steer_explain(w->table, 0, &net, NULL, MONO_ZERO);
 
 	assert_non_null(json);
 	return json_dumps(json, JSON_COMPACT);

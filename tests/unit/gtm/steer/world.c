@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "core/hash.h"
 #include "core/obj.h"
 
 static const struct {
@@ -36,20 +37,20 @@ struct world *world_new(void)
 	struct world *w = calloc(1, sizeof(*w));
 	static const uint8_t every[] = { 0, 1, 2 };
 	static const uint32_t alike[] = { 1, 1, 1 };
-	struct geo_place where[3];
+	void *rules;
 
 	MUST(w);
 	for (size_t i = 0; i < 3; i++) {
 		MUST(prefix_parse(span_str(places[i].allowed), &w->allowed[i]));
 		w->regions[i] = (struct steer_region_conf){
 			.name = places[i].name,
-			.latitude = places[i].latitude,
-			.longitude = places[i].longitude,
-			.has_location = true,
+			.name_hash = hash_fixed(span_str(places[i].name), 0),
 			.addresses = &w->allowed[i],
 			.n_addresses = 1,
 		};
-		where[i] = (struct geo_place){ places[i].latitude, places[i].longitude, true };
+		w->ground.names[i] = places[i].name;
+		w->ground.places[i] =
+			(struct geo_place){ places[i].latitude, places[i].longitude, true };
 	}
 	w->name = (struct steer_name_conf){ .name = "www.meridian.example",
 					    .service = "web",
@@ -59,9 +60,16 @@ struct world *world_new(void)
 					    .ttl_s = 30,
 					    .failover_ttl_s = 10,
 					    .n_answers = 1 };
-	w->conf = (struct steer_conf){ w->regions, 3, &w->name, 1 };
+	MUST(conf_read_text(SPAN_LIT("{}"), "rules", &steer_rules_section, &w->file, &rules) == 0);
+	w->rules = rules;
+	w->conf = (struct steer_conf){ w->regions,          3, &w->name, 1, .rules = rules,
+				       .ground = &w->ground };
 	struct geo_conf geo = { .database = "deploy/geo/country.mmdb" };
-	MUST(geo_ranking_new(&geo, where, 3, &w->geo) == 0);
+	MUST(geo_ranking_new(&geo, w->ground.places, 3, &w->geo) == 0);
+	w->ground.conf = &w->rules->latency;
+	w->ground.n_regions = 3;
+	w->ground.geo = w->geo;
+	MUST(ground_lay(&w->ground) == 0);
 	w->view = view_new(WORLD_MAX_MEMBERS);
 	MUST(w->view);
 	w->view->n_members = 0;
@@ -73,6 +81,8 @@ void world_free(struct world *w)
 	if (w->table)
 		snapshot_unref(steer_table_snapshot(w->table));
 	view_unref(w->view);
+	ground_fini(&w->ground);
+	conf_free(w->file);
 	geo_ranking_unref(w->geo);
 	free(w);
 }
@@ -114,7 +124,8 @@ void world_build(struct world *w)
 {
 	if (w->table)
 		snapshot_unref(steer_table_snapshot(w->table));
-	MUST(steer_table_new(&w->conf, w->geo, w->view, &w->table) == 0);
+	MUST(steer_conf_gather_services(w->file, &w->conf) == 0);
+	MUST(steer_table_first(&w->conf, w->view, &w->table) == 0);
 }
 
 const char *world_choose(struct world *w, const char *ip)

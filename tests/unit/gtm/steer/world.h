@@ -14,6 +14,9 @@ struct world {
 	struct steer_region_conf regions[3];
 	struct steer_name_conf name;
 	struct steer_conf conf;
+	struct conf *file;
+	struct steer_rules *rules; /* as they are by default */
+	struct ground ground;
 	struct geo_ranking *geo;
 	struct view *view;
 	struct steer_table *table;

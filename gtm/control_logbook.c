@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * control_logbook: the pilot's logbook on the disk. An order is there before its giver has an
+ * answer; the rest is written now and then, on another thread, and at the end.
+ */
+#include "core/small_file.h"
+#include "gtm/control_priv.h"
+
+enum { WRITE_MS = 5 * 60 * 1000, FILE_MODE = 0600 };
+
+struct entry {
+	struct errand errand;
+	char path[SMALL_FILE_PATH_MAX];
+	struct buf bytes;
+};
+
+/* False: there is no place for it, or nothing to steer. */
+static bool find_path(const struct control *control, enum logbook_part part, char *ret_path)
+{
+	static const char *const names[N_LOGBOOK_PARTS] = { "steering.orders", "steering.latency" };
+	const struct gtm_conf *gtm = control->first->gtm;
+	const char *folder = gtm->state_folder ? gtm->state_folder : gtm->cluster.conf.identity;
+
+	return folder && control->plan->steering.conf.n_names && !control->has_successor &&
+	       small_file_path(folder, names[part], ret_path) == 0;
+}
+
+void control_read_logbook(struct control *control)
+{
+	char path[SMALL_FILE_PATH_MAX];
+
+	for (enum logbook_part part = 0; part < N_LOGBOOK_PARTS; part++) {
+		CLEANUP(buf_fini) struct buf file;
+
+		buf_init(&file, LOGBOOK_MAX_BYTES);
+		int r = find_path(control, part, path) ? small_file_read(path, &file) : -ENOENT;
+		if (r == 0 &&
+		    !pilot_recall(control->pilot, buf_span(&file), control_moment(control)))
+			r = -EBADMSG;
+		if (r < 0 && r != -ENOENT)
+			LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
+				 kv_str("then", "it is learned again from the other members"));
+	}
+	control->orders_saved = pilot_orders(control->pilot)->revision;
+	control->logbook_at = mono_add_ms(loop_now(control->loop), WRITE_MS);
+}
+
+static void write_entry(struct errand *errand)
+{
+	const struct entry *entry = CONTAINER_OF(errand, struct entry, errand);
+	int r = entry->bytes.failed
+			? -ENOMEM
+			: small_file_write(entry->path, buf_span(&entry->bytes), FILE_MODE);
+
+	if (r < 0)
+		LOG_WARN("steer.unsaved", kv_str("file", entry->path), kv_err(r),
+			 kv_str("then", "after a restart only the other members know it"));
+}
+
+static void free_entry(struct mail *mail, bool dropped)
+{
+	struct entry *entry = CONTAINER_OF(mail, struct entry, errand.mail);
+
+	(void)dropped;
+	buf_fini(&entry->bytes);
+	free(entry);
+}
+
+/* `by` NULL: here and now. */
+static void write_part(struct control *control, enum logbook_part part, struct errands *by)
+{
+	struct entry *entry = calloc(1, sizeof(*entry));
+
+	if (!entry || !find_path(control, part, entry->path)) {
+		free(entry);
+		return;
+	}
+	entry->errand = (struct errand){ .run = write_entry, .mail = { .fn = free_entry } };
+	buf_init(&entry->bytes, LOGBOOK_MAX_BYTES);
+	if (pilot_write(control->pilot, part, control_moment(control), &entry->bytes) < 0)
+		entry->bytes.failed = true;
+	if (by && errands_send(by, &entry->errand) == 0)
+		return;
+	write_entry(&entry->errand);
+	free_entry(&entry->errand.mail, false);
+}
+
+void control_keep_logbook(struct control *control)
+{
+	uint64_t revision = pilot_orders(control->pilot)->revision;
+	bool is_time = !mono_before(loop_now(control->loop), control->logbook_at);
+
+	if (is_time || revision != control->orders_saved)
+		write_part(control, LOGBOOK_ORDERS, NULL);
+	control->orders_saved = revision;
+	if (!is_time)
+		return;
+	control->logbook_at = mono_add_ms(loop_now(control->loop), WRITE_MS);
+	write_part(control, LOGBOOK_LATENCY, control->toil);
+}
+
+/* Who has never had a view has learned nothing: he may have failed to start beside one who runs. */
+void control_close_logbook(struct control *control)
+{
+	for (enum logbook_part part = 0; control->view && part < N_LOGBOOK_PARTS; part++)
+		write_part(control, part, NULL);
+}

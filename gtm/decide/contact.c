@@ -1,0 +1,196 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * contact: see the header. Who is cut off does not see all die at once: he finds them dead one by
+ * one, as he probes. So losses within some minutes count together; and who hears nobody at all does
+ * not believe even the first.
+ */
+#include "gtm/decide/contact.h"
+
+#include "core/error.h"
+#include "core/obj.h"
+
+enum {
+	AT_ONCE_MS = 5 * 60 * 1000,
+	HEAL_MS = 15000, /* from hearing most again to hearing all who live */
+};
+
+static void free_crew(struct snapshot *snapshot)
+{
+	struct crew *crew = CONTAINER_OF(snapshot, struct crew, snapshot);
+
+	view_unref(crew->view);
+	free(crew);
+}
+
+struct crew *crew_ref(struct crew *crew)
+{
+	if (crew)
+		snapshot_ref(&crew->snapshot);
+	return crew;
+}
+
+void crew_unref(struct crew *crew)
+{
+	if (crew)
+		snapshot_unref(&crew->snapshot);
+}
+
+static struct crew *crew_new(struct view *view, const char *region)
+{
+	size_t n_members = view ? view->n_members : 0;
+	struct crew *crew = malloc(sizeof(*crew) + n_members * sizeof(struct view_member *));
+
+	if (!crew)
+		return NULL;
+	snapshot_init(&crew->snapshot, free_crew);
+	crew->view = view ? view_ref(view) : NULL;
+	crew->n = 0;
+	for (size_t i = 0; i < n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if ((member->roles & ROLE_EDGE) && strcmp(member->region, region) == 0)
+			crew->edges[crew->n++] = member;
+	}
+	return crew;
+}
+
+static void set_crew(struct crew **place, struct crew *crew)
+{
+	crew_ref(crew);
+	crew_unref(*place);
+	*place = crew;
+}
+
+static int muster(struct contact *contact, const struct ground *ground, struct view *view)
+{
+	struct crew *crews[NEAR_MAX_REGIONS];
+	size_t n = ground->n_regions;
+	bool has_all = true;
+
+	for (size_t i = 0; i < n; i++) {
+		struct crew *had = contact->regions[i].now;
+
+		crews[i] =
+			had && had->view == view ? crew_ref(had) : crew_new(view, ground->names[i]);
+		has_all &= crews[i] != NULL;
+	}
+	for (size_t i = 0; i < n; i++) {
+		if (has_all)
+			set_crew(&contact->regions[i].now, crews[i]);
+		crew_unref(crews[i]);
+	}
+	return has_all ? 0 : err_new(-ENOMEM);
+}
+
+/* ---- one region ----------------------------------------------------------------------------- */
+
+struct roll_call {
+	size_t n_heard, n_remembered; /* of those there now */
+	size_t n_silent, n_refused;   /* of those who lived when it was whole */
+};
+
+static struct roll_call call_roll(const struct contact_with *region)
+{
+	struct roll_call roll = { 0 };
+
+	for (size_t i = 0; i < region->now->n; i++) {
+		const struct view_member *edge = region->now->edges[i];
+
+		roll.n_heard += member_is_live(edge->state) && !edge->remembered;
+		roll.n_remembered += member_is_live(edge->state) && edge->remembered;
+	}
+	for (size_t i = 0; region->whole && i < region->whole->n; i++) {
+		const struct view_member *then = region->whole->edges[i];
+		const struct view_member *now = view_member_by_id(region->now->view, &then->id);
+
+		if (!member_is_live(then->state))
+			continue;
+		roll.n_refused += now && now->was_refused;
+		roll.n_silent += !now || (now->state == MEMBER_DEAD && !now->was_refused);
+	}
+	return roll;
+}
+
+static enum hearing hearing_of(const struct contact_with *region, const struct roll_call *roll)
+{
+	if (roll->n_heard)
+		return HEARING_WELL;
+	if (roll->n_remembered ||
+	    (roll->n_silent && !roll->n_refused && region->hearing != HEARING_GONE))
+		return HEARING_SILENT;
+	return region->whole ? HEARING_GONE : HEARING_NEVER;
+}
+
+static void listen_to(struct contact_with *region, bool is_deaf, mono_t now)
+{
+	const struct roll_call roll = call_roll(region);
+	enum hearing hearing = hearing_of(region, &roll);
+
+	if (hearing == HEARING_WELL && is_deaf)
+		hearing = HEARING_SILENT;
+	if (hearing != region->hearing)
+		region->since = now;
+	region->hearing = hearing;
+	region->is_held = hearing == HEARING_SILENT && (region->is_held || roll.n_remembered);
+	region->shaken_at = roll.n_silent ? mono_min(region->shaken_at, now) : MONO_NEVER;
+
+	bool is_over_it =
+		hearing == HEARING_WELL && mono_diff_ms(now, region->shaken_at) > AT_ONCE_MS;
+	if (roll.n_heard + roll.n_remembered > 0 && (!roll.n_silent || is_over_it))
+		set_crew(&region->whole, region->now);
+}
+
+/* ---- all of them ---------------------------------------------------------------------------- */
+
+static bool is_lost(const struct contact_with *region, mono_t now)
+{
+	return region->is_held || (region->hearing == HEARING_SILENT &&
+				   mono_diff_ms(now, region->since) <= AT_ONCE_MS);
+}
+
+int contact_look(struct contact *contact, const struct ground *ground, struct view *view,
+		 mono_t now)
+{
+	size_t n_lost = 0, n_heard = 0;
+	int r = muster(contact, ground, view);
+
+	if (r < 0)
+		return err_pass(r);
+	for (size_t i = 0; i < ground->n_regions; i++) {
+		listen_to(&contact->regions[i], view && view->is_deaf, now);
+		n_lost += is_lost(&contact->regions[i], now);
+		n_heard += contact->regions[i].hearing == HEARING_WELL;
+	}
+	contact->is_cut_off = n_lost > n_heard;
+	if (contact->is_cut_off)
+		contact->cut_off_at = now;
+	for (size_t i = 0; i < ground->n_regions; i++) {
+		struct contact_with *region = &contact->regions[i];
+		mono_t doubted_at = mono_max(contact->cut_off_at, region->since);
+
+		if (contact->is_cut_off)
+			region->is_held |= is_lost(region, now);
+		else if (mono_diff_ms(now, doubted_at) > HEAL_MS)
+			region->is_held = false;
+	}
+	return 0;
+}
+
+bool contact_is_calm(const struct contact *contact, size_t n_regions, mono_t now)
+{
+	for (size_t i = 0; i < n_regions; i++) {
+		int64_t shaken_ms = mono_diff_ms(now, contact->regions[i].shaken_at);
+
+		if (shaken_ms >= 0 && shaken_ms <= AT_ONCE_MS)
+			return false;
+	}
+	return true;
+}
+
+void contact_fini(struct contact *contact)
+{
+	for (size_t i = 0; i < ARRAY_LEN(contact->regions); i++) {
+		set_crew(&contact->regions[i].now, NULL);
+		set_crew(&contact->regions[i].whole, NULL);
+	}
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * contact: which regions we hear, and whether those that we do not hear have failed or we are cut
+ * off from them. It keeps what each was when we last heard all of it, to fail static with. Pure.
+ * One thread at a time.
+ */
+#pragma once
+
+#include "cluster/view.h"
+#include "core/clock.h"
+#include "gtm/near/ground.h"
+
+/* The edges of one region in one view. Immutable; any thread. */
+struct crew {
+	struct snapshot snapshot;
+	struct view *view; /* a reference; NULL: there is none yet */
+	size_t n;
+	const struct view_member *edges[];
+};
+struct crew *crew_ref(struct crew *crew); /* NULL is fine for both */
+void crew_unref(struct crew *crew);
+
+enum hearing {
+	HEARING_NEVER,
+	HEARING_WELL,   /* an edge of it lives */
+	HEARING_SILENT, /* they have stopped answering, or we know them from the disk alone */
+	HEARING_GONE,   /* they have left, or their hosts say that nobody listens */
+};
+
+struct contact {
+	struct contact_with {
+		struct crew *now, *whole; /* references; the latter from before any fell silent */
+		enum hearing hearing;
+		mono_t since;     /* it is that */
+		mono_t shaken_at; /* an edge of `whole` is silent since then; or MONO_NEVER */
+		bool is_held;     /* silent, and that is most likely our fault */
+	} regions[NEAR_MAX_REGIONS];
+	bool is_cut_off;
+	mono_t cut_off_at; /* when it last was */
+};
+
+/* A contact begins as zeros. `view` may be NULL. Errors: -ENOMEM; nothing has changed then. */
+int contact_look(struct contact *contact, const struct ground *ground, struct view *view,
+		 mono_t now);
+/* No edge has fallen silent of late: this is not how a partition begins. */
+bool contact_is_calm(const struct contact *contact, size_t n_regions, mono_t now);
+void contact_fini(struct contact *contact);

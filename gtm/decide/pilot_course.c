@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * pilot_course: what a step has come to, as a snapshot.
+ */
+#include "gtm/decide/pilot_priv.h"
+
+#include <math.h>
+
+enum { MOST_PCT = 9999 };
+
+static void free_course(struct snapshot *snapshot)
+{
+	struct course *course = CONTAINER_OF(snapshot, struct course, snapshot);
+
+	for (size_t i = 0; i < ARRAY_LEN(course->crews); i++) {
+		crew_unref(course->crews[i].now);
+		crew_unref(course->crews[i].whole);
+	}
+	near_map_unref(course->map);
+	free(course);
+}
+
+static const char *why_of(const struct pilot_site *site)
+{
+	if (site->finding == FINDING_UNKNOWN)
+		return finding_text(site->finding);
+	if (!site->ordered.permille)
+		return "an operator has taken it out";
+	if (site->ordered.is_forced_up)
+		return "an operator says so";
+	if (finding_works(site->finding) && !site->verdict.is_up)
+		return "it works again, but not for long enough yet";
+	return finding_text(site->finding);
+}
+
+static const char *why_fewer(const struct pilot_site *site, struct admits admits)
+{
+	if (!admits.rest || admits.guests_permille == ALL_PERMILLE)
+		return NULL;
+	if (admits.own_permille < admits.rest || admits.rest == ALL_PERMILLE)
+		return "it would be too full";
+	if (admits.rest == site->ordered.permille)
+		return "an operator's override";
+	return site->verdict.is_flapping ? "it has gone down too often" : "it is starting slowly";
+}
+
+static uint32_t pct_of(double load_rps, double capacity_rps)
+{
+	return capacity_rps > 0
+		       ? (uint32_t)fmin(round(100 * fmax(0, load_rps) / capacity_rps), MOST_PCT)
+		       : 0;
+}
+
+static void describe(const struct pilot *pilot, const struct pilot_service *service, size_t region,
+		     struct standing *standing)
+{
+	const struct pilot_site *site = &service->sites[region];
+	const struct room_site *room = &service->room.sites[region];
+	const struct usage *whole = &pilot->usages[region];
+	bool is_heard = site->signs.contact->hearing == HEARING_WELL;
+
+	standing->admits = room_admits(room);
+	standing->is_up = room->ceiling_permille > 0;
+	standing->is_out = !site->ordered.permille;
+	standing->is_as_it_was = site->finding == FINDING_HELD || site->finding == FINDING_UNHEARD;
+	standing->finding = site->finding;
+	standing->why = why_of(site);
+	standing->why_fewer = why_fewer(site, standing->admits);
+	standing->n_eyes = site->signs.outside.n_eyes;
+	standing->n_failing = site->signs.outside.n_failing[0];
+	if (is_heard || standing->is_as_it_was) {
+		standing->n_live = site->signs.inside.n_live;
+		standing->n_works = site->signs.inside.n_works;
+		standing->share_pct = site->signs.inside.share_pct;
+		standing->has_capacity =
+			fmin(room->usage.capacity_rps, whole->capacity_rps) < NO_LIMIT_RPS;
+		standing->full_pct = MAX(pct_of(room->usage.load_rps, room->usage.capacity_rps),
+					 pct_of(whole->load_rps, whole->capacity_rps));
+		standing->expected_pct =
+			MAX(pct_of(room->expected_rps, room->usage.capacity_rps),
+			    pct_of(pilot->wholes[region].expected_rps, whole->capacity_rps));
+	}
+	standing->is_forced =
+		standing->is_up && !standing->n_works && !finding_works(site->finding);
+	standing->is_roomy = is_heard && standing->admits.guests_permille == ALL_PERMILLE &&
+			     standing->expected_pct < pilot->conf->rules->room.low_pct;
+}
+
+int pilot_set_course(struct pilot *pilot)
+{
+	const struct steer_conf *conf = pilot->conf;
+	size_t n = conf->n_services * conf->n_regions;
+	size_t len = sizeof(struct course) + n * sizeof(struct standing),
+	       from = offsetof(struct course, conf);
+	struct course *course = calloc(1, len), *before = pilot->course;
+
+	if (!course)
+		return err_new(-ENOMEM);
+	snapshot_init(&course->snapshot, free_course);
+	course->conf = conf;
+	course->map = near_map_ref(survey_map(pilot->survey));
+	course->is_cut_off = pilot->contact.is_cut_off;
+	for (size_t i = 0; i < conf->n_regions; i++)
+		course->crews[i] =
+			(struct course_crews){ crew_ref(pilot->contact.regions[i].now),
+					       crew_ref(pilot->contact.regions[i].whole) };
+	for (size_t i = 0; i < n; i++)
+		describe(pilot, &pilot->services[i / conf->n_regions], i % conf->n_regions,
+			 &course->standings[i]);
+
+	bool is_same = before &&
+		       memcmp((uint8_t *)before + from, (uint8_t *)course + from, len - from) == 0;
+	pilot->course = is_same ? before : course;
+	if (before)
+		snapshot_unref(is_same ? &course->snapshot : &before->snapshot);
+	return is_same ? PILOT_SAME_COURSE : PILOT_NEW_COURSE;
+}

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * pilot_gates: how GTMs come to hand over the same clients. Gates have a history, so the same loads
+ * alone would not make them equal. Each GTM says its own, with their round; the highest round holds
+ * for all, and of equal ones the narrower gate. Nobody leads.
+ */
+#include "gtm/decide/pilot_priv.h"
+
+#include "proto/steering.pb-c.h"
+
+struct said {
+	Meridian__ServiceGates row;
+	uint32_t closed[STEER_MAX_REGIONS];
+};
+
+int pilot_pack_gates(const struct pilot *pilot, struct buf *out)
+{
+	const struct steer_conf *conf = pilot->conf;
+	Meridian__GatesNote note = MERIDIAN__GATES_NOTE__INIT;
+	ProtobufCBinaryData regions[STEER_MAX_REGIONS];
+	CLEANUP(free_drop) struct said *all = calloc(conf->n_services + 1, sizeof(*all));
+	CLEANUP(free_drop)
+	Meridian__ServiceGates **rows =
+		calloc(conf->n_services + 1, sizeof(Meridian__ServiceGates *));
+
+	if (!all || !rows)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < conf->n_regions; i++)
+		regions[i] = door_lend(span_str(conf->regions[i].name));
+	note.regions = regions;
+	note.n_regions = conf->n_regions;
+	note.services = rows;
+	EACH_SERVICE (pilot, service) {
+		struct said *said = &all[note.n_services];
+
+		if (!service->room.round)
+			continue;
+		meridian__service_gates__init(&said->row);
+		said->row.service = door_lend(span_str(service->conf->name));
+		said->row.round = service->room.round;
+		said->row.closed = said->closed;
+		said->row.n_closed = conf->n_regions;
+		for (size_t i = 0; i < conf->n_regions; i++)
+			said->closed[i] = service->room.sites[i].closed;
+		rows[note.n_services++] = &said->row;
+	}
+	return note.n_services ? err_pass(door_pack_note(&note.base, out)) : 0;
+}
+
+/* `regions`: our index for each of the note's. */
+static void merge(struct pilot *pilot, const Meridian__ServiceGates *row, const uint8_t *regions,
+		  mono_t now)
+{
+	char name[CONTENT_NAME_MAX + 1];
+	size_t index = door_read_text(row->service, name, sizeof(name))
+			       ? steer_conf_service(pilot->conf, name)
+			       : pilot->conf->n_services;
+
+	if (index == pilot->conf->n_services || row->round > INT64_MAX)
+		return;
+	struct room *room = &pilot->services[index].room;
+	for (size_t i = 0; row->round >= room->round && i < row->n_closed; i++) {
+		if (regions[i] == NO_REGION || row->closed[i] > GATE_SHUT)
+			continue;
+		struct room_site *site = &room->sites[regions[i]];
+		if (row->round > room->round || row->closed[i] > site->closed)
+			room_move_gate(site, &pilot->conf->rules->room, (uint16_t)row->closed[i],
+				       now);
+	}
+	room->round = MAX(room->round, row->round);
+}
+
+void pilot_merge_gates(struct pilot *pilot, struct span note, mono_t now)
+{
+	CLEANUP(door_fini) struct door door;
+	uint8_t regions[STEER_MAX_REGIONS] = { 0 };
+
+	door_init(&door, NOTE_MAX_BYTES);
+	const Meridian__GatesNote *from =
+		note.len ? (void *)door_unpack(&door, &meridian__gates_note__descriptor, note)
+			 : NULL;
+	if (!from || from->n_regions > STEER_MAX_REGIONS)
+		return;
+	for (size_t i = 0; i < from->n_regions; i++)
+		regions[i] = ground_region(pilot->conf->ground, door_bytes(&from->regions[i]));
+	for (size_t i = 0; i < from->n_services; i++) {
+		if (from->services[i]->n_closed == from->n_regions)
+			merge(pilot, from->services[i], regions, now);
+	}
+}

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * pilot_priv: what the pilot's files share: pilot.c (a step), pilot_course.c (its result),
+ * pilot_gates.c (agreeing with other GTMs), pilot_rescue.c (advice to edges) and pilot_logbook.c.
+ */
+#pragma once
+
+#include "core/error.h"
+#include "gtm/decide/pilot.h"
+#include "gtm/decide/room.h"
+
+struct pilot_site { /* one service in one region */
+	struct signs signs;
+	enum finding finding; /* of this step */
+	struct verdict verdict;
+	struct ordered ordered;
+	uint16_t calm_closed;
+};
+
+struct pilot_service {
+	const struct steer_service_conf *conf;
+	struct pilot_site *sites; /* owned, as room.sites are; one a region */
+	struct room room;
+	region_set known;
+	uint64_t calm_round; /* with calm_closed: the gates before any edge fell silent */
+};
+
+struct pilot {
+	const struct steer_conf *conf;
+	struct survey *survey; /* a reference */
+	struct contact contact;
+	struct orders orders;
+	struct pilot_service *services; /* owned */
+	struct usage usages[STEER_MAX_REGIONS];
+	struct room_whole wholes[STEER_MAX_REGIONS];
+	struct course *course; /* a reference */
+	struct buf notes[N_NOTES];
+	mono_t period_at, clientele_at; /* the next */
+	int64_t turn;                   /* of trials, at the last review */
+	uint64_t orders_said;           /* their revision */
+	struct clientele clientele;
+	struct flow flow; /* of the service at hand */
+};
+
+#define EACH_SERVICE(pilot, service)                                                               \
+	for (struct pilot_service * (service) = (pilot)->services;                                 \
+	     (service) < (pilot)->services + (pilot)->conf->n_services; (service)++)
+
+/* Makes pilot->flow the service's. False: it has no name. */
+bool pilot_model(struct pilot *pilot, const struct pilot_service *service);
+
+/* Returns enum pilot_outcome. Errors: -ENOMEM. */
+int pilot_set_course(struct pilot *pilot);
+
+/* Errors of both: -ENOMEM, -EMSGSIZE. */
+int pilot_pack_rescue(struct pilot *pilot, struct buf *out);
+int pilot_pack_gates(const struct pilot *pilot, struct buf *out);
+/* Takes the gates that are newer in a note. */
+void pilot_merge_gates(struct pilot *pilot, struct span note, mono_t now);

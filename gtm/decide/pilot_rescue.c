@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * pilot_rescue: where each region is to take what it cannot serve: where most of its clients would
+ * be sent next. Those in need share a target's free room by their loads; each other is told what
+ * its share would be, since it will not be able to wait for us.
+ */
+#include "gtm/decide/pilot_priv.h"
+
+#include <math.h>
+
+#include "cluster/notes/rescue.h"
+
+struct asker {
+	const struct pilot_service *service;
+	uint8_t targets[RESCUE_MAX_TARGETS];
+	double weight;
+	bool is_in_need;
+};
+
+/* By what is measured: what is in flight to it is what it would be rescuing. */
+static double free_rps(const struct pilot *pilot, const struct pilot_service *service,
+		       size_t region)
+{
+	const struct usage *its = &service->room.sites[region].usage,
+			   *whole = &pilot->usages[region];
+
+	return fmin(its->capacity_rps - its->load_rps, whole->capacity_rps - whole->load_rps);
+}
+
+static bool can_help(const struct pilot *pilot, const struct pilot_service *service, size_t region)
+{
+	return service->sites[region].finding == FINDING_WORKS &&
+	       service->room.sites[region].ceiling_permille &&
+	       free_rps(pilot, service, region) >= 1;
+}
+
+/* `order`: of its clients, itself first. */
+static void choose(const struct pilot *pilot, const uint8_t *order, struct asker *asker,
+		   struct rescue_row *row)
+{
+	const struct pilot_service *service = asker->service;
+	const struct room_site *site = &service->room.sites[order[0]];
+
+	asker->weight = site->usage.load_rps + 1;
+	asker->is_in_need = site->is_measured &&
+			    (!site->ceiling_permille || free_rps(pilot, service, order[0]) < 0);
+	row->service = service->conf->name;
+	row->region = pilot->conf->regions[order[0]].name;
+	row->is_drained = !service->sites[order[0]].ordered.permille;
+	for (size_t i = 1; i < pilot->flow.n_ranked && row->n_targets < RESCUE_MAX_TARGETS; i++) {
+		if (can_help(pilot, service, order[i]))
+			asker->targets[row->n_targets++] = order[i];
+	}
+}
+
+/* Down to a quarter of a doubling, so that the note is not another each time. */
+static uint32_t coarse(double rps)
+{
+	return rps >= INT32_MAX ? RESCUE_ANY_RPS
+				: (uint32_t)exp2(floor(4 * log2(fmax(1, rps))) / 4);
+}
+
+static void share_out(const struct pilot *pilot, const struct asker *askers,
+		      struct rescue_row *rows, size_t n)
+{
+	double needed[STEER_MAX_REGIONS] = { 0 };
+
+	for (size_t i = 0; i < n; i++) {
+		for (size_t k = 0; askers[i].is_in_need && k < rows[i].n_targets; k++)
+			needed[askers[i].targets[k]] += askers[i].weight;
+	}
+	for (size_t i = 0; i < n; i++) {
+		const struct asker *asker = &askers[i];
+
+		for (size_t k = 0; k < rows[i].n_targets; k++) {
+			uint8_t target = asker->targets[k];
+			double share = asker->weight /
+				       (needed[target] + (asker->is_in_need ? 0 : asker->weight));
+
+			share *= asker->service->room.sites[target].ceiling_permille /
+				 (double)ALL_PERMILLE;
+			rows[i].targets[k].region = pilot->conf->regions[target].name;
+			rows[i].targets[k].room_rps =
+				coarse(share * free_rps(pilot, asker->service, target));
+		}
+	}
+}
+
+int pilot_pack_rescue(struct pilot *pilot, struct buf *out)
+{
+	size_t most = pilot->conf->n_services * pilot->conf->n_regions + 1, n = 0;
+	CLEANUP(free_drop) struct rescue_row *rows = calloc(most, sizeof(*rows));
+	CLEANUP(free_drop) struct asker *askers = calloc(most, sizeof(*askers));
+
+	if (!rows || !askers)
+		return err_new(-ENOMEM);
+	EACH_SERVICE (pilot, service) {
+		size_t n_regions = pilot_model(pilot, service) ? pilot->conf->n_regions : 0;
+
+		for (size_t i = 0; i < n_regions; i++) {
+			const uint8_t *order = flow_order_of(&pilot->flow, (uint8_t)i);
+
+			if (!order || !service->sites[i].signs.inside.known)
+				continue;
+			askers[n].service = service;
+			choose(pilot, order, &askers[n], &rows[n]);
+			n++;
+		}
+	}
+	share_out(pilot, askers, rows, n);
+	return n ? err_pass(rescue_pack(rows, n, out)) : 0;
+}

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * signs: see the header.
+ */
+#include "gtm/decide/signs.h"
+
+#include <math.h>
+
+#include "core/error.h"
+#include "core/hash.h"
+#include "core/obj.h"
+
+enum {
+	FULL_SHARE_PCT = 72, /* of its origins, with which an edge still carries all */
+	DEGRADED_SHARE_PCT =
+		50, /* taken for that of a ward, whose speaker says no more than "degraded" */
+	TELLING_PERMILLE = 400, /* what is less busy may be so without any request */
+};
+
+/* ---- inside --------------------------------------------------------------------------------- */
+
+static bool takes_clients(const struct view_member *edge)
+{
+	return member_is_live(edge->state) && !edge->draining;
+}
+
+bool signs_serves(const struct view_member *edge, const struct view_service *service)
+{
+	return takes_clients(edge) &&
+	       (service->health == HEALTH_UP || service->health == HEALTH_DEGRADED);
+}
+
+/* What it says, or less if something else runs out before. */
+static double capacity_rps(const struct view_member *edge)
+{
+	double said = edge->capacity_rps ? edge->capacity_rps : NO_LIMIT_RPS;
+
+	if (edge->busy_permille < TELLING_PERMILLE)
+		return said;
+	return fmin(said, MAX(edge->load_rps, 1u) * 1000.0 / edge->busy_permille);
+}
+
+static double service_capacity_rps(const struct view_member *edge,
+				   const struct view_service *service)
+{
+	double rps = fmin(capacity_rps(edge),
+			  service->capacity_rps ? service->capacity_rps : NO_LIMIT_RPS);
+	double share_pct = edge->is_told ? DEGRADED_SHARE_PCT : service->share_pct;
+
+	return service->health == HEALTH_DEGRADED && rps < NO_LIMIT_RPS
+		       ? rps * fmin(1, share_pct / FULL_SHARE_PCT)
+		       : rps;
+}
+
+struct inside signs_inside(const struct crew *crew, const char *service_name)
+{
+	struct inside inside = { .known = false };
+	uint64_t live = 0, working = 0;
+
+	for (size_t i = 0; i < crew->n; i++) {
+		const struct view_member *edge = crew->edges[i];
+		const struct view_service *service = view_service_by_name(edge, service_name);
+
+		if (!service)
+			continue;
+		inside.known = true;
+		inside.usage.load_rps += member_is_live(edge->state) ? service->load_rps : 0;
+		if (member_is_live(edge->state) && edge->draining)
+			inside.n_resting++;
+		if (!takes_clients(edge))
+			continue;
+		inside.n_live++;
+		live += signs_weight(edge);
+		if (!signs_serves(edge, service))
+			continue;
+		inside.n_works++;
+		working += signs_weight(edge);
+		inside.usage.capacity_rps += service_capacity_rps(edge, service);
+	}
+	inside.share_pct = live ? (uint8_t)(working * 100 / live) : 0;
+	return inside;
+}
+
+struct usage signs_usage(const struct crew *crew)
+{
+	struct usage usage = { 0 };
+
+	for (size_t i = 0; i < crew->n; i++) {
+		usage.load_rps +=
+			member_is_live(crew->edges[i]->state) ? crew->edges[i]->load_rps : 0;
+		usage.capacity_rps +=
+			takes_clients(crew->edges[i]) ? capacity_rps(crew->edges[i]) : 0;
+	}
+	return usage;
+}
+
+/* ---- outside -------------------------------------------------------------------------------- */
+
+struct seen { /* of one service */
+	region_set looked, failing[SIGHT_MOST_FAILED];
+};
+
+struct eye {
+	const struct steer_conf *conf;
+	uint8_t own_region;         /* an edge's word on that is no sight from outside */
+	region_set looked, reached; /* for any service */
+	struct seen *seen;
+};
+
+static void on_sight(const struct sight *sight, void *arg)
+{
+	struct eye *eye = arg;
+	size_t service = steer_conf_service(eye->conf, sight->service);
+	uint8_t region = ground_region(eye->conf->ground, span_str(sight->region));
+
+	if (service == eye->conf->n_services || region == NO_REGION || region == eye->own_region)
+		return;
+	eye->looked |= region_bit(region);
+	eye->reached |= sight->n_failed ? 0 : region_bit(region);
+	eye->seen[service].looked |= region_bit(region);
+	for (size_t i = 0; i < sight->n_failed; i++)
+		eye->seen[service].failing[i] |= region_bit(region);
+}
+
+/* Who does not reach half of the others says more of himself than of this one. */
+static bool is_blind(const struct eye *eye, region_set region)
+{
+	return 2 * __builtin_popcountll(eye->reached & ~region) <
+	       __builtin_popcountll(eye->looked & ~region);
+}
+
+static void count(const struct eye *eye, const struct seen *seen, uint64_t place,
+		  struct outside *regions)
+{
+	for (size_t i = 0; seen->looked && i < eye->conf->n_regions; i++) {
+		bool fails = seen->failing[0] & region_bit(i);
+
+		if (!(seen->looked & region_bit(i)) || (fails && is_blind(eye, region_bit(i))))
+			continue;
+		regions[i].n_eyes++;
+		regions[i].places |= place;
+		regions[i].failing_places |= fails ? place : 0;
+		for (size_t k = 0; k < SIGHT_MOST_FAILED && (seen->failing[k] & region_bit(i)); k++)
+			regions[i].n_failing[k]++;
+	}
+}
+
+static bool is_heard(const struct view *view, const struct view_member *member)
+{
+	if (member_id_equal(&member->id, &view->self))
+		return true;
+	return member_is_live(member->state) && !member->remembered && !view->is_deaf;
+}
+
+int signs_outside(const struct steer_conf *conf, const struct view *view, struct outside *ret_all)
+{
+	CLEANUP(free_drop) struct seen *seen = calloc(conf->n_services + 1, sizeof(*seen));
+
+	if (!seen)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if (member->notes[NOTE_SIGHTS].len == 0 || !is_heard(view, member))
+			continue;
+		uint8_t region = ground_region(conf->ground, span_str(member->region));
+		struct eye eye = { conf, member->roles & ROLE_EDGE ? region : NO_REGION,
+				   .seen = seen };
+		size_t place = region != NO_REGION
+				       ? region
+				       : hash_fixed(span_str(member->region), 0) % NEAR_MAX_REGIONS;
+
+		memset(seen, 0, conf->n_services * sizeof(*seen));
+		sights_read(member->notes[NOTE_SIGHTS], on_sight, &eye);
+		for (size_t k = 0; k < conf->n_services; k++)
+			count(&eye, &seen[k], region_bit(place), ret_all + k * conf->n_regions);
+	}
+	return 0;
+}
+
+bool outside_fails(const struct outside *outside, unsigned n_times)
+{
+	return 2 * outside->n_failing[n_times - 1] > outside->n_eyes &&
+	       __builtin_popcountll(outside->failing_places) >=
+		       MIN(2, __builtin_popcountll(outside->places));
+}
+
+bool outside_works(const struct outside *outside)
+{
+	return 2 * outside->n_failing[1] < outside->n_eyes;
+}

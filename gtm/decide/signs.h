@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * signs: what a view shows of one service in one region: what its own edges say, and what those say
+ * who look from outside. Pure; any thread.
+ */
+#pragma once
+
+#include "cluster/notes/sights.h"
+#include "gtm/decide/contact.h"
+#include "gtm/decide/steer_conf.h"
+
+#define NO_LIMIT_RPS 1e12
+
+/* Whatever limits an edge is told as the requests that it could serve. */
+struct usage {
+	double load_rps, capacity_rps;
+};
+
+struct inside {
+	bool known;         /* some edge there has named the service */
+	uint16_t n_live;    /* edges alive, not draining, that have it */
+	uint16_t n_works;   /* of them, those for whom it works */
+	uint16_t n_resting; /* edges alive and draining */
+	uint8_t share_pct;  /* of the live capacity that works */
+	struct usage usage;
+};
+struct inside signs_inside(const struct crew *crew, const char *service);
+/* By all services together. */
+struct usage signs_usage(const struct crew *crew);
+
+static inline uint32_t signs_weight(const struct view_member *edge)
+{
+	return edge->capacity_rps ? edge->capacity_rps : 1;
+}
+/* Alive, not draining, and the service works there. */
+bool signs_serves(const struct view_member *edge, const struct view_service *service);
+
+struct outside {
+	uint16_t n_eyes;
+	uint16_t n_failing[SIGHT_MOST_FAILED]; /* [i]: of them, those who have failed i + 1 times */
+	uint64_t places, failing_places;       /* a bit for each region that they stand in */
+};
+/* Of each service and, within it, each region, into zeros. `view` may be NULL. Errors: -ENOMEM. */
+int signs_outside(const struct steer_conf *conf, const struct view *view, struct outside *ret_all);
+/* Most of them have failed so often in a row, and not from one place alone if there are more. */
+bool outside_fails(const struct outside *outside, unsigned n_times);
+/* Most of them have got through, by their last look or the one before. */
+bool outside_works(const struct outside *outside);
