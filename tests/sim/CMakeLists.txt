@@ -119,3 +119,5 @@ meridian_events_sim_test(break.repair lossy --seeds 3 --break repair --expect no
 meridian_events_sim_test(break.position chaos --seeds 5 --break position --expect stale_confirmed)
 meridian_events_sim_test(break.order window --seeds 5 --break order --expect out_of_order)
 meridian_events_sim_test(break.tally quiet --members 27 --seeds 1 --break tally --expect not_confirmed)
+
+add_subdirectory(steer)

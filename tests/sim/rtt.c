@@ -4,7 +4,7 @@
  * a large cloud over the thirty days before 2 July 2026, as its operator publishes them ("Azure
  * network round-trip latency statistics"). The median of all pairs is 164 ms.
  */
-#include "sim.h"
+#include "tests/sim/rtt.h"
 
 #include "core/must.h"
 

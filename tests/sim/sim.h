@@ -18,6 +18,7 @@
 #include "cluster/groups/groups.h"
 #include "cluster/wire/content.h"
 #include "core/rng.h"
+#include "tests/sim/rtt.h"
 
 enum {
 	MAX_HOSTS = 16384,
@@ -26,7 +27,6 @@ enum {
 	N_KEYS = 2,
 	URGENT_KEY = CONTENT_NODE, /* which speakers tell as it is */
 	MAX_HELD = 256,
-	N_PLACES = 20,
 	N_RECORDED = 256,
 };
 
@@ -211,9 +211,6 @@ static inline bool host_up(const struct host *host)
 
 /* Forgets what has been sent and seen so far: a measurement begins. */
 void world_count_anew(struct world *world);
-
-/* rtt.c */
-int64_t rtt_us(size_t from, size_t to);
 
 /* net.c */
 void net_push(struct world *world, struct coming *coming);

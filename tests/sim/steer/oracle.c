@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * steer-oracle: the least mean latency that anybody could have had, who knew all and could send
+ * each client anywhere at any moment, with regions filled to the brim. It shares no code with
+ * Meridian.
+ *
+ * It reads moments of floats: how many regions and networks; each region's capacity; for each
+ * network its demand and its time to each region. Capacity is kept by a toll on each region.
+ * Whatever the tolls, what is printed is a lower bound (Lagrange); so a poor search makes our
+ * regret look worse.
+ */
+#include <math.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { MAX_REGIONS = 64, MAX_MS = 1000, N_ROUNDS = 120 };
+
+struct moment {
+	size_t n_regions, n_nets;
+	float capacity[MAX_REGIONS];
+	float *rows;
+};
+
+struct outcome {
+	double demand, bound_ms, load[MAX_REGIONS], by_ms[MAX_MS];
+};
+
+static void send_all(const struct moment *moment, const float *toll_ms, struct outcome *outcome)
+{
+	memset(outcome, 0, sizeof(*outcome));
+	for (size_t net = 0; net < moment->n_nets; net++) {
+		const float *row = moment->rows + net * (1 + moment->n_regions), *ms = row + 1;
+		float least_ms = INFINITY;
+		size_t best = 0;
+
+		for (size_t i = 0; i < moment->n_regions; i++) {
+			if (ms[i] + toll_ms[i] < least_ms) {
+				least_ms = ms[i] + toll_ms[i];
+				best = i;
+			}
+		}
+		outcome->demand += (double)row[0];
+		outcome->load[best] += (double)row[0];
+		outcome->bound_ms += (double)(row[0] * least_ms);
+		outcome->by_ms[(size_t)fminf(ms[best], MAX_MS - 1)] += (double)row[0];
+	}
+	for (size_t i = 0; i < moment->n_regions; i++)
+		outcome->bound_ms -=
+			moment->capacity[i] > 0 ? (double)(toll_ms[i] * moment->capacity[i]) : 0;
+}
+
+static void solve(const struct moment *moment, struct outcome *best)
+{
+	float toll_ms[MAX_REGIONS] = { 0 };
+	struct outcome outcome;
+	bool has_tolls = true;
+
+	for (size_t i = 0; i < moment->n_regions; i++)
+		toll_ms[i] = moment->capacity[i] > 0 ? 0 : INFINITY;
+	for (int round = 0; has_tolls && round < N_ROUNDS; round++) {
+		send_all(moment, toll_ms, &outcome);
+		if (round == 0 || outcome.bound_ms > best->bound_ms)
+			*best = outcome;
+		has_tolls = round > 0;
+		for (size_t i = 0; i < moment->n_regions; i++) {
+			float over = moment->capacity[i] > 0
+					     ? (float)outcome.load[i] / moment->capacity[i] - 1
+					     : 0;
+
+			toll_ms[i] =
+				fmaxf(0, toll_ms[i] + 10 * (1 - (float)round / N_ROUNDS) * over);
+			has_tolls |= over > 0;
+		}
+	}
+}
+
+static bool read_moment(struct moment *moment)
+{
+	float head[2];
+
+	if (fread(head, sizeof(head), 1, stdin) != 1 || head[0] > MAX_REGIONS)
+		return false;
+	moment->n_regions = (size_t)head[0];
+	moment->n_nets = (size_t)head[1];
+	size_t n = moment->n_nets * (1 + moment->n_regions);
+	free(moment->rows);
+	moment->rows = calloc(n + 1, sizeof(float));
+	return moment->rows &&
+	       fread(moment->capacity, sizeof(float), moment->n_regions, stdin) ==
+		       moment->n_regions &&
+	       fread(moment->rows, sizeof(float), n, stdin) == n;
+}
+
+int main(void)
+{
+	static struct outcome all, one;
+	static struct moment moment;
+	double below = 0;
+	int p95_ms = 0;
+
+	while (read_moment(&moment)) {
+		solve(&moment, &one);
+		if (!isfinite(one.bound_ms)) /* nobody could have been served */
+			continue;
+		all.demand += one.demand;
+		all.bound_ms += one.bound_ms;
+		for (size_t i = 0; i < MAX_MS; i++)
+			all.by_ms[i] += one.by_ms[i];
+	}
+	free(moment.rows);
+	while (below < 0.95 * all.demand)
+		below += all.by_ms[p95_ms++];
+	printf("oracle_mean_ms %.3f\noracle_p95_ms %d\n", all.bound_ms / all.demand, p95_ms);
+	return all.demand > 0 ? 0 : 1;
+}

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * traffic: a world of clients, resolvers and regions, steered by the GTM's own code in virtual
+ * time. people.c makes the world, gtms.c shows it to the GTMs, traffic.c lets time pass, score.c
+ * watches, and scenarios.c says what befalls it.
+ */
+#pragma once
+
+#include <stdio.h>
+
+#include "cluster/latency/rtt_table.h"
+#include "core/rng.h"
+#include "gtm/decide/pilot.h"
+#include "gtm/gtm_steering.h"
+#include "tests/sim/rtt.h"
+
+enum {
+	N_GTMS = 2,
+	PROVIDER_NETS = 10, /* of clients, in its /20; its resolver has the last /24 */
+	TTL_S = 30,
+	DETECTION_S = 3,
+	HOUR_S = 3600,
+	MAX_RTT_MS = 1000,
+};
+#define DAILY_SWING 0.4
+#define ALL_REGIONS (region_bit(N_PLACES) - 1)
+
+enum continent { AMERICA, SOUTH_AMERICA, EUROPE, AFRICA, ASIA, OCEANIA };
+struct place {
+	const char *name;
+	struct geo_place where;
+	enum continent continent;
+	double people_pct;
+};
+extern const struct place places[N_PLACES];
+
+struct client {
+	double weight; /* requests a second, on the day's average */
+	float access_ms;
+	int region; /* as its resolver has it; -1: nothing */
+	int expires_s, moved_s, sampled_s;
+};
+
+struct provider {
+	uint32_t ip, resolver_ip; /* the latter 0: its resolver says who asks */
+	size_t hub;
+	struct geo_place said; /* by the database */
+	float rtt_ms[N_PLACES];
+	int keeps_s; /* its resolver holds an answer at least so long */
+	int jam_region, jam_ends_s;
+	struct client clients[PROVIDER_NETS];
+};
+
+struct region {
+	double capacity_rps, said_rps; /* when all is well */
+	double surge;                  /* of the demand around it */
+	unsigned works_pct;            /* of its origins */
+	bool is_dark;
+	int dark_s;                  /* since */
+	double demand;               /* around it now, in its averages */
+	double load_rps, honest_rps; /* the latter: from resolvers that keep to the TTL */
+	double told_rps[2 * TTL_S];  /* by its edge, at each of the last seconds */
+	struct rtt_table *rtts;
+};
+
+struct gtm {
+	struct pilot *pilot;
+	struct steer_table *table;
+	region_set unheard; /* by a partition, which also parts it from the other */
+	int unheard_s;      /* since */
+	bool remembers;     /* it has started since, and knows them from its disk */
+	int stale_s;        /* the loads that it hears are so old */
+	int64_t clock_ms;   /* wrong by */
+};
+
+enum method { METHOD_MERIDIAN, METHOD_GEO, METHOD_HEALTHY, METHOD_ROUND_ROBIN, METHOD_WEIGHTED };
+
+struct score {
+	double requests, lost, served, rtt_sum_ms, by_rtt_ms[MAX_RTT_MS], changes;
+	int over_s, longest_over_s, over_for_s[N_PLACES];
+	int away_s, back_s;
+	double usual_rps; /* of the victim */
+	uint64_t n_compared, n_differing;
+};
+
+struct traffic {
+	const struct scenario *scenario;
+	enum method method;
+	struct rng rng, weather; /* the latter draws the same under any method */
+	int now_s, step_s;
+	struct provider *providers;
+	size_t n_providers;
+	struct region regions[N_PLACES];
+	struct gtm gtms[N_GTMS];
+	struct conf *conf;
+	struct gtm_steering steering;
+	struct score score;
+	FILE *truth; /* for the oracle; NULL: none */
+};
+
+struct scenario {
+	const char *name;
+	/* Called at each step after the first hour, with the seconds since. */
+	void (*befall)(struct traffic *traffic, int at_s);
+	int lasts_s, step_s;
+	int heals_s;      /* the victim is lost until then; 0: there is none */
+	double misplaced; /* the share of providers that the database has on another continent */
+	bool has_probes;
+};
+extern const struct scenario scenarios[]; /* ends with .name NULL */
+enum { VICTIM = 8 };
+
+void people_make(struct traffic *traffic, size_t n_nets);
+/* Where the database has them, as an MMDB. */
+void people_write_places(const struct traffic *traffic, FILE *to);
+double people_rtt_ms(const struct traffic *traffic, const struct provider *provider,
+		     const struct client *client, int region);
+
+/* `rules`: the section `steering`. */
+void gtms_start(struct traffic *traffic, const char *rules);
+void gtms_restart(struct traffic *traffic, struct gtm *gtm, bool has_disk);
+void gtms_step(struct traffic *traffic);
+struct steer_answer gtms_ask(const struct gtm *gtm, uint32_t ip);
+void gtms_stop(struct traffic *traffic);
+
+static inline mono_t traffic_now(const struct traffic *traffic)
+{
+	return mono_add_ms(MONO_ZERO, (traffic->now_s + 1) * MS_PER_S);
+}
+/* What it can serve now. */
+double region_capacity_rps(const struct region *region);
+void region_forget(struct traffic *traffic, struct region *region);
+void traffic_run(struct traffic *traffic);
+
+void score_step(struct traffic *traffic);
+void score_print(const struct traffic *traffic);
