@@ -60,7 +60,7 @@ void place_distances_km(struct geo_place from, const struct geo_place *places, s
 		ret_km[i] = from.known && places[i].known ? place_distance_km(places[i], from) : -1;
 }
 
-static bool is_nearer(double a_km, double b_km)
+bool place_is_nearer(double a_km, double b_km)
 {
 	return a_km >= 0 && (b_km < 0 || a_km < b_km);
 }
@@ -70,7 +70,7 @@ void place_order(const double *km, size_t n, uint8_t *ret_order)
 	for (size_t i = 0; i < n; i++) {
 		size_t at = i;
 
-		for (; at > 0 && is_nearer(km[i], km[ret_order[at - 1]]); at--)
+		for (; at > 0 && place_is_nearer(km[i], km[ret_order[at - 1]]); at--)
 			ret_order[at] = ret_order[at - 1];
 		ret_order[at] = (uint8_t)i;
 	}

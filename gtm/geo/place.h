@@ -18,5 +18,7 @@ double place_distance_km(struct geo_place a, struct geo_place b);
 /* To each of n places; < 0 where one of the two is not known. */
 void place_distances_km(struct geo_place from, const struct geo_place *places, size_t n,
 			double *ret_km);
+/* Of two such distances; the unknown is the farther. */
+bool place_is_nearer(double a_km, double b_km);
 /* The indexes of such distances: the nearest first, the unknown last, else as they stand. */
 void place_order(const double *km, size_t n, uint8_t *ret_order);

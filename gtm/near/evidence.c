@@ -28,20 +28,22 @@ static bool is_measured(const struct evidence *evidence, size_t region)
 
 void evidence_weigh(const struct ground *ground, struct evidence *evidence)
 {
-	size_t best = (size_t)__builtin_ctzll(evidence->measured);
+	size_t best = (size_t)__builtin_ctzll(evidence->measured), home = best;
 	bool outruns_light = false;
 
 	for (size_t i = 0; i < ground->n_regions; i++) {
 		if (!is_measured(evidence, i))
 			continue;
 		best = evidence->of[i].rtt_ms < evidence->of[best].rtt_ms ? i : best;
+		home = place_is_nearer(evidence->km[i], evidence->km[home]) ? i : home;
 		outruns_light |=
 			evidence->of[i].rtt_ms < (evidence->km[i] - PLACE_KM) * LIGHT_MS_PER_KM;
 	}
 	evidence->best = (uint8_t)best;
+	evidence->home = (uint8_t)home;
 	if (outruns_light || evidence->km[best] < 0)
 		evidence->credit = CREDIT_NONE;
-	else if (evidence->of[best].rtt_ms > evidence->km[best] * WORST_MS_PER_KM + ACCESS_MS)
+	else if (evidence->of[home].rtt_ms > evidence->km[home] * WORST_MS_PER_KM + ACCESS_MS)
 		evidence->credit = CREDIT_DOUBTED;
 	else
 		evidence->credit = CREDIT_GOOD;
@@ -67,29 +69,40 @@ static double margin_ms(const struct near_conf *conf, double rtt_ms)
 	return fmax((double)conf->margin_ms, rtt_ms * conf->margin_pct / 100);
 }
 
-void evidence_rank(const struct ground *ground, const struct evidence *evidence, enum near_way way,
-		   uint8_t *order)
+static void move_up(uint8_t *order, size_t from, size_t to)
 {
-	bool has_place = way == NEAR_BY_ALL && evidence->credit != CREDIT_NONE;
-	double at_worst_ms[NEAR_MAX_REGIONS], to_beat_ms[NEAR_MAX_REGIONS];
+	uint8_t region = order[from];
+
+	memmove(order + to + 1, order + to, from - to);
+	order[to] = region;
+}
+
+void evidence_rank(const struct ground *ground, const struct evidence *evidence, enum near_way way, uint8_t *order)
+{
+	enum credit credit = way == NEAR_BY_ALL ? evidence->credit : CREDIT_NONE;
+	double at_worst_ms[NEAR_MAX_REGIONS] = { 0 }, to_beat_ms[NEAR_MAX_REGIONS] = { 0 };
+	size_t best_at = 0;
 
 	for (size_t i = 0; i < ground->n_regions; i++) {
-		uint8_t region = order[i];
-		bool measured = is_measured(evidence, region);
-		double ms = measured ? evidence->of[region].rtt_ms
-				     : guess_ms(ground, evidence, region, has_place);
-		double error_ms = measured ? evidence->of[region].error_ms : 0;
-		/* No guess takes the first place, and none takes it from geography. */
-		size_t top = measured && (!has_place || is_measured(evidence, order[0])) ? 0 : 1;
-		size_t at = i;
+		bool measured = is_measured(evidence, i);
+		double ms = measured ? evidence->of[i].rtt_ms : guess_ms(ground, evidence, i, credit == CREDIT_GOOD);
+		double error_ms = measured ? evidence->of[i].error_ms : 0;
 
-		at_worst_ms[region] = ms + error_ms;
-		to_beat_ms[region] = ms - error_ms - margin_ms(ground->conf, ms);
-		/* Also past one that it does not beat, to get at one that it does. */
-		for (size_t k = i; k > top && at_worst_ms[region] < at_worst_ms[order[k - 1]]; k--)
-			at = at_worst_ms[region] < to_beat_ms[order[k - 1]] ? k - 1 : at;
-		memmove(order + at + 1, order + at, i - at);
-		order[at] = region;
+		at_worst_ms[i] = ms + error_ms;
+		to_beat_ms[i] = ms - error_ms - margin_ms(ground->conf, ms);
+		best_at = order[i] == evidence->best ? i : best_at;
+	}
+	/* No guess takes the first place, and none takes it from geography. */
+	if ((is_measured(evidence, order[0]) || credit == CREDIT_NONE) && at_worst_ms[evidence->best] < to_beat_ms[order[0]])
+		move_up(order, best_at, 0);
+	for (size_t i = 2; i < ground->n_regions; i++) {
+		double mine_ms = at_worst_ms[order[i]];
+		size_t to = i;
+
+		/* Also past one that it does not clearly beat, to get at one that it does. */
+		for (size_t k = i - 1; k > 0 && mine_ms < at_worst_ms[order[k]]; k--)
+			to = mine_ms < to_beat_ms[order[k]] ? k : to;
+		move_up(order, i, to);
 	}
 }
 
@@ -100,7 +113,6 @@ void evidence_rank(const struct ground *ground, const struct evidence *evidence,
 static bool is_absurd(const struct ground *ground, const struct evidence *evidence, size_t region)
 {
 	double best_ms = evidence->of[evidence->best].rtt_ms;
-	size_t home = evidence->best;
 
 	if (ground->km[evidence->best][region] * LIGHT_MS_PER_KM > 2 * best_ms)
 		return true; /* wherever it is: it cannot be near to both */
@@ -109,12 +121,7 @@ static bool is_absurd(const struct ground *ground, const struct evidence *eviden
 	if (evidence->credit == CREDIT_GOOD)
 		return evidence->km[region] * LIGHT_MS_PER_KM >
 		       best_ms - margin_ms(ground->conf, best_ms);
-	for (size_t i = 0; i < ground->n_regions; i++)
-		home = is_measured(evidence, i) && evidence->km[i] >= 0 &&
-				       evidence->km[i] < evidence->km[home]
-			       ? i
-			       : home;
-	return evidence->km[region] * LIGHT_MS_PER_KM > evidence->of[home].rtt_ms;
+	return evidence->km[region] * LIGHT_MS_PER_KM > evidence->of[evidence->home].rtt_ms;
 }
 
 /* How badly the measurements fit a network that lies at this region. */

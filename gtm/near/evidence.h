@@ -10,7 +10,7 @@
 /* How the place that geography gives a network stands up to what was measured. */
 enum credit {
 	CREDIT_GOOD,
-	CREDIT_DOUBTED, /* even the fastest region is much slower than it should be from there */
+	CREDIT_DOUBTED, /* the nearest region is much slower than it should be from there */
 	CREDIT_NONE,    /* it gives none, or a packet would have had to outrun light */
 };
 
@@ -23,7 +23,7 @@ struct evidence {
 	double km[NEAR_MAX_REGIONS]; /* by geography; < 0: unknown */
 
 	/* By evidence_weigh(). */
-	uint8_t best; /* of the measured */
+	uint8_t best, home; /* of the measured: the fastest, and the nearest by geography */
 	enum credit credit;
 };
 
