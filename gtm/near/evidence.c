@@ -7,7 +7,7 @@
 
 #include <math.h>
 
-#include "core/obj.h"
+#include "core/clock.h"
 
 #define LIGHT_MS_PER_KM 0.010 /* there and back */
 #define USUAL_MS_PER_KM 0.015
@@ -19,6 +19,7 @@ enum {
 	UNKNOWN_MS = 60000,
 	MOST_MEASURED = 3, /* regions that are tried, where geography is believed */
 	MOST_SEARCHED = 7, /* and where it is not */
+	RETRIES = 12,      /* of the nearest, in the life of a measurement */
 };
 
 static bool is_measured(const struct evidence *evidence, size_t region)
@@ -77,24 +78,28 @@ static void move_up(uint8_t *order, size_t from, size_t to)
 	order[to] = region;
 }
 
-void evidence_rank(const struct ground *ground, const struct evidence *evidence, enum near_way way, uint8_t *order)
+void evidence_rank(const struct ground *ground, const struct evidence *evidence, enum near_way way,
+		   uint8_t *order)
 {
 	enum credit credit = way == NEAR_BY_ALL ? evidence->credit : CREDIT_NONE;
 	double at_worst_ms[NEAR_MAX_REGIONS] = { 0 }, to_beat_ms[NEAR_MAX_REGIONS] = { 0 };
-	size_t best_at = 0;
+	size_t first = 0;
 
 	for (size_t i = 0; i < ground->n_regions; i++) {
 		bool measured = is_measured(evidence, i);
-		double ms = measured ? evidence->of[i].rtt_ms : guess_ms(ground, evidence, i, credit == CREDIT_GOOD);
+		double ms = measured ? evidence->of[i].rtt_ms
+				     : guess_ms(ground, evidence, i, credit == CREDIT_GOOD);
 		double error_ms = measured ? evidence->of[i].error_ms : 0;
 
 		at_worst_ms[i] = ms + error_ms;
 		to_beat_ms[i] = ms - error_ms - margin_ms(ground->conf, ms);
-		best_at = order[i] == evidence->best ? i : best_at;
 	}
 	/* No guess takes the first place, and none takes it from geography. */
-	if ((is_measured(evidence, order[0]) || credit == CREDIT_NONE) && at_worst_ms[evidence->best] < to_beat_ms[order[0]])
-		move_up(order, best_at, 0);
+	bool is_open = is_measured(evidence, order[0]) || credit == CREDIT_NONE;
+	while (is_open && (at_worst_ms[evidence->best] < to_beat_ms[order[first]] ||
+			   (first && !is_measured(evidence, order[first]))))
+		first++;
+	move_up(order, first, 0);
 	for (size_t i = 2; i < ground->n_regions; i++) {
 		double mine_ms = at_worst_ms[order[i]];
 		size_t to = i;
@@ -149,6 +154,17 @@ static double remoteness(const struct ground *ground, const struct evidence *evi
 					       : misfit(ground, evidence, region);
 }
 
+/* What has made the nearest slow may be long over, and nobody goes there to find out. */
+static bool deserves_retry(const struct ground *ground, const struct evidence *evidence)
+{
+	int64_t behind_s =
+		(int64_t)evidence->of[evidence->home].age_s - evidence->of[evidence->best].age_s;
+
+	return evidence->credit != CREDIT_NONE &&
+	       behind_s * MS_PER_S > ground->conf->max_age_ms / RETRIES &&
+	       !is_absurd(ground, evidence, evidence->home);
+}
+
 uint8_t evidence_candidate(const struct ground *ground, const struct evidence *evidence,
 			   region_set open)
 {
@@ -156,6 +172,8 @@ uint8_t evidence_candidate(const struct ground *ground, const struct evidence *e
 	uint8_t candidate = NO_REGION;
 	double least = INFINITY;
 
+	if ((open & region_bit(evidence->home)) && deserves_retry(ground, evidence))
+		return evidence->home;
 	if (__builtin_popcountll(evidence->measured) >= most ||
 	    evidence->of[evidence->best].rtt_ms <= (double)ground->conf->margin_ms)
 		return NO_REGION;

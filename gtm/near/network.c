@@ -206,9 +206,10 @@ static bool review_order(struct network *network, const struct ground *ground,
 {
 	size_t n = ground->n_regions;
 	uint8_t *order = network->orders + way * n, better[NEAR_MAX_REGIONS];
-	bool stands = evidence->measured & region_bit(order[0]);
 
-	memcpy(better, stands ? order : orders_unmeasured(ground, network->key) + way * n, n);
+	/* Not from the one in force: GTMs with the same readings are to agree, whatever their past.
+	 */
+	memcpy(better, orders_unmeasured(ground, network->key) + way * n, n);
 	if (evidence->measured)
 		evidence_rank(ground, evidence, way, better);
 	if (memcmp(better, order, n) == 0) {
@@ -241,6 +242,21 @@ static bool has_trials_left(struct network *network, const struct near_conf *con
 	       (double)((network->n_trials + 1) * conf->trial_ms) <= DAY_MS * conf->trial_pct / 100;
 }
 
+/* An answer that was clear is not opened again by what passes within the hold time. */
+static bool wants_trial(struct network *network, const struct ground *ground,
+			const struct evidence *evidence, mono_t now)
+{
+	if (evidence_candidate(ground, evidence, ~(region_set)0) == NO_REGION) {
+		network->trials_from = MONO_NEVER;
+		return false;
+	}
+	network->trials_from =
+		mono_min(network->trials_from, mono_add_ms(now, ground->conf->hold_ms));
+	if (mono_before(now, network->trials_from))
+		due_by(network, network->trials_from);
+	return !mono_before(now, network->trials_from);
+}
+
 /* Neighbours have their turns together: they may share a resolver that does not say who asks. */
 static int64_t turns_to_wait(net_key key, enum credit credit, int64_t turn)
 {
@@ -260,8 +276,7 @@ static uint8_t review_trial(struct network *network, const struct ground *ground
 		due_by(network, mono_add_ms(began, turn_ms));
 		return network->trial;
 	}
-	if (!evidence->measured ||
-	    evidence_candidate(ground, evidence, ~(region_set)0) == NO_REGION)
+	if (!evidence->measured || !wants_trial(network, ground, evidence, moment.now))
 		return NO_REGION;
 	if (!has_trials_left(network, ground->conf, moment.now)) {
 		due_by(network, network->day_ends);

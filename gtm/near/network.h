@@ -30,6 +30,7 @@ struct network {
 	struct reading *readings; /* owned */
 	struct geo_place place;
 	mono_t challenged_at[N_NEAR_WAYS]; /* since then another order is better; or MONO_NEVER */
+	mono_t trials_from;                /* MONO_NEVER: the answer is clear */
 	mono_t day_ends;                   /* that its trials are counted in */
 	int64_t trial_turn;                /* of the last one */
 	uint32_t weight;                   /* samples; 0: too few in any region */

@@ -214,6 +214,24 @@ static void tell_latency(struct traffic *traffic, size_t region)
 	}
 }
 
+void gtms_catch_up(struct traffic *traffic, struct gtm *gtm)
+{
+	struct digest_row rows[DIGEST_MAX_ROWS];
+
+	for (size_t i = 0; i < N_PLACES; i++) {
+		const struct member_id from = { { (uint8_t)i } };
+		struct rtt_bookmark mark = { 0 };
+
+		for (bool more = gtm->unheard & region_bit(i); more; more = mark.slot) {
+			size_t n = rtt_table_read(traffic->regions[i].rtts, &mark,
+						  traffic_now(traffic), DIGEST_MAX_ROWS, rows);
+
+			MUST(pilot_hear(gtm->pilot, places[i].name, &from, rows, n,
+					traffic_now(traffic)) == 0);
+		}
+	}
+}
+
 /* They decide at the same moment, so neither knows yet what the other does. */
 void gtms_step(struct traffic *traffic)
 {

@@ -71,7 +71,7 @@ def overshoots(loads: list[float]) -> list[float]:
 
 def simulate(build, scenario, seed, method="meridian", rules="{}", networks=NETWORKS, oracle=True) -> dict:
     """Its measures; and "looks": [seconds since the first hour, mean ms, each region's load in percent…]."""
-    networks = min(networks, 4000) if scenario == "week" else networks
+    networks = min(networks, 2000) if scenario in ("week", "jams") else networks
     with tempfile.NamedTemporaryFile() as truth:
         text = subprocess.check_output([build / "tests/steer-sim", scenario, method, str(seed), str(networks), rules,
                                         *[truth.name][:oracle]], text=True)

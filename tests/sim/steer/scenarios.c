@@ -23,8 +23,12 @@ static void surge(struct traffic *traffic, enum continent continent, double fact
 		traffic->regions[i].surge = places[i].continent == continent ? factor : 1;
 }
 
-static void part(struct gtm *gtm, region_set unheard, int at_s)
+static void part(struct traffic *traffic, size_t number, region_set unheard, int at_s)
 {
+	struct gtm *gtm = &traffic->gtms[number];
+
+	if (at_s == FAULT_S)
+		gtms_catch_up(traffic, gtm);
 	gtm->unheard_s = HOUR_S;
 	gtm->unheard = at_s < FAULT_S ? unheard : 0;
 }
@@ -62,7 +66,7 @@ static void capacity_lie(struct traffic *traffic, int at_s)
 
 static void gtm_partition(struct traffic *traffic, int at_s)
 {
-	part(&traffic->gtms[0], ALL_REGIONS, at_s);
+	part(traffic, 0, ALL_REGIONS, at_s);
 	if (at_s == FAULT_S / 2)
 		gtms_restart(traffic, &traffic->gtms[0], true);
 }
@@ -71,13 +75,13 @@ static void half_world(struct traffic *traffic, int at_s)
 {
 	region_set west = region_bit(N_PLACES / 2) - 1;
 
-	part(&traffic->gtms[0], west, at_s);
-	part(&traffic->gtms[1], ALL_REGIONS & ~west, at_s);
+	part(traffic, 0, west, at_s);
+	part(traffic, 1, ALL_REGIONS & ~west, at_s);
 }
 
 static void island(struct traffic *traffic, int at_s)
 {
-	part(&traffic->gtms[0], ALL_REGIONS & ~region_bit(VICTIM), at_s);
+	part(traffic, 0, ALL_REGIONS & ~region_bit(VICTIM), at_s);
 }
 
 static void stale_state(struct traffic *traffic, int at_s)
@@ -142,7 +146,7 @@ const struct scenario scenarios[] = {
 	{ "steady",          NULL,          HOUR_S,  .step_s = 5 },
 	{ "week",            NULL,          7 * 24 * HOUR_S, .step_s = 15 },
 	{ "wrong-geography", NULL,          HOUR_S,  .step_s = 5, .misplaced = 0.1 },
-	{ "jams",            jams,          HOUR_S,  .step_s = 5 },
+	{ "jams",            jams,          HOUR_S,  .step_s = 5, .has_jams = true },
 	{ "wrong-clocks",    wrong_clocks,  HOUR_S,  .step_s = 5 },
 	{ "gradual-fill",    gradual_fill,  HOUR_S,  .step_s = 2 },
 	{ "region-loss",     region_loss,   SHORT_S, .step_s = 1, .heals_s = FAULT_S },

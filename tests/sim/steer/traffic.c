@@ -68,7 +68,7 @@ static void resolve(struct traffic *traffic, struct provider *provider, const st
 static void sample(struct traffic *traffic, const struct provider *provider, struct client *client,
 		   double rps)
 {
-	bool is_keen = traffic->now_s < MAX(client->moved_s, provider->jam_ends_s) + KEEN_S;
+	bool is_keen = traffic->now_s < client->moved_s + KEEN_S || traffic->scenario->has_jams;
 	uint32_t ip = htonl(ip_of(provider, client));
 
 	if (!is_keen && traffic->now_s < client->sampled_s + SELDOM_S)

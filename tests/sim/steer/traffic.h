@@ -105,7 +105,7 @@ struct scenario {
 	int lasts_s, step_s;
 	int heals_s;      /* the victim is lost until then; 0: there is none */
 	double misplaced; /* the share of providers that the database has on another continent */
-	bool has_probes;
+	bool has_probes, has_jams;
 };
 extern const struct scenario scenarios[]; /* ends with .name NULL */
 enum { VICTIM = 8 };
@@ -119,6 +119,8 @@ double people_rtt_ms(const struct traffic *traffic, const struct provider *provi
 /* `rules`: the section `steering`. */
 void gtms_start(struct traffic *traffic, const char *rules);
 void gtms_restart(struct traffic *traffic, struct gtm *gtm, bool has_disk);
+/* It reads the digests of those that it has not heard. */
+void gtms_catch_up(struct traffic *traffic, struct gtm *gtm);
 void gtms_step(struct traffic *traffic);
 struct steer_answer gtms_ask(const struct gtm *gtm, uint32_t ip);
 void gtms_stop(struct traffic *traffic);
