@@ -9,6 +9,7 @@ target_sources(cluster PRIVATE
 	keyring_page.c
 	drive_events.c
 	drive_secrets.c
+	drive_survey.c
 	journal.c
 	proof.c
 	remembered.c
@@ -37,6 +38,7 @@ target_sources(cluster PRIVATE
 	identity/keyring.c
 	latency/digest.c
 	latency/rtt_table.c
+	latency/survey.c
 	member/member.c
 	member/suspicion.c
 	notes/rescue.c
@@ -68,6 +70,7 @@ target_sources(cluster PRIVATE
 	wire/roster.c
 	wire/seal.c
 	wire/secrets_wire.c
+	wire/survey_wire.c
 	wire/tcp.c
 	wire/udp.c
 	wire/wire.c

@@ -153,6 +153,8 @@ int cluster_start(const struct cluster_start *start, struct cluster **ret_cluste
 	cluster->role = start->role;
 	if (start->keeper)
 		cluster->keeper = *start->keeper;
+	if (start->surveyor)
+		cluster->surveyor = *start->surveyor;
 	if (start->doer)
 		cluster->doer = *start->doer;
 	SLIST_INIT(&cluster->subscribers);

@@ -40,6 +40,7 @@ struct cluster_conf {
 	const char *keyring;  /* file: the group's secrets and the cluster's public key */
 	const char *identity; /* folder: this member's key and certificate, and its incarnation */
 	struct cluster_timing timing;
+	uint64_t latency_bytes_per_s;
 };
 
 /* ---- what all must do --------------------------------------------------------------------------
@@ -153,6 +154,9 @@ int cluster_report_load(struct cluster *cluster, uint32_t requests_per_second,
 int cluster_report_drain(struct cluster *cluster, bool draining);
 /* At most NOTE_MAX_BYTES. */
 int cluster_report_note(struct cluster *cluster, enum note note, struct span bytes);
+
+/* What an edge has measured, for the surveyors; n > 0. Any thread. Errors: -ENOMEM. */
+int cluster_report_rtts(struct cluster *cluster, const struct rtt_sample *samples, size_t n);
 
 /* Changes of the keyring, for the whole cluster: whoever hears of one takes it. What does not fit
  * the keyring any more when it gets there is logged. Any thread. Errors: -ENOMEM. */

@@ -63,6 +63,8 @@ static const struct conf_key cluster_keys[] = {
 		  "folder made by `meridianctl cluster admit`: this member's own; it must be writable"),
 	CONF_SECTION(struct cluster_conf, timing, &timing_section, CONF_OPTIONAL,
 		     "the numbers by which the group lives"),
+	CONF_SIZE(struct cluster_conf, "latency_budget", latency_bytes_per_s, 1024, 1024 * 1024, "64KiB",
+		  "of measured latency, a second: what an edge sends in all, and what a GTM or speaker takes from each edge"),
 	CONF_END
 };
 const struct conf_section cluster_section = {

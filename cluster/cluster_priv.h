@@ -11,6 +11,7 @@
 #include "cluster/events/events.h"
 #include "cluster/groups/groups.h"
 #include "cluster/journal.h"
+#include "cluster/latency/survey.h"
 #include "cluster/proof.h"
 #include "cluster/secrets/secrets.h"
 #include "cluster/seeds.h"
@@ -107,6 +108,11 @@ struct cluster {
 	struct cluster_keeper keeper; /* fn NULL: likewise */
 	struct loop_timer secrets_timer;
 
+	struct rtt_table *rtts;           /* NULL: we are no edge */
+	struct cluster_surveyor surveyor; /* fn NULL: there is none */
+	struct survey *survey;            /* NULL: both */
+	struct loop_timer survey_timer;
+
 	SLIST_HEAD(, subscriber) subscribers;
 	struct view *view; /* the last that was published */
 	uint64_t view_number;
@@ -175,6 +181,14 @@ bool drive_secrets_hear(struct cluster *cluster, const struct member_id *from,
 			const struct addr *addr, struct span plain);
 void drive_secrets_betrayed(struct cluster *cluster); /* somebody who has them was evicted */
 void drive_secrets_members(struct cluster *cluster);
+
+/* --- drive_survey.c ------------------------------------------------------------------------- */
+
+/* Likewise. */
+int drive_survey_start(struct cluster *cluster);
+void drive_survey_stop(struct cluster *cluster);
+bool drive_survey_hear(struct cluster *cluster, const struct member_id *from, struct span plain);
+void drive_survey_members(struct cluster *cluster);
 
 /* A new view of what the core knows. NULL: out of memory. */
 struct view *view_build(struct cluster *cluster);

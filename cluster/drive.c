@@ -105,6 +105,10 @@ static void note_change(struct cluster *cluster, uint32_t group, const struct sw
 	/* Whoever comes back has no session of ours any more: greet at once. */
 	if (!member || !member_is_live(member->state))
 		links_forget(cluster->links, &change->id);
+	/* TCP tries ever more seldom: the line would be mute for minutes after a cut has healed. */
+	if (member && member->state == MEMBER_DEAD && change->from != MEMBER_DEAD &&
+	    !change->is_new)
+		tcp_forget(cluster->tcp, &change->id);
 	LOG_INFO("cluster.member", kv_str("member", certificate ? certificate->name : "unknown"),
 		 kv_str("region", certificate ? certificate->region : "unknown"),
 		 kv_str("from", change->is_new ? "unknown" : member_state_name(change->from)),
@@ -133,6 +137,7 @@ static void publish_view(struct cluster *cluster)
 	cluster->view_due = false;
 	drive_events_members(cluster);
 	drive_secrets_members(cluster);
+	drive_survey_members(cluster);
 	count(cluster, CLUSTER_METRIC_VIEWS, 1);
 	SLIST_FOREACH(subscriber, &cluster->subscribers, entry)
 	(void)view_give(view, subscriber);
@@ -302,7 +307,8 @@ static bool decode(struct cluster *cluster, struct door *door, const struct memb
 	int r = wire_decode(door, plain, message);
 
 	if (r == WIRE_UNKNOWN && (drive_events_hear(cluster, from, addr, plain) ||
-				  drive_secrets_hear(cluster, from, addr, plain)))
+				  drive_secrets_hear(cluster, from, addr, plain) ||
+				  drive_survey_hear(cluster, from, plain)))
 		return false;
 	if (r != WIRE_OK) {
 		on_rejected(cluster, addr, REJECT_CONTENT);
@@ -662,6 +668,8 @@ int drive_start(struct cluster *cluster)
 	r = drive_events_start(cluster);
 	if (r == 0)
 		r = drive_secrets_start(cluster);
+	if (r == 0)
+		r = drive_survey_start(cluster);
 	publish_view(cluster);
 	return err_pass(r);
 }
@@ -675,6 +683,7 @@ void drive_stop(struct cluster *cluster)
 	loop_undefer(cluster->thread.loop, &cluster->work_task);
 	drive_events_stop(cluster);
 	drive_secrets_stop(cluster);
+	drive_survey_stop(cluster);
 	seeds_free(cluster->seeds);
 	tcp_free(cluster->tcp);
 	links_free(cluster->links);

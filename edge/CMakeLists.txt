@@ -265,6 +265,7 @@ target_sources(edge-lib PRIVATE
 	http2/h2_streams.c
 	http2/h2_write.c
 	listen/listener.c
+	listen/sampler.c
 	match/match.c
 	match/regex.c
 	origin/origin.c

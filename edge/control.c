@@ -288,6 +288,7 @@ static int workers_make(struct control *control)
 			.control = &control->mailbox,
 			.on_drained = on_worker_drained,
 			.on_unused = on_unused,
+			.on_samples = edge->cluster.set ? control_report_rtts : NULL,
 			.arg = control,
 		};
 		r = worker_new(&setup, &control->workers[control->n_workers]);

@@ -187,6 +187,7 @@ void control_events_stop(struct control *control);   /* when nothing can come an
 
 /* Errors were logged; *ret_exit says how to end. */
 int control_cluster_start(struct control *control, enum process_exit *ret_exit);
+void control_report_rtts(const struct rtt_sample *samples, size_t n, void *arg);
 void control_report_services(struct control *control);
 /* Once a second: how many requests, how many connections. */
 void control_report_start(struct control *control);

@@ -166,6 +166,15 @@ static void on_view(struct view *view, void *arg)
 	control->view = view;
 }
 
+/* Without memory they are lost: others come. */
+void control_report_rtts(const struct rtt_sample *samples, size_t n, void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	if (control->cluster)
+		(void)cluster_report_rtts(control->cluster, samples, n);
+}
+
 int control_cluster_start(struct control *control, enum process_exit *ret_exit)
 {
 	const struct edge_conf *edge = control->first->edge;

@@ -51,6 +51,7 @@ struct worker {
 	struct exchange_env env;
 	struct exchange_maker maker;
 	struct crowd crowd;
+	struct sampler *sampler; /* NULL: nobody wants to know */
 	struct port_list ports;
 	bool draining;
 	unsigned n_lingered; /* looks at those that linger, at the end of a drain */
@@ -197,6 +198,8 @@ static void listener_conf_fill(const struct edge_plan *plan, size_t i, struct ex
 		.guards = plan->doors[i],
 		.proxies = plan->edge->listeners[i].proxy_protocol.trusted,
 		.n_proxies = plan->edge->listeners[i].proxy_protocol.n_trusted,
+		.measured = plan->edge->listeners[i].measure_latency ? &plan->edge->forwarded.client
+								     : NULL,
 		.handshake_timeout_ms = timeouts->tls_handshake_ms,
 		.max_conns = limits->connections,
 		.max_client_conns = limits->client_connections,
@@ -240,6 +243,7 @@ static int port_open(struct worker *worker, const struct edge_plan *plan, size_t
 		.env = &worker->env,
 		.n_open = worker->setup.n_open,
 		.crowd = &worker->crowd,
+		.sampler = worker->sampler,
 		.counts = worker->setup.counts,
 		.max_fd = worker->setup.client_max_fd,
 		.on_empty = on_port_empty,
@@ -478,8 +482,23 @@ static void on_end(void *arg)
 	exchange_world_unref(worker->env.world);
 	worker->env.world = NULL;
 	loop_timer_stop(&worker->lingered);
+	sampler_free(TAKE(worker->sampler));
 	conn_end_lingering(worker->thread.loop);
 	exchange_env_fini(&worker->env);
+}
+
+static int sampler_make(struct worker *worker)
+{
+	const struct sampler_setup setup = {
+		.loop = worker->thread.loop,
+		.crowd = &worker->crowd,
+		.metrics = worker->metrics,
+		.mailbox = worker->setup.control,
+		.fn = worker->setup.on_samples,
+		.arg = worker->setup.arg,
+	};
+
+	return setup.fn ? err_pass(sampler_new(&setup, &worker->sampler)) : 0;
 }
 
 static int worker_make(struct worker *worker)
@@ -521,6 +540,8 @@ static int worker_make(struct worker *worker)
 		r = errands_new_toil(worker->env.mailbox, &worker->env.inspect);
 	if (r == 0)
 		r = file_shelf_new(worker->thread.loop, &worker->env.shelf);
+	if (r == 0)
+		r = sampler_make(worker);
 	if (r < 0)
 		return err_pass(r);
 	worker->env.guard_site = (struct guard_site){

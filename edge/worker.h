@@ -7,6 +7,7 @@
 
 #include "core/mailbox.h"
 #include "edge/edge_plan.h"
+#include "edge/listen/sampler.h"
 #include "edge/origin/origin_view.h"
 
 struct worker;
@@ -21,6 +22,7 @@ struct worker_setup {
 	struct mailbox *control;              /* borrowed: where the worker answers */
 	void (*on_drained)(void *arg);        /* in the control's thread, after worker_drain() */
 	void (*on_unused)(int fd, void *arg); /* a listener has gone: its descriptor is not used */
+	sampler_fn on_samples;                /* NULL: none are taken */
 	void *arg;
 };
 

@@ -52,6 +52,12 @@ static inline struct prefix net_prefix(net_key net)
 	return prefix;
 }
 
+/* Of one connection. */
+struct rtt_sample {
+	net_key net; /* narrow */
+	uint32_t rtt_us;
+};
+
 struct digest_row {
 	net_key net;
 	uint32_t rtt_us;    /* the median, in steps of 9% */

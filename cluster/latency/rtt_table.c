@@ -25,7 +25,7 @@ enum {
 	NEWS_STEPS = 2,
 	GRACE_S = 120,    /* a new network cannot lose its slot */
 	MAX_IN_GRACE = 2, /* of a full bucket: the others are safe from any flood of new ones */
-	OUTDATED_S = 600, /* a row that is so much older than ours adds nothing */
+	OUTDATED_S = 60,  /* a row that is so much older than ours adds nothing */
 };
 
 struct entry {

@@ -23,7 +23,8 @@ enum {
 	SWIM_MAX_KEPT = 8,
 	SWIM_PROTOCOL_MIN = 1,
 	SWIM_PROTOCOL_GROUPS = 2, /* regions may have groups of their own */
-	SWIM_PROTOCOL_MAX = 2,
+	SWIM_PROTOCOL_SURVEY = 3, /* edges may be asked what they have measured */
+	SWIM_PROTOCOL_MAX = 3,
 };
 
 /* Signatures are made and checked outside: with Ed25519 where it ships, cheaper in simulations.

@@ -47,6 +47,9 @@ struct conn_events {
 	/* Its place is wanted by another (core/net/crowd.h). `leave`: the owner, who has just said
 	 * that it could, closes the conn. NULL: it stays. */
 	enum conn_ease (*on_crowded)(struct conn *conn, void *arg, bool leave);
+	/* Sends something that means nothing, so that the kernel times a round trip; it does not
+	 * close the conn. False, or NULL: it cannot. */
+	bool (*on_nudge)(struct conn *conn, void *arg);
 };
 
 /* fd is moved, also on failure. `tls` is NULL for plain; a reference is taken. `events` is borrowed
@@ -57,7 +60,7 @@ int conn_accept(struct loop *loop, int fd, const struct addr *from, struct tls_c
 /* Part of a crowd (NULL: of none) until the owner closes it. `count` has counted it, and has one
  * less then; NULL: nobody counts. Errors: -ENOMEM (the count is as it was). */
 int conn_join(struct conn *conn, struct crowd *crowd, _Atomic uint32_t *count);
-/* For core/net/crowd.c. */
+/* For core/net/crowd.c, and who walks through a crowd. */
 struct crowd_member *conn_crowd_member(struct conn *conn);
 enum conn_ease conn_ask_to_leave(struct conn *conn, bool leave);
 uint32_t conn_n_alike(const struct conn *conn); /* what its count says */
@@ -142,4 +145,14 @@ const char *conn_reason(const struct conn *conn); /* of CONN_BROKEN and on_faile
 bool conn_is_established(const struct conn *conn);
 /* Bytes written that the other side has not confirmed: what a conn_reset() may lose. */
 size_t conn_unconfirmed(const struct conn *conn);
-int conn_rtt_us(const struct conn *conn, uint32_t *ret_rtt_us); /* the kernel's TCP_INFO */
+
+/* The kernel's TCP_INFO. */
+struct conn_rtt {
+	uint32_t least_us; /* of the last five minutes in which something was sent */
+	uint32_t smooth_us, deviation_us;
+	uint32_t n_segments; /* sent, with data */
+	uint32_t quiet_ms;   /* since the last of them */
+};
+/* Errors: -ENODATA (it has timed none yet), those of getsockopt(2). */
+int conn_rtt(const struct conn *conn, struct conn_rtt *ret_rtt);
+bool conn_nudge(struct conn *conn); /* as on_nudge */

@@ -3,7 +3,7 @@
  * conn_facts: what a conn can tell of itself, of the other side, and of its place in a crowd.
  */
 #include <linux/sockios.h>
-#include <netinet/tcp.h>
+#include <linux/tcp.h>
 #include <sys/ioctl.h>
 
 #include "core/error.h"
@@ -133,17 +133,27 @@ size_t conn_unconfirmed(const struct conn *conn)
 	return (size_t)n + (conn->pipe && tls_pipe_has_left(conn->pipe) ? 1 : 0);
 }
 
-int conn_rtt_us(const struct conn *conn, uint32_t *ret_rtt_us)
+int conn_rtt(const struct conn *conn, struct conn_rtt *ret_rtt)
 {
-	struct tcp_info info;
+	struct tcp_info info = { .tcpi_min_rtt = UINT32_MAX };
 	socklen_t len = sizeof(info);
 
 	if (getsockopt(conn->fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
 		return err_new(-errno);
-	if (len < offsetof(struct tcp_info, tcpi_rtt) + sizeof(info.tcpi_rtt))
-		return err_new(-EIO);
-	*ret_rtt_us = info.tcpi_rtt;
+	if (info.tcpi_min_rtt == UINT32_MAX || info.tcpi_rtt == 0)
+		return err_new(-ENODATA);
+	*ret_rtt = (struct conn_rtt){ .least_us = info.tcpi_min_rtt,
+				      .smooth_us = info.tcpi_rtt,
+				      .deviation_us = info.tcpi_rttvar,
+				      .n_segments = info.tcpi_data_segs_out,
+				      .quiet_ms = info.tcpi_last_data_sent };
 	return 0;
+}
+
+bool conn_nudge(struct conn *conn)
+{
+	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
+	return conn->events->on_nudge && conn->events->on_nudge(conn, conn->arg);
 }
 
 /* ---- in a crowd --------------------------------------------------------------------------------

@@ -70,7 +70,7 @@ int crowd_join(struct crowd *crowd, struct conn *conn)
 		crowd->conns = conns;
 		crowd->room = room;
 	}
-	*member = (struct crowd_member){ crowd, crowd->n };
+	*member = (struct crowd_member){ .crowd = crowd, .at = crowd->n };
 	crowd->conns[crowd->n++] = conn;
 	return 0;
 }

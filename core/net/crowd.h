@@ -35,6 +35,9 @@ _Atomic uint32_t *crowd_count_of(struct crowd_counts *counts, const struct prefi
 struct crowd_member {
 	struct crowd *crowd; /* NULL: in none */
 	uint32_t at;
+	/* Of whoever times the crowd's round trips. */
+	uint32_t time_at_s : 31; /* 0: never */
+	uint32_t is_nudged : 1;
 };
 
 struct crowd {

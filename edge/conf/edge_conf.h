@@ -34,6 +34,7 @@ struct listener_section {
 	int http;            /* enum listener_http */
 	const char **guards; /* by name: whom they refuse does not get in */
 	size_t n_guards;
+	bool measure_latency;
 	struct proxy_protocol_conf {
 		bool set;
 		struct prefix *trusted;

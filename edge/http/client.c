@@ -10,7 +10,7 @@
 
 enum { ID_BYTES = 32, MAX_ID_BYTES = 128, MAX_HOPS = 64 };
 
-static bool is_trusted(const struct client_conf *conf, const struct addr *addr)
+bool client_is_proxy(const struct client_conf *conf, const struct addr *addr)
 {
 	for (size_t i = 0; i < conf->n_trusted; i++) {
 		if (prefix_has(&conf->trusted[i], addr))
@@ -107,7 +107,7 @@ static bool hops_look(const struct client_conf *conf, enum http_name id, struct 
 		if (!hop_parse(hop, &next))
 			return true; /* "unknown", or no address: the one before stands */
 		*addr = next;
-		if (!is_trusted(conf, &next))
+		if (!client_is_proxy(conf, &next))
 			return true;
 	}
 	return list.len > 0;
@@ -200,7 +200,7 @@ int client_find(const struct client_conf *conf, const struct http_head *request,
 		struct client *ret_client)
 {
 	struct client *client = ret_client;
-	bool trusted = is_trusted(conf, peer);
+	bool trusted = client_is_proxy(conf, peer);
 	int r = 0;
 
 	*client = (struct client){ .addr = peer,

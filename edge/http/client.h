@@ -32,6 +32,8 @@ struct client {
 	struct span id;          /* of the request; empty: none */
 };
 
+bool client_is_proxy(const struct client_conf *conf, const struct addr *addr); /* a trusted one */
+
 /* `peer` is the connection's other side; it must live as long. Errors: -ENOBUFS. */
 int client_find(const struct client_conf *conf, const struct http_head *request,
 		const struct addr *peer, struct rng *rng, struct arena *arena,

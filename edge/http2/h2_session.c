@@ -550,11 +550,24 @@ static enum conn_ease on_crowded(struct conn *conn, void *arg, bool leave)
 	return begins ? CONN_BEGINS : CONN_IDLE;
 }
 
+static bool on_nudge(struct conn *conn, void *arg)
+{
+	struct h2_session *session = OBJ_CAST(struct h2_session, arg, H2_SESSION_KIND);
+
+	MUST(session->conn == conn);
+	if (session->state != H2_SESSION_OPEN || !outlet_empty(&session->out))
+		return false;
+	h2_put_ping(&session->out, (const uint8_t[8]){ 0 }, false);
+	h2_session_run_later(session);
+	return true;
+}
+
 static const struct conn_events session_events = {
 	.on_readable = on_readable,
 	.on_writable = on_writable,
 	.on_deadline = on_deadline,
 	.on_crowded = on_crowded,
+	.on_nudge = on_nudge,
 };
 
 /* ---- birth -------------------------------------------------------------------------------------

@@ -39,6 +39,7 @@ struct arrival {
 	struct conn *conn;        /* owned; NULL: its PROXY header is awaited */
 	struct cert_set *certs;   /* a reference; NULL: plain */
 	struct announced *header; /* owned; NULL: none is awaited */
+	bool is_proxied;          /* it had one */
 };
 
 /* Whose PROXY header is awaited. */
@@ -70,6 +71,7 @@ struct listener {
 	_Atomic int64_t n_own;
 	struct crowd *crowd;
 	struct crowd_counts *counts;
+	struct sampler *sampler;
 	int max_fd;
 	size_t n_doors;
 	struct door doors[];
@@ -215,6 +217,9 @@ static void on_open(struct conn *conn, void *arg)
 	MUST(listener->kind == LISTENER_KIND && arrival->conn == conn);
 	if (arrival->certs)
 		metric_add(listener->maker->metrics, EDGE_METRIC_TLS_HANDSHAKES, 1);
+	if (listener->sampler && listener->conf.measured && !arrival->is_proxied &&
+	    !client_is_proxy(listener->conf.measured, conn_from(conn)))
+		sampler_meet(listener->sampler, conn, loop_now(listener->maker->loop));
 	if (serve(listener, arrival_end(arrival)) < 0) {
 		metric_add(listener->maker->metrics, EDGE_METRIC_CONNECTIONS_REFUSED, 1);
 		count_down(listener);
@@ -411,6 +416,7 @@ static int header_await(struct arrival *arrival, int fd, const struct addr *from
 	loop_timer_set(&header->deadline,
 		       mono_add_ms(loop_now(loop), arrival->listener->conf.http1.head_timeout_ms));
 	arrival->header = header;
+	arrival->is_proxied = true;
 	return 0;
 }
 
@@ -577,6 +583,7 @@ int listener_open(const struct listener_setup *setup, const struct listener_conf
 	listener->n_open = setup->n_open ? setup->n_open : &listener->n_own;
 	listener->crowd = setup->crowd;
 	listener->counts = setup->counts;
+	listener->sampler = setup->sampler;
 	listener->max_fd = setup->max_fd;
 	listener->on_empty = setup->on_empty;
 	listener->on_empty_arg = setup->on_empty_arg;

@@ -8,8 +8,10 @@
 #include <stdatomic.h>
 
 #include "edge/guard/guard.h"
+#include "edge/http/client.h"
 #include "edge/http1/h1_server.h"
 #include "edge/http2/h2_server.h"
+#include "edge/listen/sampler.h"
 #include "edge/tcp/tcp_relay.h"
 #include "edge/tls/certs.h"
 
@@ -32,6 +34,8 @@ struct listener_conf {
 	const struct tcp_routes *tcp;
 	struct exchange_world *world;
 	const struct guard_chain *guards; /* who may connect; NULL: all */
+	/* All but its proxies, and those above, are shown to the sampler; NULL: nobody is. */
+	const struct client_conf *measured;
 	int64_t handshake_timeout_ms;
 	/* Of all that count together (listener_setup.n_open). For one more an idle one closes;
 	 * where there is none, the one that comes. */
@@ -53,6 +57,7 @@ struct listener_setup {
 	_Atomic int64_t *n_open;
 	struct crowd *crowd;         /* of this worker; borrowed. NULL: nobody makes room */
 	struct crowd_counts *counts; /* of all workers; borrowed. NULL: clients are not counted */
+	struct sampler *sampler;     /* of that crowd; borrowed. NULL: nobody is measured */
 	int max_fd; /* a higher descriptor is not for clients; 0: all are, while there are some */
 	/* The last connection has ended after listener_drain(); may be NULL. In a turn of its own.
 	 */

@@ -16,7 +16,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 import program  # noqa: E402
-from relay import Relay, address  # noqa: E402
+from relay import Relay  # noqa: E402
 from wait import until  # noqa: E402
 
 PORT, EDGES_A_REGION = 7946, 5
@@ -26,6 +26,10 @@ ECHO_S = 15    # so long one death may still be told
 CALM_PACKETS_PER_S, CALM_S = 18, 15  # from each; a lossy net is never so calm
 DEATH = re.compile(r"^(\S+) \w+ cluster\.member member=edge-(\d+) .* from=(?:alive|suspect) to=dead", re.M)
 COUNTER = re.compile(r"^meridian_cluster_(\w+)_total (\d+)", re.M)
+
+
+def address(host: int) -> str:
+    return f"10.0.0.{host + 1}"
 
 
 class Group:
@@ -52,7 +56,7 @@ class Group:
             "services": [{"name": "web", "hosts": ["www.meridian.example"],
                           "routes": [{"path": {"prefix": "/"}, "respond": {"status": 200}}]}],
         }, folder)
-        edge.prefix = self.relay.prefix(host)
+        edge.prefix = self.relay.prefix(address(host))
         return edge
 
     def calm_down(self, n_running: int) -> None:
@@ -161,13 +165,13 @@ class Group:
         """ms until the first knows, and until all do. Then it is started anew."""
         edge, began = self.edges[host], time.time()
         if silently:
-            self.relay.silence(host)
+            self.relay.cut([address(host)], list(map(address, self.hosts)))
         else:
             edge.kill()
             self.exits_ms.append(round((time.time() - began) * 1000))
         ms = [self.known_ms(host, by, began) for by in self.others(host)]
         edge.kill()
-        self.relay.silence(None)
+        self.relay.heal()
         edge.start()
         for by in self.others(host):
             until(lambda: self.seen(host, by, "state") == "alive", f"{edge.name} is back", 120, 0.3)
@@ -179,7 +183,7 @@ class Group:
 def measure(build: pathlib.Path, net: str, loss_pct: int, n_members: int, n_trials: int, rest_s: int) -> dict:
     program.BIN = build / "bin"
     with (tempfile.TemporaryDirectory(dir="/dev/shm") as folder,  # a hundred machines share no disk
-          contextlib.closing(Relay(n_members, net, loss_pct)) as relay,
+          contextlib.closing(Relay(list(map(address, range(n_members))), net, loss_pct)) as relay,
           contextlib.closing(Group(pathlib.Path(folder), relay, n_members, "lan" if net == "lan" else "wan")) as group):
         group.start()
         began = time.time()

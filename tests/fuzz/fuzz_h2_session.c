@@ -319,8 +319,8 @@ static void on_nothing(struct conn *conn, void *arg)
 	(void)conn, (void)arg;
 }
 
-static const struct conn_events nothing = { on_nothing, on_nothing, on_nothing,
-					    on_nothing, on_nothing, NULL };
+static const struct conn_events nothing = { on_nothing, on_nothing, on_nothing, on_nothing,
+					    on_nothing, NULL,       NULL };
 
 static void play(struct h2_servers *servers, struct span in, uint8_t how, int fd)
 {

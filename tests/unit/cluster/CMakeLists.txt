@@ -2,6 +2,7 @@
 add_subdirectory(events)
 add_subdirectory(groups)
 add_subdirectory(identity)
+add_subdirectory(latency)
 add_subdirectory(member)
 add_subdirectory(secrets)
 add_subdirectory(state)

@@ -149,7 +149,8 @@ static struct node *node_add(struct world *w, const char *name, const char *auth
 				    .capacity = { .requests_per_second = 100 } };
 	node->cluster_conf = (struct cluster_conf){ .join = node->join,
 						    .keyring = node->keyring,
-						    .identity = node->identity };
+						    .identity = node->identity,
+						    .latency_bytes_per_s = 65536 };
 	assert_true(addr_parse(SPAN_LIT("127.0.0.1:0"), &node->cluster_conf.listen));
 	if (w->n > 1) {
 		const struct view *view = w->nodes[0].view;

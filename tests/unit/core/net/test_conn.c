@@ -96,8 +96,8 @@ static void on_failed(struct conn *conn, void *arg)
 	conn_close(conn);
 }
 
-static const struct conn_events events = { on_open,     on_readable, on_writable,
-					   on_deadline, on_failed,   NULL };
+static const struct conn_events events = { on_open,   on_readable, on_writable, on_deadline,
+					   on_failed, NULL,        NULL };
 
 static void on_listener(void *arg)
 {
@@ -220,7 +220,7 @@ static void exchange_words(struct bench *bench, bool is_tls)
 static void plain_conns_move_bytes_both_ways(void **state)
 {
 	struct bench *bench = *state;
-	uint32_t rtt_us = 0;
+	struct conn_rtt rtt;
 
 	exchange_words(bench, false);
 	assert_false(conn_is_tls(bench->server.conn));
@@ -229,7 +229,8 @@ static void plain_conns_move_bytes_both_ways(void **state)
 	assert_true(addr_eq(conn_from(bench->client.conn), &bench->addr));
 	assert_true(addr_eq(conn_local(bench->server.conn), &bench->addr));
 	assert_true(addr_eq(conn_local(bench->client.conn), conn_from(bench->server.conn)));
-	assert_int_equal(conn_rtt_us(bench->server.conn, &rtt_us), 0);
+	assert_int_equal(conn_rtt(bench->server.conn, &rtt), 0);
+	assert_true(rtt.least_us > 0 && rtt.n_segments > 0);
 }
 
 static void tls_conns_move_bytes_both_ways(void **state)

@@ -123,7 +123,8 @@ static void on_other(struct conn *conn, void *arg)
 	(void)conn, (void)arg;
 }
 
-static const struct conn_events events = { on_open, on_other, on_other, on_other, on_other, NULL };
+static const struct conn_events events = { on_open,  on_other, on_other, on_other,
+					   on_other, NULL,     NULL };
 
 /* A pair of TCP; the first end becomes a conn. */
 static int relay_connect(struct relay *relay, struct conn **ret_conn)

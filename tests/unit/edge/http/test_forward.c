@@ -30,8 +30,8 @@ static void on_nothing(struct conn *conn, void *arg)
 
 static void stage_open(struct stage *stage)
 {
-	static const struct conn_events events = { on_nothing, on_nothing, on_nothing,
-						   on_nothing, on_nothing, NULL };
+	static const struct conn_events events = { on_nothing, on_nothing, on_nothing, on_nothing,
+						   on_nothing, NULL,       NULL };
 	int fds[2];
 
 	*stage = (struct stage){ .loop = NULL };

@@ -109,9 +109,8 @@ static void on_wire(struct conn *conn, void *arg)
 /* A server that plays, and a client that asks it. */
 static struct asking *asking_new(const struct h2_limits *limits)
 {
-	static const struct conn_events wire = {
-		on_wire, on_wire, on_wire, on_wire, on_wire, NULL
-	};
+	static const struct conn_events wire = { on_wire, on_wire, on_wire, on_wire,
+						 on_wire, NULL,    NULL };
 	struct asking *asking = calloc(1, sizeof(*asking));
 	struct conn *conn;
 

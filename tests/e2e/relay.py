@@ -6,36 +6,44 @@ other, late or not at all: so handshakes, resets and refusals of TCP suffer as d
 names and end with those who use them. Distances are those of tests/sim/net.c."""
 import collections
 import concurrent.futures
+import contextlib
 import ctypes
 import fcntl
 import heapq
 import itertools
 import multiprocessing
 import os
+import pathlib
 import random
 import select
+import socket
 import struct
 import subprocess
 import time
 
 CLONE_NEWNET, TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x40000000, 0x400454CA, 0x1, 0x1000
-NET, TCP, UDP = bytes([10, 0, 0]), 6, 17
+TCP, UDP = 6, 17
+LIBC = ctypes.CDLL(None, use_errno=True)
 GREETING_BYTES, GREETING_KINDS, FRAME_PREFIX_BYTES = 640, (1, 2), 4  # cluster/wire: handshake.h, seal.h, line.c
 
 
-def address(host: int) -> str:
-    return f"10.0.0.{host + 1}"
-
-
-def make_host(host: int) -> tuple[int, int]:
-    """The fds of a new namespace and of its device. The calling thread stays in there."""
-    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
+def make_host(address: str) -> tuple[int, int]:
+    """The fds of a new namespace and of its device. The calling thread stays in there. The address is its only
+    one, and may be of 127.0.0.0/8."""
+    if LIBC.unshare(CLONE_NEWNET) != 0:
         raise OSError(ctypes.get_errno(), "no network namespace: this needs root")
     tun = os.open("/dev/net/tun", os.O_RDWR)
     fcntl.ioctl(tun, TUNSETIFF, struct.pack("16sH22x", b"wan", IFF_TUN | IFF_NO_PI))
-    subprocess.run(["ip", "-batch", "-"], check=True, text=True,
-                   input=f"link set lo up\naddress add {address(host)}/24 dev wan\nlink set wan up\n")
+    pathlib.Path("/proc/sys/net/ipv4/conf/all/route_localnet").write_text("1")
+    subprocess.run(["ip", "-batch", "-"], check=True, text=True, input=(
+        f"link set lo up\naddress del 127.0.0.1/8 dev lo\naddress add {address}/32 dev wan scope global\n"
+        "link set wan up\nroute add default dev wan\n"))
     return os.open("/proc/thread-self/ns/net", os.O_RDONLY), tun
+
+
+def enter(namespace: int) -> None:
+    if LIBC.setns(namespace, CLONE_NEWNET) != 0:
+        raise OSError(ctypes.get_errno(), "cannot enter a network namespace")
 
 
 def weigh(packet: bytes) -> tuple[str, int]:
@@ -57,28 +65,29 @@ def weigh(packet: bytes) -> tuple[str, int]:
 class Carrier:
     """The relay's own process."""
 
-    def __init__(self, tuns: list[int], net: str, loss_pct: int):
+    def __init__(self, tuns: dict[str, int], net: str, loss_pct: int):
         self.tuns, self.loss = tuns, loss_pct / 100
-        self.silent: int | None = None
-        self.coming: list[tuple[float, int, int, bytes]] = []
+        self.cut: set[frozenset[str]] = set()
+        self.coming: list[tuple[float, int, str, bytes]] = []
         self.numbers = itertools.count()
         self.counts = collections.Counter()
         self.last_at = collections.defaultdict(float)
         self.way_s = collections.defaultdict(
             lambda: random.uniform(0.0001, 0.0021) if net == "lan" else int(net) / 2000)
 
-    def take(self, source: int) -> None:
-        packet = os.read(self.tuns[source], 2048)
-        target = packet[19] - 1
-        if packet[0] >> 4 != 4 or packet[16:19] != NET or not 0 <= target < len(self.tuns):
+    def take(self, tun: int) -> None:
+        packet = os.read(tun, 2048)
+        source, target = socket.inet_ntoa(packet[12:16]), socket.inet_ntoa(packet[16:20])
+        if packet[0] >> 4 != 4 or target not in self.tuns:
             return
+        pair = frozenset((source, target))
         kind, n_bytes = weigh(packet)
         self.counts[f"packets.{kind}"] += 1
         self.counts[f"bytes.{kind}"] += n_bytes
         self.counts["ip_bytes"] += len(packet)
-        if self.silent in (source, target) or random.random() < self.loss:
+        if pair in self.cut or random.random() < self.loss:
             return
-        way_s = self.way_s[min(source, target), max(source, target)] * (1 + random.expovariate(10))
+        way_s = self.way_s[pair] * (1 + random.expovariate(10))
         # A queue keeps its order; TCP would take overtaking for loss.
         at = self.last_at[source, target] = max(time.monotonic() + way_s, self.last_at[source, target])
         heapq.heappush(self.coming, (at, next(self.numbers), target, packet))
@@ -98,47 +107,69 @@ class Carrier:
     def run(self, orders, other_end) -> None:
         other_end.close()
         os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(2))  # before the hosts
-        hosts = {tun: host for host, tun in enumerate(self.tuns)}
         devices = select.epoll()
-        for tun in hosts:
+        for tun in self.tuns.values():
             devices.register(tun, select.EPOLLIN)
         while True:
             ready, _, _ = select.select([devices, orders], [], [], self.deliver())  # epoll waits whole ms
             for tun, _ in devices.poll(0):
-                self.take(hosts[tun])
+                self.take(tun)
             if orders in ready:
-                self.silent = orders.recv()
+                self.cut, way_s = orders.recv()
+                self.way_s.update(way_s)
                 orders.send(self.counts)
 
 
 class Relay:
-    """`net` is "lan" or a round trip in ms; the loss is that of each packet, each way."""
+    """Hosts go by their addresses. `net` is "lan" or a round trip in ms; the loss is that of each packet, each way."""
 
-    def __init__(self, n_hosts: int, net: str, loss_pct: int):
+    def __init__(self, hosts: list[str], net: str = "0", loss_pct: int = 0):
         with concurrent.futures.ThreadPoolExecutor(1) as thread:
-            self.namespaces, self.tuns = zip(*thread.map(make_host, range(n_hosts)))
-        self.silent: int | None = None
+            self.namespaces, self.tuns = (dict(zip(hosts, fds)) for fds in zip(*thread.map(make_host, hosts)))
+        self.cut_pairs: set[frozenset[str]] = set()
         self.orders, theirs = multiprocessing.Pipe()
         self.process = multiprocessing.get_context("fork").Process(
-            target=Carrier(self.tuns, net, loss_pct).run, args=(theirs, self.orders))
+            target=Carrier(self.tuns, net, loss_pct).run, args=(theirs, self.orders), daemon=True)
         self.process.start()
         theirs.close()
 
-    def prefix(self, host: int) -> list[str]:
+    def prefix(self, host: str) -> list[str]:
         """Runs a command on that host, for no longer than we live."""
         return ["nsenter", f"--net=/proc/{os.getpid()}/fd/{self.namespaces[host]}", "setpriv", "--pdeathsig", "KILL"]
 
-    def silence(self, host: int | None) -> None:
-        self.silent = host
-        self.counts()
+    @contextlib.contextmanager
+    def on(self, host: str):
+        """Sockets, threads and processes that this thread makes meanwhile are that host's, and stay so."""
+        with open("/proc/thread-self/ns/net") as before:
+            enter(self.namespaces[host])
+            try:
+                yield
+            finally:
+                enter(before.fileno())
+
+    def order(self, way_s: dict[frozenset[str], float]) -> collections.Counter:
+        self.orders.send((self.cut_pairs, way_s))
+        return self.orders.recv()
+
+    def set_rtt(self, host: str, others: list[str], rtt_ms: float) -> None:
+        """The least; a tenth more is usual."""
+        self.order({frozenset((host, other)): rtt_ms / 2000 for other in others})
+
+    def cut(self, these: list[str], those: list[str]) -> None:
+        """Nothing passes between them, and nobody is told."""
+        self.cut_pairs.update(map(frozenset, itertools.product(these, those)))
+        self.order({})
+
+    def heal(self) -> None:
+        self.cut_pairs.clear()
+        self.order({})
 
     def counts(self) -> collections.Counter:
         """All that was sent so far, lost or not."""
-        self.orders.send(self.silent)
-        return self.orders.recv()
+        return self.order({})
 
     def close(self) -> None:
         self.process.kill()
         self.process.join()
-        for fd in self.namespaces + self.tuns:
+        for fd in (*self.namespaces.values(), *self.tuns.values()):
             os.close(fd)

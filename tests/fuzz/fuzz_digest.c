@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * fuzz: rows of latency, bare or in a message: what is understood can be said again, and a table
+ * takes it and can be read with any bookmark.
+ */
+#include "cluster/wire/survey_wire.h"
+#include "core/must.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void fuzz_rows(struct span bytes, struct rtt_bookmark mark)
+{
+	static struct digest_row rows[DIGEST_MAX_ROWS], again[DIGEST_MAX_ROWS];
+	struct rtt_table *table;
+	mono_t now = MONO_ZERO;
+	size_t n, n_again;
+	struct buf out;
+
+	if (!digest_unpack(bytes, rows, &n))
+		return;
+	buf_init(&out, DIGEST_MAX_BYTES);
+	MUST(digest_pack(rows, n, &out) == 0 && digest_unpack(buf_span(&out), again, &n_again));
+	MUST(n_again == n && memcmp(rows, again, n * sizeof(rows[0])) == 0);
+	buf_fini(&out);
+	MUST(rtt_table_new(RTT_TABLE_MIN_BYTES, 1, &table) == 0);
+	for (size_t i = 0; i < n; i++) {
+		now = mono_add_ms(now, 30000);
+		rtt_table_merge(table, &rows[i], now);
+	}
+	while (rtt_table_next_news(table, now, again))
+		MUST(again->net == net_widen(again->net, net_width_of(again->net)));
+	MUST(rtt_table_read(table, &mark, now, DIGEST_MAX_ROWS, again) <= rtt_table_n_nets(table));
+	rtt_table_free(table);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct survey_message message;
+	struct door door;
+
+	fuzz_rows(span_of(data, size), (struct rtt_bookmark){ 0 });
+	door_init(&door, size);
+	if (survey_decode(&door, span_of(data, size), &message) == WIRE_OK)
+		fuzz_rows(message.rows, message.mark);
+	door_fini(&door);
+	return 0;
+}
