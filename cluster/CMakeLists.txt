@@ -9,7 +9,7 @@ target_sources(cluster PRIVATE
 	keyring_page.c
 	drive_events.c
 	drive_secrets.c
-	drive_survey.c
+	drive_feed.c
 	journal.c
 	proof.c
 	remembered.c
@@ -38,7 +38,7 @@ target_sources(cluster PRIVATE
 	identity/keyring.c
 	latency/digest.c
 	latency/rtt_table.c
-	latency/survey.c
+	latency/feed.c
 	member/member.c
 	member/suspicion.c
 	notes/rescue.c
@@ -70,7 +70,7 @@ target_sources(cluster PRIVATE
 	wire/roster.c
 	wire/seal.c
 	wire/secrets_wire.c
-	wire/survey_wire.c
+	wire/feed_wire.c
 	wire/tcp.c
 	wire/udp.c
 	wire/wire.c

@@ -11,7 +11,7 @@
 #include "cluster/events/events.h"
 #include "cluster/groups/groups.h"
 #include "cluster/journal.h"
-#include "cluster/latency/survey.h"
+#include "cluster/latency/feed.h"
 #include "cluster/proof.h"
 #include "cluster/secrets/secrets.h"
 #include "cluster/seeds.h"
@@ -110,8 +110,8 @@ struct cluster {
 
 	struct rtt_table *rtts;           /* NULL: we are no edge */
 	struct cluster_surveyor surveyor; /* fn NULL: there is none */
-	struct survey *survey;            /* NULL: both */
-	struct loop_timer survey_timer;
+	struct feed *feed;                /* NULL: both */
+	struct loop_timer feed_timer;
 
 	SLIST_HEAD(, subscriber) subscribers;
 	struct view *view; /* the last that was published */
@@ -182,13 +182,13 @@ bool drive_secrets_hear(struct cluster *cluster, const struct member_id *from,
 void drive_secrets_betrayed(struct cluster *cluster); /* somebody who has them was evicted */
 void drive_secrets_members(struct cluster *cluster);
 
-/* --- drive_survey.c ------------------------------------------------------------------------- */
+/* --- drive_feed.c --------------------------------------------------------------------------- */
 
 /* Likewise. */
-int drive_survey_start(struct cluster *cluster);
-void drive_survey_stop(struct cluster *cluster);
-bool drive_survey_hear(struct cluster *cluster, const struct member_id *from, struct span plain);
-void drive_survey_members(struct cluster *cluster);
+int drive_feed_start(struct cluster *cluster);
+void drive_feed_stop(struct cluster *cluster);
+bool drive_feed_hear(struct cluster *cluster, const struct member_id *from, struct span plain);
+void drive_feed_members(struct cluster *cluster);
 
 /* A new view of what the core knows. NULL: out of memory. */
 struct view *view_build(struct cluster *cluster);

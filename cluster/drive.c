@@ -137,7 +137,7 @@ static void publish_view(struct cluster *cluster)
 	cluster->view_due = false;
 	drive_events_members(cluster);
 	drive_secrets_members(cluster);
-	drive_survey_members(cluster);
+	drive_feed_members(cluster);
 	count(cluster, CLUSTER_METRIC_VIEWS, 1);
 	SLIST_FOREACH(subscriber, &cluster->subscribers, entry)
 	(void)view_give(view, subscriber);
@@ -308,7 +308,7 @@ static bool decode(struct cluster *cluster, struct door *door, const struct memb
 
 	if (r == WIRE_UNKNOWN && (drive_events_hear(cluster, from, addr, plain) ||
 				  drive_secrets_hear(cluster, from, addr, plain) ||
-				  drive_survey_hear(cluster, from, plain)))
+				  drive_feed_hear(cluster, from, plain)))
 		return false;
 	if (r != WIRE_OK) {
 		on_rejected(cluster, addr, REJECT_CONTENT);
@@ -669,7 +669,7 @@ int drive_start(struct cluster *cluster)
 	if (r == 0)
 		r = drive_secrets_start(cluster);
 	if (r == 0)
-		r = drive_survey_start(cluster);
+		r = drive_feed_start(cluster);
 	publish_view(cluster);
 	return err_pass(r);
 }
@@ -683,7 +683,7 @@ void drive_stop(struct cluster *cluster)
 	loop_undefer(cluster->thread.loop, &cluster->work_task);
 	drive_events_stop(cluster);
 	drive_secrets_stop(cluster);
-	drive_survey_stop(cluster);
+	drive_feed_stop(cluster);
 	seeds_free(cluster->seeds);
 	tcp_free(cluster->tcp);
 	links_free(cluster->links);

@@ -23,7 +23,7 @@ enum {
 	SWIM_MAX_KEPT = 8,
 	SWIM_PROTOCOL_MIN = 1,
 	SWIM_PROTOCOL_GROUPS = 2, /* regions may have groups of their own */
-	SWIM_PROTOCOL_SURVEY = 3, /* edges may be asked what they have measured */
+	SWIM_PROTOCOL_FEED = 3,   /* edges may be asked what they have measured */
 	SWIM_PROTOCOL_MAX = 3,
 };
 

@@ -9,7 +9,7 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "cluster/latency/survey.h"
+#include "cluster/latency/feed.h"
 #include "tests/unit/edge/listen/sampler_stage.h"
 
 enum {
@@ -93,7 +93,7 @@ static size_t read_all(struct rtt_bookmark *mark)
 		for (size_t i = 0; i < n; i++)
 			if (net_width_of(rows[i].net) == NET_NARROW)
 				heard[(rows[i].net >> 40) / APART] = rows[i];
-		bytes += SURVEY_OVERHEAD_BYTES + out.len;
+		bytes += FEED_OVERHEAD_BYTES + out.len;
 		buf_fini(&out);
 	} while (mark->slot != 0);
 	return bytes;
@@ -159,16 +159,16 @@ static size_t bytes_held(void)
 static void measure_memory(void)
 {
 	struct sampler *sampler;
-	struct survey *survey;
+	struct feed *feed;
 	size_t before = bytes_held();
 
 	MUST(rtt_table_new(RTT_TABLE_EDGE_BYTES, 1, &table) == 0);
-	MUST(survey_new(&(struct survey_conf){ .table = table }, &survey) == 0);
+	MUST(feed_new(&(struct feed_conf){ .table = table }, &feed) == 0);
 	size_t shared = bytes_held() - before;
 	MUST(sampler_new(&(struct sampler_setup){ 0 }, &sampler) == 0);
 	printf("held: %zu bytes, and %zu a worker\n", shared, bytes_held() - before - shared);
 	sampler_free(sampler);
-	survey_free(survey);
+	feed_free(feed);
 	rtt_table_free(table);
 }
 

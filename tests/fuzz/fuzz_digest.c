@@ -3,7 +3,7 @@
  * fuzz: rows of latency, bare or in a message: what is understood can be said again, and a table
  * takes it and can be read with any bookmark.
  */
-#include "cluster/wire/survey_wire.h"
+#include "cluster/wire/feed_wire.h"
 #include "core/must.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -35,12 +35,12 @@ static void fuzz_rows(struct span bytes, struct rtt_bookmark mark)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct survey_message message;
+	struct feed_message message;
 	struct door door;
 
 	fuzz_rows(span_of(data, size), (struct rtt_bookmark){ 0 });
 	door_init(&door, size);
-	if (survey_decode(&door, span_of(data, size), &message) == WIRE_OK)
+	if (feed_decode(&door, span_of(data, size), &message) == WIRE_OK)
 		fuzz_rows(message.rows, message.mark);
 	door_fini(&door);
 	return 0;

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * survey: two GTMs, a region of one edge and a large one, in virtual time.
+ * feed: two GTMs, a region of one edge and a large one, in virtual time.
  */
 #include "tests/unit/cluster/fixture.h"
 
-#include "cluster/latency/survey.h"
+#include "cluster/latency/feed.h"
 #include "core/rng.h"
 
 enum { GTM, OTHER_GTM, LONE, SPEAKER, OTHER_SPEAKER, WARD, N = WARD + 6 };
@@ -13,7 +13,7 @@ enum { BUDGET = 8192, MAX_NETS = 10000 };
 static struct one {
 	struct view_member member;
 	struct rtt_table *table;
-	struct survey *survey;
+	struct feed *feed;
 	bool is_old;
 	bool knows[MAX_NETS];
 	size_t n_known, n_rows, bytes_to[N];
@@ -28,13 +28,13 @@ static bool takes_part(void *arg, const struct member_id *id)
 	return !all[id->bytes[0]].is_old;
 }
 
-static void on_send(void *arg, const struct member_id *to, const struct survey_message *message)
+static void on_send(void *arg, const struct member_id *to, const struct feed_message *message)
 {
 	struct one *one = arg;
 
-	one->bytes_to[to->bytes[0]] += SURVEY_OVERHEAD_BYTES + message->rows.len;
+	one->bytes_to[to->bytes[0]] += FEED_OVERHEAD_BYTES + message->rows.len;
 	if (rng_below(&rng, 100) >= loss_pct)
-		assert_true(survey_hear(all[to->bytes[0]].survey, &one->member.id, message, now));
+		assert_true(feed_hear(all[to->bytes[0]].feed, &one->member.id, message, now));
 }
 
 static void on_take(void *arg, const struct member_id *from, const struct digest_row *rows,
@@ -57,7 +57,7 @@ static void on_take(void *arg, const struct member_id *from, const struct digest
 
 static void end(struct one *one)
 {
-	survey_free(one->survey);
+	feed_free(one->feed);
 	rtt_table_free(one->table);
 	*one = (struct one){ .member = one->member };
 }
@@ -68,10 +68,10 @@ static void begin(struct one *one)
 	one->member.incarnation++;
 	if (one->member.roles == ROLE_EDGE)
 		assert_int_equal(rtt_table_new(1 << 20, rng_u64(&rng), &one->table), 0);
-	const struct survey_conf conf = { one->table, rng_u64(&rng), BUDGET, takes_part,
-					  on_send,    on_take,       one };
+	const struct feed_conf conf = { one->table, rng_u64(&rng), BUDGET, takes_part,
+					on_send,    on_take,       one };
 
-	assert_int_equal(survey_new(&conf, &one->survey), 0);
+	assert_int_equal(feed_new(&conf, &one->feed), 0);
 }
 
 static void run(int seconds)
@@ -82,14 +82,14 @@ static void run(int seconds)
 		for (size_t k = 0; k < N; k++)
 			view->members[k] = all[k].member;
 		view->self = all[i].member.id;
-		survey_set_view(all[i].survey, view);
+		feed_set_view(all[i].feed, view);
 		view_unref(view);
 	}
 	for (int tick = 0; tick < 100 * seconds; tick++) {
 		now = mono_add_ms(now, 10);
 		for (size_t i = 0; i < N; i++)
 			if (all[i].member.state == MEMBER_ALIVE)
-				assert_true(mono_before(now, survey_run(all[i].survey, now)));
+				assert_true(mono_before(now, feed_run(all[i].feed, now)));
 	}
 }
 
@@ -194,7 +194,7 @@ static void only_speakers_cross_the_wan_and_a_new_one_has_all(void **state)
 
 static void an_old_edge_is_not_asked_and_a_foreign_one_not_answered(void **state)
 {
-	const struct survey_message question = { .kind = SURVEY_ASK, .seq = 1 };
+	const struct feed_message question = { .kind = FEED_ASK, .seq = 1 };
 
 	(void)state;
 	all[LONE].is_old = true;

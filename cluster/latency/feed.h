@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * survey: how rows get from the edges' tables to the GTMs. A *reader* asks a *source* what is new
+ * feed: how rows get from the edges' tables to the GTMs. A *reader* asks a *source* what is new
  * since his bookmark; the source answers when something is and its budget allows; he asks again.
  * GTMs read edges, and speakers the other edges of their region. docs/mechanism/latency.md
  *
- * Pure. After any call, survey_run() is due. One thread at a time.
+ * Pure. After any call, feed_run() is due. One thread at a time.
  */
 #pragma once
 
@@ -12,43 +12,43 @@
 #include "cluster/view.h"
 
 enum {
-	SURVEY_MAX_SOURCES = 768, /* each takes a line */
-	SURVEY_MAX_READERS = 64,
-	SURVEY_OVERHEAD_BYTES = 96, /* of a message, sealed and framed, beside its rows: at most */
+	FEED_MAX_SOURCES = 768, /* each takes a line */
+	FEED_MAX_READERS = 64,
+	FEED_OVERHEAD_BYTES = 96, /* of a message, sealed and framed, beside its rows: at most */
 };
 
-enum survey_kind { SURVEY_ASK = 48, SURVEY_ROWS = 49 }; /* on the wire */
+enum feed_kind { FEED_ASK = 48, FEED_ROWS = 49 }; /* on the wire */
 
-struct survey_message {
-	enum survey_kind kind;
+struct feed_message {
+	enum feed_kind kind;
 	uint32_t seq;  /* of a question, and its answer */
 	uint64_t life; /* of the table that the bookmark is of */
 	struct rtt_bookmark mark;
 	struct span rows; /* of digest_pack() */
 };
 
-struct survey_conf {
+struct feed_conf {
 	struct rtt_table *table; /* an edge's; borrowed. NULL: we are a GTM */
 	uint64_t life;           /* drawn for this process */
 	uint64_t bytes_per_s;    /* to all readers together; and from each source */
 	/* None of these may call us; all is borrowed for the call. */
 	bool (*takes_part)(void *arg, const struct member_id *id); /* his version does */
-	void (*send)(void *arg, const struct member_id *to, const struct survey_message *message);
+	void (*send)(void *arg, const struct member_id *to, const struct feed_message *message);
 	void (*take)(void *arg, const struct member_id *from, const struct digest_row *rows,
 		     size_t n);
 	void *arg;
 };
 
-struct survey;
+struct feed;
 
 /* `conf` is copied. Errors: -ENOMEM. */
-int survey_new(const struct survey_conf *conf, struct survey **ret_survey);
-void survey_free(struct survey *survey); /* NULL is fine */
+int feed_new(const struct feed_conf *conf, struct feed **ret_feed);
+void feed_free(struct feed *feed); /* NULL is fine */
 
 /* Says whom we read, and who may read us. A reference is taken. */
-void survey_set_view(struct survey *survey, struct view *view);
+void feed_set_view(struct feed *feed, struct view *view);
 /* False: its rows are malformed. */
-bool survey_hear(struct survey *survey, const struct member_id *from,
-		 const struct survey_message *message, mono_t now);
+bool feed_hear(struct feed *feed, const struct member_id *from, const struct feed_message *message,
+	       mono_t now);
 /* Sends one question and one answer at most. Returns when to run again. */
-mono_t survey_run(struct survey *survey, mono_t now);
+mono_t feed_run(struct feed *feed, mono_t now);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drive_survey: an edge's table of round-trip times, and the survey on lines and the clock.
+ * drive_feed: an edge's table of round-trip times, and the feed on lines and the clock.
  */
 #include "cluster/cluster_priv.h"
-#include "cluster/wire/survey_wire.h"
+#include "cluster/wire/feed_wire.h"
 #include "core/error.h"
 #include "core/obj.h"
 
@@ -11,13 +11,13 @@ static void on_timer(void *arg)
 {
 	struct cluster *cluster = drive_enter(arg);
 
-	loop_timer_set(&cluster->survey_timer,
-		       survey_run(cluster->survey, loop_now(cluster->thread.loop)));
+	loop_timer_set(&cluster->feed_timer,
+		       feed_run(cluster->feed, loop_now(cluster->thread.loop)));
 }
 
 static void run_soon(struct cluster *cluster)
 {
-	loop_timer_set(&cluster->survey_timer, loop_now(cluster->thread.loop));
+	loop_timer_set(&cluster->feed_timer, loop_now(cluster->thread.loop));
 }
 
 /* --- into the table ------------------------------------------------------------------------- */
@@ -103,7 +103,7 @@ static void give(struct cluster *cluster, const struct member_id *from,
 	mailbox_post(cluster->surveyor.mailbox, &batch->mail);
 }
 
-/* --- what the survey asks of us ------------------------------------------------------------- */
+/* --- what the feed asks of us --------------------------------------------------------------- */
 
 static void on_take(void *arg, const struct member_id *from, const struct digest_row *rows,
 		    size_t n)
@@ -120,7 +120,7 @@ static void on_take(void *arg, const struct member_id *from, const struct digest
 	find_news(cluster);
 }
 
-static void on_send(void *arg, const struct member_id *to, const struct survey_message *message)
+static void on_send(void *arg, const struct member_id *to, const struct feed_message *message)
 {
 	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
 	const struct member *member = groups_member(cluster->groups, to);
@@ -129,7 +129,7 @@ static void on_send(void *arg, const struct member_id *to, const struct survey_m
 		return;
 	metric_add(cluster->metrics.block, CLUSTER_METRIC_LATENCY_BYTES_OUT, message->rows.len);
 	drive_send(cluster, to, &member->alive.addr, SWIM_TCP,
-		   survey_encode(message, cluster->bytes, SWIM_MAX_STREAM_BYTES));
+		   feed_encode(message, cluster->bytes, SWIM_MAX_STREAM_BYTES));
 }
 
 static bool takes_part(void *arg, const struct member_id *id)
@@ -137,54 +137,54 @@ static bool takes_part(void *arg, const struct member_id *id)
 	const struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
 	const struct member *member = groups_member(cluster->groups, id);
 
-	return member && member->alive.protocol_max >= SWIM_PROTOCOL_SURVEY;
+	return member && member->alive.protocol_max >= SWIM_PROTOCOL_FEED;
 }
 
-bool drive_survey_hear(struct cluster *cluster, const struct member_id *from, struct span plain)
+bool drive_feed_hear(struct cluster *cluster, const struct member_id *from, struct span plain)
 {
-	struct survey_message message;
+	struct feed_message message;
 
-	if (survey_decode(&cluster->in, plain, &message) != WIRE_OK)
+	if (feed_decode(&cluster->in, plain, &message) != WIRE_OK)
 		return false;
 	metric_add(cluster->metrics.block, CLUSTER_METRIC_MESSAGES_IN, 1);
-	if (!cluster->survey)
+	if (!cluster->feed)
 		return true;
 	run_soon(cluster);
-	return survey_hear(cluster->survey, from, &message, loop_now(cluster->thread.loop));
+	return feed_hear(cluster->feed, from, &message, loop_now(cluster->thread.loop));
 }
 
-void drive_survey_members(struct cluster *cluster)
+void drive_feed_members(struct cluster *cluster)
 {
-	if (!cluster->survey)
+	if (!cluster->feed)
 		return;
-	survey_set_view(cluster->survey, cluster->view);
+	feed_set_view(cluster->feed, cluster->view);
 	run_soon(cluster);
 }
 
-int drive_survey_start(struct cluster *cluster)
+int drive_feed_start(struct cluster *cluster)
 {
-	struct survey_conf conf = { .bytes_per_s = cluster->conf->latency_bytes_per_s,
-				    .takes_part = takes_part,
-				    .send = on_send,
-				    .take = on_take,
-				    .arg = cluster };
+	struct feed_conf conf = { .bytes_per_s = cluster->conf->latency_bytes_per_s,
+				  .takes_part = takes_part,
+				  .send = on_send,
+				  .take = on_take,
+				  .arg = cluster };
 	uint64_t seed;
 
 	if (cluster->role != ROLE_EDGE && !cluster->surveyor.fn)
 		return 0;
-	loop_timer_init(&cluster->survey_timer, cluster->thread.loop, on_timer, cluster);
+	loop_timer_init(&cluster->feed_timer, cluster->thread.loop, on_timer, cluster);
 	int r = crypto_random(&seed, sizeof(seed));
 	if (r == 0)
 		r = crypto_random(&conf.life, sizeof(conf.life));
 	if (r == 0 && cluster->role == ROLE_EDGE)
 		r = rtt_table_new(RTT_TABLE_EDGE_BYTES, seed, &cluster->rtts);
 	conf.table = cluster->rtts;
-	return r < 0 ? err_pass(r) : err_pass(survey_new(&conf, &cluster->survey));
+	return r < 0 ? err_pass(r) : err_pass(feed_new(&conf, &cluster->feed));
 }
 
-void drive_survey_stop(struct cluster *cluster)
+void drive_feed_stop(struct cluster *cluster)
 {
-	loop_timer_stop(&cluster->survey_timer);
-	survey_free(TAKE(cluster->survey));
+	loop_timer_stop(&cluster->feed_timer);
+	feed_free(TAKE(cluster->feed));
 	rtt_table_free(TAKE(cluster->rtts));
 }
