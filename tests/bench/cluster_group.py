@@ -52,7 +52,7 @@ class Group:
             "admin": {"socket": str(folder / name / "admin.sock")},
             "process": {"takeover": str(folder / name / "takeover.sock")},
             "workers": 1,
-            "listeners": [{"name": "http", "address": "127.0.0.1:8080"}],
+            "listeners": [{"name": "http", "address": f"{address(host)}:8080"}],
             "services": [{"name": "web", "hosts": ["www.meridian.example"],
                           "routes": [{"path": {"prefix": "/"}, "respond": {"status": 200}}]}],
         }, folder)
