@@ -58,6 +58,9 @@ struct rtt_sample {
 	uint32_t rtt_us;
 };
 
+/* A row tells of so many samples at most, and its median is that of the last few. */
+enum { DIGEST_MOST_SAMPLES = 128, DIGEST_MEDIAN_OF = 23 };
+
 struct digest_row {
 	net_key net;
 	uint32_t rtt_us;    /* the median, in steps of 9% */

@@ -16,7 +16,7 @@
 
 enum {
 	BUCKET_SLOTS = 8, /* their keys are a cache line */
-	MAX_KEPT = 23,
+	MAX_KEPT = DIGEST_MEDIAN_OF,
 	/* In the long run one sample is kept in this time: a median is not that of one burst. */
 	KEEP_EVERY_S = 2,
 	MAX_WEIGHT = UINT8_MAX,
@@ -34,7 +34,8 @@ struct entry {
 	bool is_touched;
 	uint8_t weight;                  /* at last_s */
 	uint8_t credit;                  /* samples that may be kept just now */
-	uint8_t told_step, told_samples; /* no samples: it is to be told */
+	uint8_t told_step, told_spread, told_samples; /* no samples: it has never been told */
+	bool is_due;
 	uint8_t n_kept;
 	uint8_t kept[MAX_KEPT]; /* steps, the newest first */
 };
@@ -121,7 +122,7 @@ static void grow_older(struct entry *entry, int32_t now_s)
 	int32_t credit = entry->credit + periods(entry, now_s, KEEP_EVERY_S);
 
 	if (periods(entry, now_s, RETELL_S) > 0)
-		entry->told_samples = 0;
+		entry->is_due = true;
 	entry->credit = (uint8_t)MIN(credit, MAX_KEPT);
 	entry->weight = decayed(entry, now_s, entry->weight);
 	entry->n_kept = decayed(entry, now_s, entry->n_kept);
@@ -171,23 +172,30 @@ static unsigned reach_of_half(const struct entry *entry, int from, int max)
 
 static bool is_news(const struct entry *entry)
 {
-	return entry->weight >= 2 * entry->told_samples ||
+	return entry->is_due || entry->weight >= 2 * entry->told_samples ||
 	       has_half(entry, 0, entry->told_step - NEWS_STEPS) ||
 	       !has_half(entry, 0, entry->told_step + NEWS_STEPS - 1);
 }
 
+static void retell(struct entry *entry)
+{
+	MUST(entry->weight > 0 && entry->n_kept > 0);
+	entry->told_step = (uint8_t)reach_of_half(entry, 0, DIGEST_MAX_STEP);
+	entry->told_spread = (uint8_t)reach_of_half(entry, entry->told_step, DIGEST_MAX_SPREAD_STEPS);
+	entry->told_samples = (uint8_t)(1U << (31 - __builtin_clz(entry->weight)));
+	entry->is_due = false;
+}
+
+/* As it was news last: GTMs that read at different times are to rank alike. */
 static struct digest_row row_of(const struct rtt_table *table, uint32_t slot, int32_t now_s)
 {
 	const struct entry *entry = &table->entries[slot];
-	unsigned step = reach_of_half(entry, 0, DIGEST_MAX_STEP);
 
-	MUST(entry->weight > 0 && entry->n_kept > 0);
 	return (struct digest_row){
 		.net = table->nets[slot],
-		.rtt_us = digest_step_us(step),
-		.spread_us = digest_spread_us(
-			step, reach_of_half(entry, (int)step, DIGEST_MAX_SPREAD_STEPS)),
-		.n_samples = 1U << (31 - __builtin_clz(entry->weight)),
+		.rtt_us = digest_step_us(entry->told_step),
+		.spread_us = digest_spread_us(entry->told_step, entry->told_spread),
+		.n_samples = entry->told_samples,
 		.age_s = (uint32_t)MAX(now_s - entry->last_s, 0),
 	};
 }
@@ -327,10 +335,9 @@ bool rtt_table_next_news(struct rtt_table *table, mono_t now, struct digest_row 
 		entry->is_touched = false;
 		if (!is_news(entry))
 			continue;
-		*ret_row = row_of(table, slot, seconds(now));
-		entry->told_step = (uint8_t)digest_step(ret_row->rtt_us);
-		entry->told_samples = (uint8_t)ret_row->n_samples;
-		table->editions[slot] = table->edition + 1;
+		retell(entry);
+*ret_row = row_of(table, slot, seconds(now));
+table->editions[slot] = table->edition + 1;
 		table->has_news = true;
 		return true;
 	}
@@ -353,7 +360,7 @@ size_t rtt_table_read(struct rtt_table *table, struct rtt_bookmark *mark, mono_t
 	if (known == table->edition)
 		slot = table->n_slots;
 	for (; slot < table->n_slots && n < max; slot++)
-		if (table->editions[slot] > known)
+		if (table->editions[slot] > known && table->entries[slot].told_samples)
 			ret_rows[n++] = row_of(table, slot, seconds(now));
 	mark->slot = slot < table->n_slots ? slot : 0;
 	if (mark->slot == 0)

@@ -41,6 +41,6 @@ struct rtt_bookmark {
 };
 
 /* At most `max` (not 0) of the rows that rtt_table_next_news() has given since the bookmark, each
- * as it is now. Moves the bookmark. Returns how many. */
+ * as it was then, but for its age. Moves the bookmark. Returns how many. */
 size_t rtt_table_read(struct rtt_table *table, struct rtt_bookmark *mark, mono_t now, size_t max,
 		      struct digest_row *ret_rows);

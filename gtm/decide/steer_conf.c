@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/latency/digest.h"
 #include "core/error.h"
 
 /* clang-format off */
@@ -42,11 +43,11 @@ static const struct conf_section room_section = {
 };
 
 static const struct conf_key latency_keys[] = {
-	CONF_COUNT   (struct near_conf, min_samples, 1, 1000000, "8", "connections of a network to a region before that counts as measured"),
+	CONF_COUNT   (struct near_conf, min_samples, 1, DIGEST_MOST_SAMPLES, "8", "connections of a network to a region before that counts as measured; edges count in powers of two"),
 	PERCENT      (struct near_conf, margin, 0, "10", "a region overtakes another if it is faster by so many percent, beyond the errors of both"),
 	CONF_DURATION(struct near_conf, "min_margin", margin_ms, 0, 10 * S, "2ms", "and by at least so much"),
 	CONF_DURATION(struct near_conf, "hold", hold_ms, 0, 24 * HOUR, "5m", "for so long"),
-	CONF_DURATION(struct near_conf, "max_age", max_age_ms, S, 2160 * HOUR, "3d", "a measurement is forgotten so long after its last sample. Edges renew theirs every hour"),
+	CONF_DURATION(struct near_conf, "max_age", max_age_ms, S, 2160 * HOUR, "3d", "a measurement is forgotten so long after its last sample. Edges renew what has not changed once an hour, so it should be two or more"),
 	CONF_DURATION(struct near_conf, "trial", trial_ms, S, HOUR, "1m", "how long a network is sent to a region that may be faster, to learn whether it is; more than the TTL"),
 	{ .name = "trial_share", .type = CONF_TYPE_REAL, CONF_AT(struct near_conf, trial_pct), .has_range = true, .min = 0, .max = 10, .initial = "1",
 	  .help = "for at most so many percent of its day; 0: never" },

@@ -82,20 +82,17 @@ static struct reading *place_for(struct network *network, const struct reading *
 	return &more[network->n_readings++];
 }
 
-int network_hear(struct network *network, const struct reading *reading)
+int network_hear(struct network *network, const struct near_conf *conf, const struct reading *reading)
 {
 	struct reading *place = place_for(network, reading);
 
 	if (!place)
 		return err_new(-ENOMEM);
-	/* A few samples that bear out the many before them, after a quiet night or an edge's
-	 * restart, do not make less of the evidence. */
-	bool bears_out = place->region == reading->region &&
-			 fabs((double)place->rtt_us - reading->rtt_us) < place->rtt_us / 4.0;
-	uint32_t n_samples =
-		bears_out ? MAX(place->n_samples, reading->n_samples) : reading->n_samples;
-	*place = *reading;
-	place->n_samples = n_samples;
+	/* A few samples, after a quiet night or an edge's restart, do not undo the many before them. */
+	if (place->region != reading->region || reading->n_samples >= MIN(place->n_samples, conf->min_samples))
+		*place = *reading;
+	else if (fabs((double)place->rtt_us - reading->rtt_us) < place->rtt_us / 4.0)
+		place->at = reading->at;
 	network->due_at = MONO_ZERO;
 	return 0;
 }
@@ -176,7 +173,7 @@ void network_evidence(const struct network *network, const struct ground *ground
 		ret_evidence->of[i] = (struct evidence_of){
 			.rtt_ms = rows[i].rtt_us / 1000.0,
 			.error_ms = ERROR_OF_MEDIAN * rows[i].spread_us / 1000 /
-				    sqrt(MAX(rows[i].n_samples, 1u)),
+				    sqrt(fmin(fmax(rows[i].n_samples, 1), DIGEST_MEDIAN_OF)),
 			.n_samples = rows[i].n_samples,
 			.age_s = rows[i].age_s,
 		};

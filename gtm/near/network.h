@@ -48,7 +48,7 @@ struct network *network_new(const struct ground *ground, net_key key);
 void network_free(struct network *network);
 
 /* Errors: -ENOMEM. */
-int network_hear(struct network *network, const struct reading *reading);
+int network_hear(struct network *network, const struct near_conf *conf, const struct reading *reading);
 /* The readings, merged by region, each at its index. Returns those that have any. */
 region_set network_rows(const struct network *network, mono_t now, struct digest_row *ret_rows);
 /* The same; weighed if any region is measured. */

@@ -122,7 +122,7 @@ static bool is_one_place(const struct ground *ground, net_key key)
 static const struct network *speaker_of(const struct block *block, const struct ground *ground,
 					net_key key)
 {
-	if (key != net_widen(key, NET_WIDE)) {
+	if (net_width_of(key) != NET_WIDE) {
 		const struct network *itself = find(block, key);
 		return itself && itself->weight ? itself : NULL;
 	}
@@ -219,7 +219,7 @@ static bool hear(struct survey *survey, const struct ground *ground, net_key key
 	if (!network)
 		return false;
 	block->due_at = MONO_ZERO;
-	return network_hear(network, reading) == 0;
+	return network_hear(network, ground->conf, reading) == 0;
 }
 
 size_t survey_hear(struct survey *survey, const struct ground *ground,
@@ -239,7 +239,7 @@ size_t survey_hear(struct survey *survey, const struct ground *ground,
 		};
 
 		/* Of a wide network in several places each region sees other clients. */
-		if (row->net == net_widen(row->net, NET_NARROW) || is_one_place(ground, row->net))
+		if (net_width_of(row->net) == NET_NARROW || is_one_place(ground, row->net))
 			n_dropped += !hear(survey, ground, row->net, &reading);
 	}
 	return n_dropped;
@@ -271,33 +271,34 @@ static void review_block(struct survey *survey, struct block *block, const struc
 	block->n = n;
 }
 
-static void paint(struct near_draft *draft, const struct block *block, const struct ground *ground,
-		  net_key key)
+/* `under`: who speaks for what lies there so far, or NULL. Returns who does now. */
+static const struct network *paint(struct near_draft *draft, const struct ground *ground, net_key key, const struct network *speaker, const struct network *under)
 {
-	const struct network *speaker = speaker_of(block, ground, key);
 	const struct prefix where = net_prefix(key);
 
-	if (speaker)
-		near_draft_paint(draft, &where, speaker->orders, speaker->trial);
+	if (!speaker || (under && under->trial == speaker->trial && memcmp(under->orders, speaker->orders, N_NEAR_WAYS * ground->n_regions) == 0))
+		return under;
+	near_draft_paint(draft, &where, speaker->orders, speaker->trial);
+	return speaker;
 }
 
-static void paint_block(struct near_draft *draft, const struct block *block,
-			const struct ground *ground)
+static void paint_block(struct near_draft *draft, const struct block *block, const struct ground *ground)
 {
 	const struct prefix whole = net_prefix(block->key);
+	const struct network *of_block, *of_wide = NULL;
 	net_key wide = 0;
 
 	near_draft_clear(draft, &whole);
-	paint(draft, block, ground, block->key);
+	of_block = paint(draft, ground, block->key, speaker_of(block, ground, block->key), NULL);
 	for (size_t i = 0; i < block->n; i++) {
-		net_key key = block->networks[i]->key;
+		const struct network *network = block->networks[i];
 
-		if (wide != net_widen(key, NET_WIDE)) {
-			wide = net_widen(key, NET_WIDE);
-			paint(draft, block, ground, wide);
+		if (wide != net_widen(network->key, NET_WIDE)) {
+			wide = net_widen(network->key, NET_WIDE);
+			of_wide = paint(draft, ground, wide, speaker_of(block, ground, wide), of_block);
 		}
-		if (key == net_widen(key, NET_NARROW))
-			paint(draft, block, ground, key);
+		if (network->weight && net_width_of(network->key) == NET_NARROW)
+			(void)paint(draft, ground, network->key, network, of_wide);
 	}
 }
 

@@ -4,7 +4,8 @@
 # The sanitizers' builds look on at everything. What is shipped is asked for the ways that all requests take.
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")
-set(of_release graders quickstart) # one builds the release itself, and what graders see is the same in each build
+# One builds the release itself; what graders see is the same in each build; a false clock and a sanitizer want the same hooks.
+set(of_release clocks graders quickstart)
 if(MERIDIAN_HARDEN)
 	set(parts
 		${of_release}

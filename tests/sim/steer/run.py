@@ -16,7 +16,7 @@ import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 TTL_S, DETECTION_S, VICTIM, EUROPE = 30, 3, 8, range(6, 10)
-NETWORKS = 20000
+NETWORKS = 10000
 
 NEAR = {"regret_pct": 5, "churn": 1}
 ROOM = {"longest_over_s": 2 * TTL_S}

@@ -1,4 +1,6 @@
+add_subdirectory(decide)
 add_subdirectory(geo)
+add_subdirectory(near)
 add_subdirectory(sign)
 add_subdirectory(steer)
 add_subdirectory(server)

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * fuzz: a GTM's logbook, which holds the notes of gates and orders as other GTMs say them, too.
+ * Whatever it says, there is an answer, and a logbook that can be read again.
+ */
+#include "tests/unit/gtm/decide/bridge.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	BRIDGE bridge = bridge_new("steering: {room: {period: 1s}}", "policy: latency");
+
+	(void)pilot_recall(bridge->pilot, span_of(data, size), bridge->moment);
+	bridge->edges[DUBLIN].load_rps[WEB] = 2000;
+	bridge_pass(bridge, 1);
+	json_decref(orders_to_json(pilot_orders(bridge->pilot), bridge->moment.now));
+	bridge_restart(bridge, 1);
+	MUST(bridge_region(bridge, NOWHERE) >= 0);
+	return 0;
+}

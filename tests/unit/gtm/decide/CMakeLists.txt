@@ -1,0 +1,6 @@
+add_library(test-bridge OBJECT bridge.c)
+target_link_libraries(test-bridge PUBLIC gtm-lib)
+meridian_unit_test(test_contact.c test-bridge gtm-lib)
+meridian_unit_test(test_orders.c test-bridge gtm-lib)
+meridian_unit_test(test_room.c test-bridge gtm-lib)
+meridian_unit_test(test_verdict.c test-bridge gtm-lib)
