@@ -32,8 +32,8 @@ struct entry {
 	int32_t born_s, last_s;
 	uint32_t next_touched; /* belongs to the slot, as does is_touched */
 	bool is_touched;
-	uint8_t weight;                  /* at last_s */
-	uint8_t credit;                  /* samples that may be kept just now */
+	uint8_t weight;                               /* at last_s */
+	uint8_t credit;                               /* samples that may be kept just now */
 	uint8_t told_step, told_spread, told_samples; /* no samples: it has never been told */
 	bool is_due;
 	uint8_t n_kept;
@@ -181,7 +181,8 @@ static void retell(struct entry *entry)
 {
 	MUST(entry->weight > 0 && entry->n_kept > 0);
 	entry->told_step = (uint8_t)reach_of_half(entry, 0, DIGEST_MAX_STEP);
-	entry->told_spread = (uint8_t)reach_of_half(entry, entry->told_step, DIGEST_MAX_SPREAD_STEPS);
+	entry->told_spread =
+		(uint8_t)reach_of_half(entry, entry->told_step, DIGEST_MAX_SPREAD_STEPS);
 	entry->told_samples = (uint8_t)(1U << (31 - __builtin_clz(entry->weight)));
 	entry->is_due = false;
 }
@@ -336,8 +337,8 @@ bool rtt_table_next_news(struct rtt_table *table, mono_t now, struct digest_row 
 		if (!is_news(entry))
 			continue;
 		retell(entry);
-*ret_row = row_of(table, slot, seconds(now));
-table->editions[slot] = table->edition + 1;
+		*ret_row = row_of(table, slot, seconds(now));
+		table->editions[slot] = table->edition + 1;
 		table->has_news = true;
 		return true;
 	}

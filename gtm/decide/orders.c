@@ -162,9 +162,9 @@ int orders_pack(const struct orders *orders, mono_t now, struct buf *out)
 		const struct order *order = &orders->all[i];
 
 		meridian__order__init(&rows[i]);
-		rows[i].region = door_lend(span_str(order->region));
-		rows[i].service = door_lend(span_str(order->service));
-		rows[i].reason = door_lend(span_str(order->reason));
+		rows[i].region = door_lend(span_of(order->region, strlen(order->region)));
+		rows[i].service = door_lend(span_of(order->service, strlen(order->service)));
+		rows[i].reason = door_lend(span_of(order->reason, strlen(order->reason)));
 		rows[i].number = order->number;
 		rows[i].kind = order->kind;
 		rows[i].from_permille = order->from_permille;

@@ -83,7 +83,7 @@ static void describe(const struct pilot *pilot, const struct pilot_service *serv
 	standing->is_forced =
 		standing->is_up && !standing->n_works && !finding_works(site->finding);
 	standing->is_roomy = is_heard && standing->admits.guests_permille == ALL_PERMILLE &&
-			     standing->expected_pct < pilot->conf->rules->room.low_pct;
+			     standing->expected_pct < pilot->conf->rules->room.target_pct;
 }
 
 int pilot_set_course(struct pilot *pilot)

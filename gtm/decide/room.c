@@ -11,6 +11,7 @@
 
 enum { MAX_ROUNDS = 24, MOST_REGRETS = 5, REGRET_HOLDS = 4 };
 #define SLACK      0.01 /* of a capacity: not worth moving anybody for */
+#define CAUTION    0.1
 #define MOST_LEVEL 100.0
 
 struct sketch { /* gates as they might be */
@@ -110,6 +111,19 @@ static bool is_over(const struct sketch *sketch, size_t region, double level)
 	       sketch->loads_rps[region] > allowed_rps(sketch, region, level);
 }
 
+/* A large move may come out larger, as networks are not all of one size; and too little is mended
+ * sooner than too much. So it aims above the target, and so does one that mends it. */
+static double aim_of(const struct sketch *sketch, size_t region)
+{
+	const struct room_site *site = &sketch->room->sites[region];
+	double too_much =
+		site->expected_rps / fmax(1, allowed_rps(sketch, region, sketch->high)) - 1;
+	double band = sketch->high - sketch->target;
+
+	return sketch->target + fmax(site->closed > GATE_TO_GUESTS ? band / 2 : 0,
+				     fmin(CAUTION * too_much, band - SLACK));
+}
+
 /* No further than it helps: whom nobody else admits comes all the same. */
 static bool close_gate(struct sketch *sketch, size_t region)
 {
@@ -118,7 +132,7 @@ static bool close_gate(struct sketch *sketch, size_t region)
 
 	try_gate(sketch, region, GATE_SHUT);
 	fit_gate(sketch, region, closed, GATE_SHUT,
-		 fmax(allowed_rps(sketch, region, sketch->target),
+		 fmax(allowed_rps(sketch, region, aim_of(sketch, region)),
 		      sketch->loads_rps[region] + SLACK * load_rps));
 	return sketch->closed[region] != closed;
 }
@@ -137,7 +151,7 @@ static void close_gates(struct sketch *sketch)
 					sketch->room->sites[i].expected_rps * (1 + 3 * SLACK);
 
 			if (is_over(sketch, i,
-				    is_moving ? fmin(sketch->target + SLACK, sketch->high)
+				    is_moving ? fmin(aim_of(sketch, i) + SLACK, sketch->high)
 					      : sketch->high))
 				has_moved |= close_gate(sketch, i);
 		}

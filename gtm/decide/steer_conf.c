@@ -30,7 +30,7 @@ static const struct conf_section health_section = {
 static const struct conf_key room_keys[] = {
 	CONF_DURATION(struct room_conf, "period", period_ms, S, 600 * S, "10s", "how often load and measurements are looked at; a change of health does not wait for it"),
 	PERCENT      (struct room_conf, high,   1, "88", "a region that is going to be fuller, in percent, hands clients over"),
-	PERCENT      (struct room_conf, target, 1, "82", "until it is so full"),
+	PERCENT      (struct room_conf, target, 1, "82", "until it is about so full"),
 	PERCENT      (struct room_conf, low,    1, "72", "under this it takes them back"),
 	PERCENT      (struct room_conf, step,   1, "5",  "by at most so much of its capacity in a period"),
 	CONF_DURATION(struct room_conf, "hold", hold_ms, 0, HOUR, "1m", "and no sooner than this after it has handed some over; twice as long each time that taking them back was too much"),

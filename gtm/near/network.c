@@ -15,7 +15,7 @@ enum {
 	MAX_READINGS = 24,
 	HALF_LIFE_MS = 20 * 60 * 1000, /* of a reading's say, beside newer ones of its region */
 	DAY_MS = 24 * 3600 * 1000,
-	MOST_IN_VAIN = 4,
+	MOST_IN_VAIN = 7,
 	ONE_TURN_IN = 20,
 	ONE_TURN_IN_DOUBT = 5,
 };
@@ -82,14 +82,17 @@ static struct reading *place_for(struct network *network, const struct reading *
 	return &more[network->n_readings++];
 }
 
-int network_hear(struct network *network, const struct near_conf *conf, const struct reading *reading)
+int network_hear(struct network *network, const struct near_conf *conf,
+		 const struct reading *reading)
 {
 	struct reading *place = place_for(network, reading);
 
 	if (!place)
 		return err_new(-ENOMEM);
-	/* A few samples, after a quiet night or an edge's restart, do not undo the many before them. */
-	if (place->region != reading->region || reading->n_samples >= MIN(place->n_samples, conf->min_samples))
+	/* A few samples, after a quiet night or an edge's restart, do not undo the many before
+	 * them. */
+	if (place->region != reading->region ||
+	    reading->n_samples >= MIN(place->n_samples, conf->min_samples))
 		*place = *reading;
 	else if (fabs((double)place->rtt_us - reading->rtt_us) < place->rtt_us / 4.0)
 		place->at = reading->at;
@@ -273,13 +276,18 @@ static uint8_t review_trial(struct network *network, const struct ground *ground
 		due_by(network, mono_add_ms(began, turn_ms));
 		return network->trial;
 	}
+	/* Nobody has come: its resolver may ask more seldom than the TTL says, and so miss each of
+	 * its turns. Where much is at stake, the next turn is its own from now on. */
+	if (network->trial != NO_REGION && evidence->measured && evidence->credit != CREDIT_GOOD &&
+	    !evidence->of[network->trial].n_samples)
+		network->turn_shift++;
 	if (!evidence->measured || !wants_trial(network, ground, evidence, moment.now))
 		return NO_REGION;
 	if (!has_trials_left(network, ground->conf, moment.now)) {
 		due_by(network, network->day_ends);
 		return NO_REGION;
 	}
-	int64_t n_turns = turns_to_wait(network->key, evidence->credit, turn);
+	int64_t n_turns = turns_to_wait(network->key, evidence->credit, turn - network->turn_shift);
 	bool is_time = n_turns == 0 && moment.wall_ms % turn_ms < turn_ms / 2;
 	uint8_t candidate = is_time ? evidence_candidate(ground, evidence, open) : NO_REGION;
 

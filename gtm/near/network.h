@@ -34,7 +34,7 @@ struct network {
 	mono_t day_ends;                   /* that its trials are counted in */
 	int64_t trial_turn;                /* of the last one */
 	uint32_t weight;                   /* samples; 0: too few in any region */
-	uint16_t n_trials;
+	uint16_t n_trials, turn_shift;
 	uint8_t n_in_vain; /* trials since a region was added to the measured */
 	uint8_t n_measured;
 	uint8_t n_readings;
@@ -48,7 +48,8 @@ struct network *network_new(const struct ground *ground, net_key key);
 void network_free(struct network *network);
 
 /* Errors: -ENOMEM. */
-int network_hear(struct network *network, const struct near_conf *conf, const struct reading *reading);
+int network_hear(struct network *network, const struct near_conf *conf,
+		 const struct reading *reading);
 /* The readings, merged by region, each at its index. Returns those that have any. */
 region_set network_rows(const struct network *network, mono_t now, struct digest_row *ret_rows);
 /* The same; weighed if any region is measured. */

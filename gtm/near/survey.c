@@ -272,17 +272,22 @@ static void review_block(struct survey *survey, struct block *block, const struc
 }
 
 /* `under`: who speaks for what lies there so far, or NULL. Returns who does now. */
-static const struct network *paint(struct near_draft *draft, const struct ground *ground, net_key key, const struct network *speaker, const struct network *under)
+static const struct network *paint(struct near_draft *draft, const struct ground *ground,
+				   net_key key, const struct network *speaker,
+				   const struct network *under)
 {
 	const struct prefix where = net_prefix(key);
 
-	if (!speaker || (under && under->trial == speaker->trial && memcmp(under->orders, speaker->orders, N_NEAR_WAYS * ground->n_regions) == 0))
+	if (!speaker ||
+	    (under && under->trial == speaker->trial &&
+	     memcmp(under->orders, speaker->orders, N_NEAR_WAYS * ground->n_regions) == 0))
 		return under;
 	near_draft_paint(draft, &where, speaker->orders, speaker->trial);
 	return speaker;
 }
 
-static void paint_block(struct near_draft *draft, const struct block *block, const struct ground *ground)
+static void paint_block(struct near_draft *draft, const struct block *block,
+			const struct ground *ground)
 {
 	const struct prefix whole = net_prefix(block->key);
 	const struct network *of_block, *of_wide = NULL;
@@ -295,7 +300,8 @@ static void paint_block(struct near_draft *draft, const struct block *block, con
 
 		if (wide != net_widen(network->key, NET_WIDE)) {
 			wide = net_widen(network->key, NET_WIDE);
-			of_wide = paint(draft, ground, wide, speaker_of(block, ground, wide), of_block);
+			of_wide = paint(draft, ground, wide, speaker_of(block, ground, wide),
+					of_block);
 		}
 		if (network->weight && net_width_of(network->key) == NET_NARROW)
 			(void)paint(draft, ground, network->key, network, of_wide);

@@ -10,8 +10,8 @@
 
 enum {
 	REQUESTS_A_CONNECTION = 10,
-	KEEN_S = 120,    /* after a change its connections are sampled; then, to save our time, */
-	SELDOM_S = 600,  /* one in so long */
+	KEEN_S = 120,     /* after a change its connections are sampled; then, to save our time, */
+	SELDOM_S = 600,   /* one in so long */
 	WARM_STEP_S = 10, /* in the first hour */
 	BEGINS_S = 18 * HOUR_S, /* UTC: an hour before Europe's evening peak */
 	PEAK_HOUR = 20,

@@ -23,7 +23,8 @@ static void tell_edge(const struct bridge_edge *edge, size_t number, struct view
 		.roles = ROLE_EDGE,
 		.state = edge->state,
 		.was_refused = edge->was_refused,
-		.addresses = { addr_from_ip(span_of((uint8_t[]){ 10, 0, 0, (uint8_t)number }, 4), 0) },
+		.addresses = { addr_from_ip(span_of((uint8_t[]){ 10, 0, 0, (uint8_t)number }, 4),
+					    0) },
 		.n_addresses = 1,
 		.capacity_rps = 1000,
 		.load_rps = edge->load_rps[API] + edge->load_rps[WEB],
@@ -32,7 +33,8 @@ static void tell_edge(const struct bridge_edge *edge, size_t number, struct view
 	};
 	MUST(member->services);
 	for (size_t i = 0; i < N_SERVICES; i++)
-		member->services[i] = (struct view_service){ services[i], edge->health[i], 100, .load_rps = edge->load_rps[i] };
+		member->services[i] = (struct view_service){ services[i], edge->health[i], 100,
+							     .load_rps = edge->load_rps[i] };
 	for (size_t i = 0; i < N_REGIONS; i++)
 		sights[i] = (struct sight){ "web", regions[i], edge->n_failed[i] };
 	MUST(sights_pack(sights, edge->looks ? N_REGIONS : 0, &note) == 0);
@@ -47,9 +49,11 @@ static void step(struct bridge *bridge)
 	for (size_t i = 0; i < N_REGIONS; i++)
 		tell_edge(&bridge->edges[i], i, view);
 	view->is_deaf = bridge->is_deaf;
-	view->members[N_REGIONS] = (struct view_member){ { { 9 } }, "peer", "control", .roles = ROLE_GTM };
+	view->members[N_REGIONS] =
+		(struct view_member){ { { 9 } }, "peer", "control", .roles = ROLE_GTM };
 	for (enum note note = 0; bridge->peer && note < N_NOTES; note++)
-		view->members[N_REGIONS].notes[note] = view_bytes(view, pilot_note(bridge->peer->pilot, note));
+		view->members[N_REGIONS].notes[note] =
+			view_bytes(view, pilot_note(bridge->peer->pilot, note));
 	MUST(pilot_step(bridge->pilot, view, bridge->moment) >= 0);
 	view_unref(view);
 	if (bridge->table)
@@ -82,17 +86,24 @@ void bridge_reload(struct bridge *bridge, const char *top, const char *www)
 	char text[2048];
 	void *root;
 
-	snprintf(text, sizeof(text),
-		 "%s\nnode: {name: gtm, region: control}\nregions:\n"
-		 "- {name: dublin, location: {latitude: 53, longitude: -6}, addresses: [10.0.0.0/8]}\n"
-		 "- {name: paris, location: {latitude: 49, longitude: 2}, addresses: [10.0.0.0/8]}\n"
-		 "- {name: virginia, location: {latitude: 39, longitude: -77}, addresses: [10.0.0.0/8]}\n"
-		 "- {name: singapore, location: {latitude: 1, longitude: 104}, addresses: [10.0.0.0/8]}\n"
-		 "dns: {listen: ['127.0.0.1:53'], zones: [{name: test, file: zone, steer: [\n"
-		 "  {name: api.test, service: api}, {name: www.test, service: web, %s}]}]}\n", top, www);
+	snprintf(
+		text, sizeof(text),
+		"%s\nnode: {name: gtm, region: control}\nregions:\n"
+		"- {name: dublin, location: {latitude: 53, longitude: -6}, addresses: "
+		"[10.0.0.0/8]}\n"
+		"- {name: paris, location: {latitude: 49, longitude: 2}, addresses: [10.0.0.0/8]}\n"
+		"- {name: virginia, location: {latitude: 39, longitude: -77}, addresses: "
+		"[10.0.0.0/8]}\n"
+		"- {name: singapore, location: {latitude: 1, longitude: 104}, addresses: "
+		"[10.0.0.0/8]}\n"
+		"dns: {listen: ['127.0.0.1:53'], zones: [{name: test, file: zone, steer: [\n"
+		"  {name: api.test, service: api}, {name: www.test, service: web, %s}]}]}\n",
+		top, www);
 	bridge->steering = calloc(1, sizeof(*bridge->steering));
-	MUST(bridge->steering && conf_read_text(span_str(text), "gtm.yaml", &gtm_section, &bridge->file, &root) == 0);
-	MUST(gtm_steering_read(bridge->file, root, bridge->steering) == 0 && conf_n_errors(bridge->file) == 0);
+	MUST(bridge->steering &&
+	     conf_read_text(span_str(text), "gtm.yaml", &gtm_section, &bridge->file, &root) == 0);
+	MUST(gtm_steering_read(bridge->file, root, bridge->steering) == 0 &&
+	     conf_n_errors(bridge->file) == 0);
 	MUST(pilot_new(&bridge->steering->conf, before.pilot, bridge->moment, &bridge->pilot) == 0);
 	step(bridge);
 	retire(&before);
@@ -118,7 +129,8 @@ void bridge_restart(struct bridge *bridge, int64_t later_s)
 	for (enum logbook_part part = 0; part < N_LOGBOOK_PARTS; part++)
 		MUST(pilot_write(bridge->pilot, part, bridge->moment, &file) == 0);
 	pilot_free(bridge->pilot);
-	bridge->moment = (struct moment){ mono_add_ms(MONO_ZERO, 1), bridge->moment.wall_ms + later_s * MS_PER_S };
+	bridge->moment = (struct moment){ mono_add_ms(MONO_ZERO, 1),
+					  bridge->moment.wall_ms + later_s * MS_PER_S };
 	MUST(pilot_new(&bridge->steering->conf, NULL, bridge->moment, &bridge->pilot) == 0);
 	MUST(pilot_recall(bridge->pilot, buf_span(&file), bridge->moment));
 	step(bridge);
@@ -131,12 +143,15 @@ void bridge_drop(struct bridge **bridge)
 	free(*bridge);
 }
 
-void bridge_measure(struct bridge *bridge, uint32_t ip, int region, uint32_t rtt_ms, uint32_t n_samples)
+void bridge_measure(struct bridge *bridge, uint32_t ip, int region, uint32_t rtt_ms,
+		    uint32_t n_samples)
 {
 	uint32_t bytes = htonl(ip);
-	const struct digest_row row = { net_of_ip(span_of(&bytes, 4)), rtt_ms * 1000, 500, n_samples, 0 };
+	const struct digest_row row = { net_of_ip(span_of(&bytes, 4)), rtt_ms * 1000, 500,
+					n_samples, 0 };
 
-	(void)pilot_hear(bridge->pilot, regions[region], &(struct member_id){ { 1 } }, &row, 1, bridge->moment.now);
+	(void)pilot_hear(bridge->pilot, regions[region], &(struct member_id){ { 1 } }, &row, 1,
+			 bridge->moment.now);
 }
 
 void bridge_order(struct bridge *bridge, struct order order)
@@ -147,10 +162,12 @@ void bridge_order(struct bridge *bridge, struct order order)
 
 struct steer_answer bridge_ask(const struct bridge *bridge, size_t service, struct span subnet)
 {
-	const struct client_net client = client_net_of_ecs(subnet.len > 4 ? 2 : 1, (uint8_t)(8 * subnet.len), subnet, NULL);
+	const struct client_net client =
+		client_net_of_ecs(subnet.len > 4 ? 2 : 1, (uint8_t)(8 * subnet.len), subnet, NULL);
 	struct steer_answer answer;
 
-	MUST(steer_choose(bridge->table, service, DNS_TYPE_A, &client, &answer) == STEER_CHOSEN && answer.n_images == 1);
+	MUST(steer_choose(bridge->table, service, DNS_TYPE_A, &client, &answer) == STEER_CHOSEN &&
+	     answer.n_images == 1);
 	return answer;
 }
 
@@ -165,7 +182,9 @@ int bridge_share_pct(const struct bridge *bridge, size_t service, int region)
 	int n = 0;
 
 	for (uint32_t i = 0; i < N; i++)
-		n += bridge_ask(bridge, service, span_of(&(uint32_t){ htonl(NOWHERE + 256 * i) }, 3)).region == region;
+		n += bridge_ask(bridge, service,
+				span_of(&(uint32_t){ htonl(NOWHERE + 256 * i) }, 3))
+			     .region == region;
 	return (100 * n + N / 2) / N;
 }
 

@@ -10,7 +10,7 @@
 
 enum { DUBLIN, PARIS, VIRGINIA, SINGAPORE, N_REGIONS };
 enum { API, WEB, N_SERVICES };
-#define IRISH 0xc1010000u /* 193.1.0.0/16 */
+#define IRISH   0xc1010000u /* 193.1.0.0/16 */
 #define NOWHERE 0x0a000000u /* 10.0.0.0/8: they have the regions in the order above */
 
 struct bridge {
@@ -43,7 +43,8 @@ void bridge_drop(struct bridge **bridge);
 
 /* A step each second; of a long time, each minute. */
 void bridge_pass(struct bridge *bridge, int seconds);
-void bridge_measure(struct bridge *bridge, uint32_t ip, int region, uint32_t rtt_ms, uint32_t n_samples);
+void bridge_measure(struct bridge *bridge, uint32_t ip, int region, uint32_t rtt_ms,
+		    uint32_t n_samples);
 void bridge_order(struct bridge *bridge, struct order order);
 
 struct steer_answer bridge_ask(const struct bridge *bridge, size_t service, struct span subnet);

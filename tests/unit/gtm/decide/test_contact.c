@@ -8,51 +8,52 @@
 
 static void who_loses_most_one_by_one_goes_back_to_what_he_knew(void **state)
 {
-(void)state;
-BRIDGE b = bridge_new("", "");
+	(void)state;
+	BRIDGE b = bridge_new("", "");
 
-for (int i = 0; i < N_REGIONS; i++)
-b->edges[i].load_rps[WEB] = 600;
-bridge_pass(b, 20);
-for (int i = DUBLIN; i <= VIRGINIA; i++) {
-b->edges[i].state = MEMBER_DEAD;
-bridge_pass(b, 20);
-assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), i < VIRGINIA ? 0 : 100);
-}
-bridge_pass(b, 3600);
-assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
-assert_null(bridge_standing(b, VIRGINIA)->why_fewer);
-b->edges[PARIS].state = b->edges[VIRGINIA].state = MEMBER_ALIVE;
-bridge_pass(b, 5);
-assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100); /* it may be the last to be heard again */
-bridge_pass(b, 15);
-assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
+	for (int i = 0; i < N_REGIONS; i++)
+		b->edges[i].load_rps[WEB] = 600;
+	bridge_pass(b, 20);
+	for (int i = DUBLIN; i <= VIRGINIA; i++) {
+		b->edges[i].state = MEMBER_DEAD;
+		bridge_pass(b, 20);
+		assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), i < VIRGINIA ? 0 : 100);
+	}
+	bridge_pass(b, 3600);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+	assert_null(bridge_standing(b, VIRGINIA)->why_fewer);
+	b->edges[PARIS].state = b->edges[VIRGINIA].state = MEMBER_ALIVE;
+	bridge_pass(b, 5);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN),
+			 100); /* it may be the last to be heard again */
+	bridge_pass(b, 15);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
 }
 
 static void who_hears_nobody_takes_nothing_out_and_nothing_in(void **state)
 {
-(void)state;
-BRIDGE b = bridge_new("", "");
+	(void)state;
+	BRIDGE b = bridge_new("", "");
 
-b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
-bridge_pass(b, 1);
-b->is_deaf = true;
-for (int i = 0; i < N_REGIONS; i++) {
-b->edges[i].state = MEMBER_DEAD;
-bridge_pass(b, 200);
-assert_int_equal(bridge_share_pct(b, WEB, PARIS), 100);
-}
+	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
+	bridge_pass(b, 1);
+	b->is_deaf = true;
+	for (int i = 0; i < N_REGIONS; i++) {
+		b->edges[i].state = MEMBER_DEAD;
+		bridge_pass(b, 200);
+		assert_int_equal(bridge_share_pct(b, WEB, PARIS), 100);
+	}
 }
 
 static void processes_that_have_ended_are_no_partition(void **state)
 {
-(void)state;
-BRIDGE b = bridge_new("", "");
+	(void)state;
+	BRIDGE b = bridge_new("", "");
 
-for (int i = DUBLIN; i <= VIRGINIA; i++)
-b->edges[i] = (struct bridge_edge){ .state = MEMBER_DEAD, .was_refused = true };
-bridge_pass(b, 1);
-assert_int_equal(bridge_region(b, NOWHERE), SINGAPORE);
+	for (int i = DUBLIN; i <= VIRGINIA; i++)
+		b->edges[i] = (struct bridge_edge){ .state = MEMBER_DEAD, .was_refused = true };
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), SINGAPORE);
 }
 
 int main(void)

@@ -8,103 +8,104 @@
 
 static void fail_for(struct bridge *b, int seconds)
 {
-b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
-bridge_pass(b, seconds);
-b->edges[DUBLIN].health[WEB] = HEALTH_UP;
+	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
+	bridge_pass(b, seconds);
+	b->edges[DUBLIN].health[WEB] = HEALTH_UP;
 }
 
 static void down_is_at_once_and_up_is_by_steps(void **state)
 {
-(void)state;
-BRIDGE b = bridge_new("", "");
-static const int shares_pct[] = { 10, 25, 50, 100 };
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+	static const int shares_pct[] = { 10, 25, 50, 100 };
 
-fail_for(b, 1);
-assert_int_equal(bridge_share_pct(b, WEB, PARIS), 100);
-assert_int_equal(bridge_share_pct(b, API, DUBLIN), 100);
-bridge_pass(b, 29);
-assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
-for (size_t i = 0; i < ARRAY_LEN(shares_pct); i++) {
-bridge_pass(b, 30);
-assert_in_range(bridge_share_pct(b, WEB, DUBLIN), shares_pct[i] - 2, shares_pct[i] + 2);
-bridge_reload(b, "", "");
-}
+	fail_for(b, 1);
+	assert_int_equal(bridge_share_pct(b, WEB, PARIS), 100);
+	assert_int_equal(bridge_share_pct(b, API, DUBLIN), 100);
+	bridge_pass(b, 29);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
+	for (size_t i = 0; i < ARRAY_LEN(shares_pct); i++) {
+		bridge_pass(b, 30);
+		assert_in_range(bridge_share_pct(b, WEB, DUBLIN), shares_pct[i] - 2,
+				shares_pct[i] + 2);
+		bridge_reload(b, "", "");
+	}
 }
 
 static void who_falls_often_waits_longer_and_gets_half(void **state)
 {
-(void)state;
-BRIDGE b = bridge_new("", "");
-int waited_s = 0;
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+	int waited_s = 0;
 
-for (int i = 0; i < 4; i++) {
-int before_s = waited_s;
-fail_for(b, 1);
-for (waited_s = 0; !bridge_standing(b, DUBLIN)->is_up; waited_s++)
-bridge_pass(b, 1);
-assert_true(waited_s > before_s);
-}
-bridge_pass(b, 200);
-assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 48, 52);
-bridge_pass(b, 400);
-assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+	for (int i = 0; i < 4; i++) {
+		int before_s = waited_s;
+		fail_for(b, 1);
+		for (waited_s = 0; !bridge_standing(b, DUBLIN)->is_up; waited_s++)
+			bridge_pass(b, 1);
+		assert_true(waited_s > before_s);
+	}
+	bridge_pass(b, 200);
+	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 48, 52);
+	bridge_pass(b, 400);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
 }
 
 static void the_last_region_does_not_wait(void **state)
 {
-(void)state;
-BRIDGE b = bridge_new("", "");
+	(void)state;
+	BRIDGE b = bridge_new("", "");
 
-for (int i = 0; i < N_REGIONS; i++)
-b->edges[i].health[WEB] = HEALTH_DOWN;
-bridge_pass(b, 1);
-assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
-b->edges[SINGAPORE].health[WEB] = HEALTH_UP;
-bridge_pass(b, 1);
-assert_int_equal(bridge_share_pct(b, WEB, SINGAPORE), 100);
+	for (int i = 0; i < N_REGIONS; i++)
+		b->edges[i].health[WEB] = HEALTH_DOWN;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
+	b->edges[SINGAPORE].health[WEB] = HEALTH_UP;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_share_pct(b, WEB, SINGAPORE), 100);
 }
 
 static void a_service_is_down_where_what_it_needs_is(void **state)
 {
-(void)state;
-BRIDGE b = bridge_new("", "needs: [api]");
+	(void)state;
+	BRIDGE b = bridge_new("", "needs: [api]");
 
-b->edges[DUBLIN].health[API] = HEALTH_DOWN;
-bridge_pass(b, 1);
-assert_int_equal(bridge_region(b, NOWHERE), PARIS);
-assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_NEEDS);
+	b->edges[DUBLIN].health[API] = HEALTH_DOWN;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
+	assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_NEEDS);
 }
 
 static void it_takes_most_eyes_three_times(void **state)
 {
-(void)state;
-BRIDGE b = bridge_new("", "");
+	(void)state;
+	BRIDGE b = bridge_new("", "");
 
-for (int i = 0; i < N_REGIONS; i++)
-b->edges[i].looks = true;
-b->edges[PARIS].n_failed[DUBLIN] = 3;
-b->edges[VIRGINIA].n_failed[DUBLIN] = 2;
-bridge_pass(b, 1);
-assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
-for (int i = 0; i < N_REGIONS; i++) /* who reaches nobody is no witness */
-b->edges[SINGAPORE].n_failed[i] = 3;
-bridge_pass(b, 1);
-assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
-b->edges[VIRGINIA].n_failed[DUBLIN] = 3;
-bridge_pass(b, 1);
-assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_UNREACHABLE);
+	for (int i = 0; i < N_REGIONS; i++)
+		b->edges[i].looks = true;
+	b->edges[PARIS].n_failed[DUBLIN] = 3;
+	b->edges[VIRGINIA].n_failed[DUBLIN] = 2;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
+	for (int i = 0; i < N_REGIONS; i++) /* who reaches nobody is no witness */
+		b->edges[SINGAPORE].n_failed[i] = 3;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
+	b->edges[VIRGINIA].n_failed[DUBLIN] = 3;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_UNREACHABLE);
 }
 
 static void silence_is_outweighed_from_outside_and_a_refusal_is_not(void **state)
 {
-(void)state;
-BRIDGE b = bridge_new("", "");
+	(void)state;
+	BRIDGE b = bridge_new("", "");
 
-b->edges[VIRGINIA].looks = b->edges[SINGAPORE].looks = true;
-b->edges[DUBLIN].state = b->edges[PARIS].state = MEMBER_DEAD;
-b->edges[DUBLIN].was_refused = true;
-bridge_pass(b, 1);
-assert_int_equal(bridge_region(b, NOWHERE), PARIS);
+	b->edges[VIRGINIA].looks = b->edges[SINGAPORE].looks = true;
+	b->edges[DUBLIN].state = b->edges[PARIS].state = MEMBER_DEAD;
+	b->edges[DUBLIN].was_refused = true;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
 }
 
 int main(void)
