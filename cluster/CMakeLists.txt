@@ -42,7 +42,11 @@ target_sources(cluster PRIVATE
 	member/member.c
 	member/suspicion.c
 	notes/rescue.c
+	notes/asks.c
 	notes/sights.c
+	outside/look.c
+	outside/prober.c
+	outside/vantage.c
 	secrets/secrets.c
 	state/state.c
 	swim/claims.c

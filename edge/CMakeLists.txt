@@ -238,7 +238,6 @@ target_sources(edge-lib PRIVATE
 	http/precondition.c
 	http/range.c
 	http/selection.c
-	http/status_set.c
 	http/structured.c
 	http/uri.c
 	http1/h1_body.c

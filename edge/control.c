@@ -132,6 +132,7 @@ static void on_taken(void *arg)
 		return;
 	if (control->cluster)
 		cluster_hand_over(TAKE(control->cluster));
+	prober_free(TAKE(control->prober));
 	control_purge_forget(control);
 	admin_close(TAKE(control->admin));
 	drain(control, false);
@@ -420,6 +421,7 @@ void control_free(struct control *control)
 	loop_timer_stop(&control->report);
 	loop_timer_stop(&control->sweep);
 	loop_timer_stop(&control->remember);
+	prober_free(TAKE(control->prober));
 	control_certs_stop(control);
 	control_guards_stop(control);
 	cluster_stop(control->cluster);

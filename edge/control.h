@@ -99,3 +99,5 @@ int control_purge_all(struct control *control, const struct edge_purge *purge, c
 bool control_has_cluster(const struct control *control);
 /* Each service of the plan, as the cluster hears of it. */
 struct service_report control_service_report(const struct control *control, size_t i);
+/* What we see of other regions as a vantage point. Owned by the caller. */
+json_t *control_probes_json(const struct control *control);

@@ -7,6 +7,7 @@
 
 #include "cluster/cluster.h"
 #include "cluster/keyring_page.h"
+#include "cluster/outside/prober.h"
 #include "core/metrics.h"
 #include "core/net/crypto.h"
 #include "edge/balance/ejector.h"
@@ -50,7 +51,8 @@ struct control {
 	struct cluster *cluster; /* NULL: alone, or handed over */
 	struct view *view;
 	struct keyring_pages keyring_pages;
-	bool draining; /* as the cluster hears it */
+	struct prober *prober; /* NULL when `cluster` is */
+	bool draining;         /* as the cluster hears it */
 	struct loop_timer report;
 	uint64_t n_requests; /* at the last report */
 	double requests_per_s;

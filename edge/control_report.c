@@ -158,12 +158,26 @@ void control_set_drain(struct control *control, bool draining)
 		LOG_WARN("cluster.report", kv_err(r));
 }
 
+static int on_sights(struct span note, void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	return err_pass(cluster_report_note(control->cluster, NOTE_SIGHTS, note));
+}
+
+json_t *control_probes_json(const struct control *control)
+{
+	return prober_to_json(control->prober);
+}
+
 static void on_view(struct view *view, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
 	view_unref(control->view);
 	control->view = view;
+	if (control->prober)
+		prober_take_view(control->prober, view);
 }
 
 /* Without memory they are lost: others come. */
@@ -198,6 +212,8 @@ int control_cluster_start(struct control *control, enum process_exit *ret_exit)
 	int r = control_events_start(control, &doer, &positions);
 	if (r == 0)
 		r = cluster_start(&start, &control->cluster);
+	if (r == 0)
+		r = prober_new(control->loop, on_sights, control, &control->prober);
 	if (r == 0)
 		r = cluster_subscribe(control->cluster, &control->mailbox, on_view, control);
 	if (r < 0) {

@@ -70,8 +70,10 @@ static void on_status(struct admin_request *request, void *arg)
 			  "draining", control_is_draining(control), "pools",
 			  edge_admin_pools_json(control), "services", services_json(control));
 
-	if (root)
+	if (root) {
 		json_object_set_new(root, "stores", stores_json(control));
+		json_object_set_new(root, "probes", control_probes_json(control));
+	}
 	if (root && view)
 		json_object_set_new(root, "view", view_to_json(view));
 	if (!root) {

@@ -5,6 +5,7 @@ target_sources(gtm-lib PRIVATE
 	control.c
 	control_book.c
 	control_logbook.c
+	control_probes.c
 	control_reload.c
 	control_steer.c
 	control_zones.c
@@ -25,6 +26,8 @@ target_sources(gtm-lib PRIVATE
 	override_page.c
 	parents.c
 	pin.c
+	probe_asks.c
+	probe_conf.c
 	pull.c
 	refresher.c
 	server/answer.c

@@ -266,6 +266,8 @@ static int make(struct control *control)
 	if (r == 0)
 		r = control_open_zones(control);
 	if (r == 0)
+		r = control_open_probes(control);
+	if (r == 0)
 		r = bind_all(control);
 	if (r == 0)
 		r = process_settle(control->process, &control->first->gtm->process,
@@ -325,6 +327,7 @@ void control_free(struct control *control)
 	for (size_t i = 0; i < control->n_workers; i++)
 		worker_free(control->workers[i]);
 	free(control->workers);
+	control_close_probes(control);
 	follower_free(control->follower);
 	parents_free(control->parents);
 	refresher_free(control->refresher);

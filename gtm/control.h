@@ -34,3 +34,5 @@ struct pilot *control_pilot(const struct control *control);
 struct moment control_moment(const struct control *control);
 /* After the pilot was told something: what comes of it is answered and said at once. */
 void control_steer(struct control *control);
+/* What we see of other regions as a vantage point. Owned by the caller. */
+json_t *control_probes_json(const struct control *control);

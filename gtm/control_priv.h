@@ -71,6 +71,7 @@ struct control {
 	struct follower *follower;     /* owned */
 	struct parents *parents;       /* owned */
 	struct crowd_counts *counts;   /* owned; of clients' connections */
+	struct control_probes *probes; /* owned */
 	struct worker **workers;
 	size_t n_workers, n_drained;
 	bool draining;
@@ -109,6 +110,14 @@ void control_close_logbook(struct control *control);
 
 /* If it is time, the signatures of steered names are made anew; the answers follow. */
 void control_look_at_book(struct control *control);
+
+/* ---- control_probes.c ----------------------------------------------------------------------- */
+
+/* Errors: -ENOMEM. */
+int control_open_probes(struct control *control);
+void control_close_probes(struct control *control);
+/* The plan or the view is another. */
+void control_review_probes(struct control *control);
 
 /* ---- control_reload.c ----------------------------------------------------------------------- */
 

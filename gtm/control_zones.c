@@ -106,6 +106,7 @@ void control_watch_zones(struct control *control)
 		parents_watch(control->parents, control->plan),
 	};
 
+	control_review_probes(control);
 	refresher_watch(control->refresher, control->plan);
 	for (size_t i = 0; i < ARRAY_LEN(results); i++) {
 		if (results[i] < 0)

@@ -64,6 +64,7 @@ static const struct conf_key steer_keys[] = {
 	CONF_DURATION(struct gtm_steer_conf, "ttl", ttl_ms, 1 * S, DAY_MS, "30s", "how long resolvers may keep the answer"),
 	CONF_DURATION(struct gtm_steer_conf, "failover_ttl", failover_ttl_ms, 1 * S, DAY_MS, "10s", "the same while one of the name's regions is down, if that is less: so clients are back soon when it is"),
 	CONF_SECTION_OPTIONAL(struct gtm_steer_conf, https, &https_section, "an HTTPS record"),
+	CONF_SECTION_OPTIONAL(struct gtm_steer_conf, probe, &probe_section, "its regions are looked at from outside"),
 	CONF_COUNT   (struct gtm_steer_conf, answers, 1, STEER_MAX_ANSWERS, "1", "addresses in an answer, all of the chosen region (with `policy: all`, of all)"),
 	CONF_END
 };
@@ -419,6 +420,7 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 		check_zone(conf, gtm, i);
 	check_regions(conf, gtm);
 	steer_rules_check(conf, &gtm->steering);
+	probe_conf_check(conf, gtm);
 	for (size_t i = 0; i < gtm->n_fallback; i++) {
 		if (gtm->fallback[i].name && !is_steered(gtm, gtm->fallback[i].name))
 			conf_fault(conf, &gtm->fallback[i].addresses,

@@ -6,6 +6,7 @@
 
 #include "cluster/cluster_conf.h"
 #include "core/common_conf.h"
+#include "gtm/probe_conf.h"
 #include "gtm/server/dnstap.h"
 #include "gtm/server/query_log.h"
 #include "gtm/server/response_limit.h"
@@ -45,6 +46,7 @@ struct gtm_steer_conf {
 		size_t n_alpn;
 		uint32_t port;
 	} https;
+	struct probe_conf probe;
 };
 
 enum gtm_policy {

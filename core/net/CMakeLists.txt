@@ -18,6 +18,7 @@ target_sources(core PRIVATE
 	sock_wire.c
 	splice.c
 	srv.c
+	status_set.c
 	tls.c
 	tls_server.c
 	tls_tickets.c

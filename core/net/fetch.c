@@ -209,6 +209,19 @@ static int error_of(const struct http_fetch *fetch)
 	}
 }
 
+static bool is_our_fault(const struct http_fetch *fetch)
+{
+	long error = 0; /* stays so where there was no socket to connect with */
+
+	if (fetch->code != CURLE_COULDNT_CONNECT)
+		return fetch->code == CURLE_OUT_OF_MEMORY ||
+		       fetch->code == CURLE_SSL_CACERT_BADFILE ||
+		       fetch->code == CURLE_URL_MALFORMAT;
+	curl_easy_getinfo(fetch->easy, CURLINFO_OS_ERRNO, &error);
+	return error == 0 || error == EMFILE || error == ENFILE || error == EADDRNOTAVAIL ||
+	       error == ENOBUFS || error == ENOMEM;
+}
+
 /* The leaf's "Expire date", as libcurl writes it out. */
 static int64_t certificate_until_s(const struct http_fetch *fetch)
 {
@@ -253,6 +266,7 @@ static void on_task(void *arg)
 		response.error = "the body is longer than allowed";
 	curl_easy_getinfo(fetch->easy, CURLINFO_RESPONSE_CODE, &response.status);
 	curl_easy_getinfo(fetch->easy, CURLINFO_TOTAL_TIME_T, &took_us);
+	response.is_our_fault = is_our_fault(fetch);
 	response.took_us = (uint64_t)took_us;
 	response.certificate_until_s = certificate_until_s(fetch);
 	char field[FIELD_BYTES];
@@ -409,11 +423,19 @@ static bool method_set(CURL *easy, const struct fetch_request *request)
 static bool trust_set(CURL *easy, const struct fetch_request *request)
 {
 	long verify_host = request->insecure ? 0 : 2;
+	struct curl_blob pem = { .data = (void *)(uintptr_t)request->ca_pem.at,
+				 .len = request->ca_pem.len,
+				 .flags = CURL_BLOB_COPY };
 
 	curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, request->insecure ? 0L : 1L);
 	curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, verify_host);
 	if (request->ca_file &&
 	    curl_easy_setopt(easy, CURLOPT_CAINFO, request->ca_file) != CURLE_OK)
+		return false;
+	/* Beside a folder of authorities libcurl keeps no bundle. */
+	if (request->keep_authorities || pem.len > 0)
+		curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+	if (pem.len > 0 && curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &pem) != CURLE_OK)
 		return false;
 	if (!request->certificate_file)
 		return true;

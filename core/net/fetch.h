@@ -28,6 +28,9 @@ struct fetch_request {
 	const char *unix_socket;    /* connect here whatever the URL says; NULL: no */
 	const struct addr *connect_to; /* connect here, keep the URL's host and SNI; NULL: no */
 	const char *ca_file;
+	struct span ca_pem; /* instead: these authorities, and no others */
+	/* Without either: the system's bundle is read once a day, and not for each connection. */
+	bool keep_authorities;
 	bool insecure;
 	const char *certificate_file; /* ours, PEM; NULL: none */
 	const char *key_file;         /* NULL: it stands in certificate_file */
@@ -44,6 +47,7 @@ struct fetch_request {
 struct fetch_response {
 	int r; /* 0, or -ETIMEDOUT, -ECONNREFUSED, -EPROTO, -EMSGSIZE (body too long), -EIO */
 	const char *error; /* libcurl's text when r < 0 */
+	bool is_our_fault; /* no descriptor, port, memory or authorities: the server may be well */
 	long status;
 	struct span body;  /* valid during the callback, as is: */
 	const char *field; /* the value of the one that was asked for, as far as it is short; NULL:

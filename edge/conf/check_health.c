@@ -2,10 +2,10 @@
  *
  * check_health: `pools[].health_check`.
  */
+#include "core/net/status_set.h"
 #include "edge/conf/check_priv.h"
 #include "edge/health/grpc_health.h"
 #include "edge/http/http_char.h"
-#include "edge/http/status_set.h"
 
 /* What we or libcurl write ourselves. */
 static bool is_ours(struct span name)
@@ -36,18 +36,6 @@ static void headers_check(struct conf *conf, const struct http_check_conf *http)
 		if (!header->value)
 			conf_fault(conf, &http->headers, "\"%s\" has no value", header->name);
 		field_value_check(conf, &header->value);
-	}
-}
-
-void statuses_check(struct conf *conf, const char *const *statuses, size_t n)
-{
-	struct status_range range;
-
-	for (size_t i = 0; i < n; i++) {
-		if (statuses[i] && !status_range_parse(span_str(statuses[i]), &range))
-			conf_fault(conf, &statuses[i],
-				   "expected a status, \"200\", some of them, \"200-299\", or a "
-				   "class, \"2xx\", between 100 and 599");
 	}
 }
 

@@ -51,8 +51,6 @@ void proxy_pools_check(struct conf *conf, const struct edge_conf *edge,
 void access_logs_check(struct conf *conf, const struct edge_conf *edge);
 void listeners_check(struct conf *conf, const struct edge_conf *edge);
 void pools_check(struct conf *conf, const struct edge_conf *edge);
-/* "200", "200-299", "2xx" each. */
-void statuses_check(struct conf *conf, const char *const *statuses, size_t n);
 void health_check_check(struct conf *conf, const struct pool_conf *pool);
 void discover_check(struct conf *conf, const struct pool_conf *pool);
 void outliers_check(struct conf *conf, const struct outliers_conf *outliers);

@@ -11,8 +11,8 @@
 #pragma once
 
 #include "core/clock.h"
+#include "core/net/status_set.h"
 #include "edge/http/message.h"
-#include "edge/http/status_set.h"
 #include "edge/origin/pool_conf.h"
 #include "edge/report/reasons.h"
 

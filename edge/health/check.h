@@ -6,9 +6,9 @@
 #pragma once
 
 #include "core/net/fetch.h"
+#include "core/net/status_set.h"
 #include "core/net/tls.h"
 #include "edge/health/health_conf.h"
-#include "edge/http/status_set.h"
 
 /* What is the same for all checks of one origin; borrowed for each check's life. */
 struct check_target {

@@ -6,8 +6,8 @@
  */
 #pragma once
 
+#include "core/net/status_set.h"
 #include "core/var.h"
-#include "edge/http/status_set.h"
 #include "edge/report/access_log_writer.h"
 #include "edge/report/facts.h"
 

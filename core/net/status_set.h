@@ -22,3 +22,7 @@ void status_set_add(struct status_set *set, struct status_range range);
 bool status_set_has(const struct status_set *set, long status);
 /* Of ranges that were checked. */
 struct status_set status_set_of(const char *const *ranges, size_t n_ranges);
+
+struct conf;
+/* Adds to its errors those that are no ranges. */
+void statuses_check(struct conf *conf, const char *const *statuses, size_t n);

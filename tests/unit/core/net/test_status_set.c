@@ -4,7 +4,7 @@
  */
 #include "../edge_test.h"
 
-#include "edge/http/status_set.h"
+#include "core/net/status_set.h"
 
 static void statuses_are_written_alone_as_ranges_and_as_classes(void **state)
 {

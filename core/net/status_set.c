@@ -2,8 +2,9 @@
  *
  * status_set: 500 bits, made once for each list.
  */
-#include "edge/http/status_set.h"
+#include "core/net/status_set.h"
 
+#include "core/conf.h"
 #include "core/must.h"
 
 static bool status_parse(struct span text, uint16_t *ret_status)
@@ -63,4 +64,16 @@ struct status_set status_set_of(const char *const *ranges, size_t n_ranges)
 		status_set_add(&set, range);
 	}
 	return set;
+}
+
+void statuses_check(struct conf *conf, const char *const *statuses, size_t n)
+{
+	struct status_range range;
+
+	for (size_t i = 0; i < n; i++) {
+		if (statuses[i] && !status_range_parse(span_str(statuses[i]), &range))
+			conf_fault(conf, &statuses[i],
+				   "expected a status, \"200\", some of them, \"200-299\", or a "
+				   "class, \"2xx\", between 100 and 599");
+	}
 }

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * prober: a member as a vantage point. It finds in views what GTMs ask, looks at its part of that,
+ * and says what it sees (docs/probes.md). The control thread of an edge or a GTM.
+ */
+#pragma once
+
+#include "cluster/view.h"
+#include "core/json.h"
+#include "core/loop.h"
+
+enum { PROBER_MAX_CONNECTIONS = 256 };
+
+struct prober;
+
+/* A sight has changed: this is our NOTE_SIGHTS now, borrowed for the call. Never called from inside
+ * a function of the prober. After an error it is called again. */
+typedef int (*prober_fn)(struct span note, void *arg);
+
+/* Errors: -ENOMEM. */
+int prober_new(struct loop *loop, prober_fn fn, void *arg, struct prober **ret_prober);
+void prober_free(struct prober *prober); /* NULL is fine */
+
+/* Borrowed for the call. Cheap while the same members live and ask the same. */
+void prober_take_view(struct prober *prober, const struct view *view);
+
+/* What we look at, and what came of it, for /status. Owned by the caller. NULL is fine. */
+json_t *prober_to_json(const struct prober *prober);

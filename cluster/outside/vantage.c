@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * vantage: rendezvous in rounds. All draw a lot; the best of each region are the first round, the
+ * second best the next. So a member that comes or goes moves little but its own part.
+ */
+#include "cluster/outside/vantage.h"
+
+#include "core/error.h"
+#include "core/hash.h"
+#include "core/obj.h"
+
+#define NO_ROUND SIZE_MAX
+
+struct point {
+	const struct view_member *member;
+	size_t first; /* of those in its region */
+	uint64_t lot;
+	size_t round;
+};
+
+struct vantage {
+	const struct point *self; /* NULL: we may not look */
+	size_t n;
+	struct point points[]; /* by region */
+};
+
+bool vantage_may_look(const struct view_member *member)
+{
+	return member_is_live(member->state) && !member->remembered && member->post != POST_WARD;
+}
+
+static int compare_regions(const void *a, const void *b)
+{
+	const struct point *x = a, *y = b;
+
+	return strcmp(x->member->region, y->member->region);
+}
+
+int vantage_new(const struct view *view, struct vantage **ret_vantage)
+{
+	struct vantage *vantage =
+		calloc(1, sizeof(*vantage) + view->n_members * sizeof(struct point));
+
+	if (!vantage)
+		return err_new(-ENOMEM);
+	struct point *points = vantage->points;
+	for (size_t i = 0; i < view->n_members; i++) {
+		if (vantage_may_look(&view->members[i]))
+			points[vantage->n++].member = &view->members[i];
+	}
+	qsort(points, vantage->n, sizeof(*points), compare_regions);
+	for (size_t i = 0; i < vantage->n; i++) {
+		bool follows = i > 0 && compare_regions(&points[i - 1], &points[i]) == 0;
+
+		points[i].first = follows ? points[i - 1].first : i;
+		if (member_id_equal(&points[i].member->id, &view->self))
+			vantage->self = &points[i];
+	}
+	*ret_vantage = vantage;
+	return 0;
+}
+
+void vantage_free(struct vantage *vantage)
+{
+	free(vantage);
+}
+
+static void draw(struct vantage *vantage, const char *service, const char *region)
+{
+	uint64_t seed = hash_fixed(span_str(service), hash_fixed(span_str(region), 0));
+
+	for (size_t i = 0; i < vantage->n; i++) {
+		struct point *point = &vantage->points[i];
+
+		point->lot = hash_fixed(span_of(point->member->id.bytes, MEMBER_ID_BYTES), seed);
+		if (strcmp(point->member->region, region) == 0) {
+			point->round = point->member->roles & ROLE_EDGE ? NO_ROUND : vantage->n;
+			continue;
+		}
+		point->round = 0;
+		for (struct point *other = &vantage->points[point->first]; other < point; other++)
+			(other->lot < point->lot ? point : other)->round++;
+	}
+}
+
+bool vantage_is_ours(struct vantage *vantage, const char *service, const char *region,
+		     uint32_t n_points)
+{
+	const struct point *self = vantage->self;
+	size_t n_before = 0;
+
+	if (!self)
+		return false;
+	draw(vantage, service, region);
+	for (size_t i = 0; i < vantage->n; i++) {
+		const struct point *point = &vantage->points[i];
+
+		n_before += point->round != self->round ? point->round < self->round
+							: point->lot < self->lot;
+	}
+	return self->round != NO_ROUND && n_before < n_points;
+}

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * probe_asks: what this GTM wants looked at: each service that has a `probe`, in each region that
+ * it may send clients of that service to, at a few of the addresses that it would give them. Never
+ * at an address that `regions` does not allow. Pure; any thread.
+ */
+#pragma once
+
+#include "gtm/gtm_conf.h"
+
+/* Our NOTE_ASKS, behind what `out` holds. `view` may be NULL. Services for which the note has no
+ * room are left out, the last first. Errors: -ENOMEM. */
+int probe_asks_pack(const struct gtm_conf *gtm, const struct view *view, struct buf *out,
+		    size_t *ret_n_left_out);

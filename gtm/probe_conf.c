@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * probe_conf: the table, and what it cannot say.
+ */
+#include "gtm/probe_conf.h"
+
+#include "cluster/notes/asks.h"
+#include "core/error.h"
+#include "core/net/status_set.h"
+#include "core/small_file.h"
+#include "gtm/gtm_conf.h"
+
+enum { MAX_PEM_BYTES = 8192, MAX_SERVICES = 256 };
+
+/* clang-format off */
+static const struct conf_choice schemes[] = { { "https", PROBE_HTTPS }, { "http", PROBE_HTTP }, { NULL, 0 } };
+
+static const struct conf_key probe_keys[] = {
+	CONF_CHOICE  (struct probe_conf, scheme, schemes, "https", "with a handshake of TLS, or without"),
+	CONF_COUNT   (struct probe_conf, port, 1, 65535, CONF_NO_INITIAL, "none: that of the name's `https`, or 443; with `scheme: http`, 80"),
+	CONF_STRING  (struct probe_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "for SNI, the certificate and the request; none: the steered name"),
+	CONF_STRING  (struct probe_conf, path, CONF_OPTIONAL, "/", "what is asked for by GET, with its query if it has one"),
+	{ .name = "statuses", .type = CONF_TYPE_LIST, .offset = offsetof(struct probe_conf, statuses), .n_offset = offsetof(struct probe_conf, n_statuses),
+	  .item = CONF_TYPE_STRING, .max_items = ASK_MAX_STATUSES, .help = "those that pass: `[200, 204, 300-399, 4xx]`; none: 200 to 499" },
+	CONF_DURATION(struct probe_conf, "interval", interval_ms, ASK_MIN_MS, ASK_MAX_MS, "1s", "between two looks of one vantage point at one region"),
+	CONF_DURATION(struct probe_conf, "timeout", timeout_ms, ASK_MIN_MS, ASK_MAX_MS, "2s", "for connection, handshake and answer together, from the other side of the world"),
+	CONF_COUNT   (struct probe_conf, vantage_points, 1, ASK_MAX_VANTAGE_POINTS, "5", "members that look at each region, from as many other regions as there are"),
+	CONF_BOOL    (struct probe_conf, verify, "true", "a certificate that a client would refuse is a failure"),
+	CONF_PATH    (struct probe_conf, ca_file, CONF_OPTIONAL, CONF_NO_INITIAL, "the authorities to trust, PEM, at most 8 KiB: read here and sent to the vantage points; none: those of their systems"),
+	CONF_END
+};
+const struct conf_section probe_section = {
+	.name = "dns.zones[].steer[].probe", .struct_size = sizeof(struct probe_conf), .keys = probe_keys,
+	.help = "Members of other regions ask the service at each region's public addresses. What they see holds for all names of that service. `{}` is all as it is given here. See docs/probes.md.",
+};
+/* clang-format on */
+
+static void read_authorities(struct conf *conf, struct probe_conf *probe)
+{
+	CLEANUP(buf_fini) struct buf pem;
+
+	buf_init(&pem, MAX_PEM_BYTES);
+	int r = small_file_read(probe->ca_file, &pem);
+	char *text = r == 0 ? conf_alloc(conf, pem.len + 1) : NULL;
+	if (!text) {
+		conf_fault(conf, &probe->ca_file, "%s: %s; expected a file of at most %d bytes",
+			   probe->ca_file, strerror(r < 0 ? -r : ENOMEM), MAX_PEM_BYTES);
+		return;
+	}
+	if (pem.len > 0)
+		memcpy(text, pem.at, pem.len);
+	text[pem.len] = '\0';
+	if (!strstr(text, "-----BEGIN CERTIFICATE-----") || strstr(text, "PRIVATE KEY-----"))
+		conf_fault(conf, &probe->ca_file,
+			   "%s: expected certificates in PEM, and no key: all members get it",
+			   probe->ca_file);
+	probe->ca_pem = span_str(text);
+}
+
+static void check_probe(struct conf *conf, struct gtm_steer_conf *steer)
+{
+	struct probe_conf *probe = &steer->probe;
+	uint32_t https_port = steer->https.port ? steer->https.port : 443;
+
+	if (!probe->port)
+		probe->port = probe->scheme == PROBE_HTTPS ? https_port : 80;
+	if (!probe->host)
+		probe->host = steer->name;
+	if (probe->host && !ask_host_ok(probe->host))
+		conf_fault(conf, &probe->host,
+			   "expected one name without a port as `host`, found \"%s\"", probe->host);
+	if (probe->path && !ask_path_ok(probe->path))
+		conf_fault(conf, &probe->path,
+			   "expected a path as in a URL, \"/health\", of at most %d bytes",
+			   ASK_MAX_PATH_BYTES);
+	statuses_check(conf, probe->statuses, probe->n_statuses);
+	if (probe->ca_file && (probe->scheme == PROBE_HTTP || !probe->verify))
+		conf_fault(conf, &probe->ca_file,
+			   "of no use with `scheme: http` or `verify: false`");
+	else if (probe->ca_file)
+		read_authorities(conf, probe);
+}
+
+struct probed {
+	const struct gtm_steer_conf *names[MAX_SERVICES];
+	size_t n;
+};
+
+static void check_first(struct conf *conf, struct gtm_steer_conf *steer, struct probed *probed)
+{
+	for (size_t i = 0; i < probed->n; i++) {
+		if (strcmp(probed->names[i]->service, steer->service) != 0)
+			continue;
+		conf_warn(
+			conf, &steer->probe,
+			"not used: the `probe` of \"%s\" holds for all names of the service \"%s\"",
+			probed->names[i]->name, steer->service);
+		steer->probe.set = false;
+		return;
+	}
+	if (probed->n < MAX_SERVICES)
+		probed->names[probed->n++] = steer;
+	else
+		conf_fault(conf, &steer->probe, "expected at most %d services with a `probe`",
+			   MAX_SERVICES);
+}
+
+void probe_conf_check(struct conf *conf, const struct gtm_conf *gtm)
+{
+	struct probed probed = { .n = 0 };
+
+	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
+		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++) {
+			struct gtm_steer_conf *steer = &gtm->dns.zones[i].steer[k];
+
+			if (!steer->probe.set || !steer->name || !steer->service)
+				continue;
+			check_probe(conf, steer);
+			check_first(conf, steer, &probed);
+		}
+	}
+}
