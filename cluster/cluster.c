@@ -339,7 +339,8 @@ static int report_page(struct cluster *cluster, unsigned page,
 						 .health = services[i].health,
 						 .share_pct = services[i].share_pct,
 						 .n_origins = services[i].n_origins,
-						 .n_origins_up = services[i].n_origins_up };
+						 .n_origins_up = services[i].n_origins_up,
+						 .capacity_rps = services[i].capacity_rps };
 	}
 	size_t len = content_pack_services(rows, n, bytes);
 	return post_report(cluster, CONTENT_SERVICES + page, span_of(bytes, len), n_pages);
@@ -365,10 +366,12 @@ int cluster_report_services(struct cluster *cluster, const struct service_report
 }
 
 int cluster_report_load(struct cluster *cluster, uint32_t requests_per_second,
-			uint32_t open_connections, const struct service_load *services, size_t n)
+			uint32_t open_connections, uint32_t busy_permille,
+			const struct service_load *services, size_t n)
 {
 	struct content_load load = { .requests_per_second = requests_per_second,
-				     .open_connections = open_connections };
+				     .open_connections = open_connections,
+				     .busy_permille = busy_permille };
 	uint8_t bytes[CONTENT_MAX_BYTES];
 
 	for (size_t i = 0; i < n; i++)

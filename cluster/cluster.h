@@ -28,7 +28,12 @@ struct node_conf {
 	struct addr *addresses;
 	size_t n_addresses;
 	struct node_capacity {
-		uint32_t requests_per_second;
+		uint32_t requests_per_second, connections, cpu_pct; /* 0: no limit */
+		struct node_metric {
+			bool set;
+			const char *name, *labels, *file; /* a name or a file */
+			double limit;
+		} metric;
 	} capacity;
 };
 
@@ -142,6 +147,7 @@ struct service_report {
 	enum health_state health;
 	uint16_t share_pct;
 	uint16_t n_origins, n_origins_up;
+	uint32_t capacity_rps;
 };
 int cluster_report_services(struct cluster *cluster, const struct service_report *services,
 			    size_t n);
@@ -150,7 +156,8 @@ struct service_load {
 	uint32_t requests_per_second;
 };
 int cluster_report_load(struct cluster *cluster, uint32_t requests_per_second,
-			uint32_t open_connections, const struct service_load *services, size_t n);
+			uint32_t open_connections, uint32_t busy_permille,
+			const struct service_load *services, size_t n);
 int cluster_report_drain(struct cluster *cluster, bool draining);
 /* At most NOTE_MAX_BYTES. */
 int cluster_report_note(struct cluster *cluster, enum note note, struct span bytes);

@@ -20,14 +20,36 @@ static const struct conf_section location_section = {
 	.help = "Where this member stands; a GTM steers by its own table of regions, this is for show.",
 };
 
+static const struct conf_key metric_keys[] = {
+	CONF_STRING(struct node_metric, name, CONF_OPTIONAL, CONF_NO_INITIAL,
+		    "one of this edge's `/metrics`: a gauge as it is, a counter by how fast it grows a second"),
+	CONF_STRING(struct node_metric, labels, CONF_OPTIONAL, CONF_NO_INITIAL,
+		    "all that stands between its braces there: `pool=\"app\"`; none: the sum of all"),
+	CONF_PATH(struct node_metric, file, CONF_OPTIONAL, CONF_NO_INITIAL,
+		  "instead of `name`: a file on this host that begins with a number, read each second: `/proc/loadavg`, or one of yours"),
+	CONF_REAL(struct node_metric, limit, CONF_REQUIRED, 0.001, 1e15, CONF_NO_INITIAL,
+		  "the value at which the edge is full"),
+	CONF_END
+};
+static const struct conf_section metric_section = {
+	.name = "node.capacity.metric", .struct_size = sizeof(struct node_metric), .keys = metric_keys,
+	.help = "A number of your choice that grows with the clients that an edge is given.",
+};
+
 static const struct conf_key capacity_keys[] = {
 	CONF_COUNT(struct node_capacity, requests_per_second, 0, 100000000, "0",
 		   "what this member can carry; 0: not said"),
+	CONF_COUNT(struct node_capacity, connections, 0, 100000000, "0",
+		   "with so many of clients open, an edge is full; 0: not said"),
+	{ .name = "cpu", .type = CONF_TYPE_COUNT, .offset = offsetof(struct node_capacity, cpu_pct),
+	  .has_range = true, .min = 0, .max = 100, .initial = "0",
+	  .help = "percent of their time that its workers compute when an edge is full; 0: not said" },
+	CONF_SECTION_OPTIONAL(struct node_capacity, metric, &metric_section, "another measure of being full"),
 	CONF_END
 };
 static const struct conf_section capacity_section = {
 	.name = "node.capacity", .struct_size = sizeof(struct node_capacity), .keys = capacity_keys,
-	.help = "How much this member can carry: its weight among its region's.",
+	.help = "How much this member can carry: by requests, its weight among its region's. GTMs go by the limit that is nearest; the edge refuses nobody for any. See docs/capacity.md.",
 };
 
 static const struct conf_key node_keys[] = {
@@ -75,6 +97,12 @@ const struct conf_section cluster_section = {
 
 void node_section_check(struct conf *conf, const struct node_conf *node)
 {
+	const struct node_metric *metric = &node->capacity.metric;
+
+	if (metric->set && !metric->name == !metric->file)
+		conf_fault(conf, metric, "expected either `name` or `file`");
+	if (metric->labels && !metric->name)
+		conf_fault(conf, &metric->labels, "of no use without `name`");
 	if (node->name && !certificate_name_ok(span_str(node->name)))
 		conf_fault(conf, &node->name,
 			   "'%s' is no name of a member: expected 1 to 63 of a-z, 0-9, '-', '_' "

@@ -25,7 +25,7 @@ enum member_post {
 };
 const char *member_post_name(enum member_post post); /* "ward" … */
 
-enum { MEMBER_ID_BYTES = 8, MEMBER_MAX_ADDRESSES = 8 };
+enum { MEMBER_ID_BYTES = 8, MEMBER_MAX_ADDRESSES = 8, MEMBER_MAX_BUSY_PERMILLE = 100000 };
 
 enum member_role { ROLE_EDGE = 1, ROLE_GTM = 2 }; /* bits, as the certificate states them */
 
@@ -81,7 +81,7 @@ struct view_member {
 	bool remembered;  /* from before we were started: nobody has told us since */
 	enum member_post post;
 	/* We know it by what `told_by` says of their region: no incarnation, and of its services
-	 * health and load alone. */
+	 * health, load and capacity alone. */
 	bool is_told;
 	struct member_id told_by;
 	uint64_t incarnation;

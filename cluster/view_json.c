@@ -26,6 +26,9 @@ static json_t *services_json(const struct view_member *member)
 					health_state_name(service->health), "load_rps",
 					(json_int_t)service->load_rps);
 
+		if (service->capacity_rps != 0)
+			json_object_set_new(row, "capacity_rps",
+					    json_integer(service->capacity_rps));
 		if (!member->is_told)
 			json_object_update_new(row, json_pack("{s:i, s:i, s:i}", "share_pct",
 							      (int)service->share_pct, "origins",
@@ -85,6 +88,8 @@ static json_t *member_json(const struct view_member *member)
 	json_object_set_new(json, "capacity_rps", json_integer(member->capacity_rps));
 	json_object_set_new(json, "load_rps", json_integer(member->load_rps));
 	json_object_set_new(json, "open_connections", json_integer(member->open_connections));
+	if (member->busy_permille != 0)
+		json_object_set_new(json, "busy_permille", json_integer(member->busy_permille));
 	json_object_set_new(json, "services", services_json(member));
 	return json;
 }

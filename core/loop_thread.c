@@ -54,6 +54,17 @@ int loop_thread_start(struct loop_thread *thread)
 	return r < 0 ? err_new(r) : 0;
 }
 
+int64_t loop_thread_cpu_ns(const struct loop_thread *thread)
+{
+	struct timespec used;
+	clockid_t clock;
+
+	if (!thread->started || thread->ended ||
+	    pthread_getcpuclockid(thread->thread, &clock) != 0 || clock_gettime(clock, &used) < 0)
+		return 0;
+	return used.tv_sec * MS_PER_S * NS_PER_MS + used.tv_nsec;
+}
+
 void loop_thread_stop(struct loop_thread *thread)
 {
 	if (!thread->loop || thread->ended)

@@ -26,6 +26,8 @@ int loop_thread_init(struct loop_thread *thread, const char *name, void (*on_end
 		     void *arg);
 /* Errors: -EAGAIN. */
 int loop_thread_start(struct loop_thread *thread);
+/* How long it has computed; 0 while it does not run. */
+int64_t loop_thread_cpu_ns(const struct loop_thread *thread);
 /* Ends the loop, when the mails that are there were read, and waits for it. Nothing when it has
  * ended, or was never made (zeroed). */
 void loop_thread_stop(struct loop_thread *thread);

@@ -372,6 +372,24 @@ int64_t metric_read(const char *name, const char *labels)
 	return (int64_t)sum;
 }
 
+bool metric_kind_of(const char *name, const char *labels, enum metric_kind *ret_kind)
+{
+	struct metric_group *group, *next;
+	const struct metric_def *def = NULL;
+
+	pthread_mutex_lock(&registry.lock);
+	TABLE_FOREACH (registry.groups, group, next) {
+		if (labels && strcmp(group->labels, labels) != 0)
+			continue;
+		for (size_t i = 0; !def && i < group->n_defs; i++)
+			def = strcmp(group->defs[i].name, name) == 0 ? &group->defs[i] : NULL;
+	}
+	pthread_mutex_unlock(&registry.lock);
+	if (def)
+		*ret_kind = def->kind;
+	return def != NULL;
+}
+
 static int row_compare(const void *a, const void *b)
 {
 	const struct row *left = a, *right = b;

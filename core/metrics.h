@@ -44,6 +44,8 @@ void metric_observe_us(struct metric_block *block, size_t which,
 /* The sum over all blocks with this definition name and these labels (NULL: any), for a histogram
  * the number of observations. Any thread. */
 int64_t metric_read(const char *name, const char *labels);
+/* False: nothing has been counted under this name and these labels. Any thread. */
+bool metric_kind_of(const char *name, const char *labels, enum metric_kind *ret_kind);
 
 /* Prometheus text format 0.0.4, sorted by name, HELP and TYPE once a name. Any thread. */
 void metrics_render(struct buf *out);

@@ -112,6 +112,7 @@ target_sources(edge-lib PRIVATE
 	conf/conf_services.c
 	conf/conf_tcp.c
 	conf/edge_conf.c
+	busy.c
 	control.c
 	control_cache.c
 	control_logs.c

@@ -25,6 +25,7 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 	[CONTROL_METRIC_ORIGINS]        = { "meridian_edge_origins",                METRIC_GAUGE,   "origins of all pools" },
 	[CONTROL_METRIC_ORIGINS_UP]     = { "meridian_edge_origins_up",             METRIC_GAUGE,   "of them those that may be used" },
 	[CONTROL_METRIC_POOLS_OLD]      = { "meridian_edge_pools_old",              METRIC_GAUGE,   "pools whose servers may be out of date: their source does not answer, or is not believed" },
+	[CONTROL_METRIC_BUSY]           = { "meridian_edge_busy_permille",          METRIC_GAUGE,   "of the fullest limit of node.capacity besides requests, as the cluster hears it" },
 	[CONTROL_METRIC_CACHE_OBJECTS]  = { "meridian_edge_cache_objects",          METRIC_GAUGE,   "responses in the memory of all stores" },
 	[CONTROL_METRIC_CACHE_BYTES]    = { "meridian_edge_cache_bytes",            METRIC_GAUGE,   "bytes that they take" },
 	[CONTROL_METRIC_CACHE_FLIGHTS]  = { "meridian_edge_cache_flights",          METRIC_GAUGE,   "responses being fetched for a store now" },

@@ -101,3 +101,5 @@ bool control_has_cluster(const struct control *control);
 struct service_report control_service_report(const struct control *control, size_t i);
 /* What we see of other regions as a vantage point. Owned by the caller. */
 json_t *control_probes_json(const struct control *control);
+/* How full each limit of `node.capacity` is. Likewise. */
+json_t *control_busy_json(const struct control *control);

@@ -11,6 +11,7 @@
 #include "core/metrics.h"
 #include "core/net/crypto.h"
 #include "edge/balance/ejector.h"
+#include "edge/busy.h"
 #include "edge/control.h"
 #include "edge/edge_purge.h"
 #include "edge/origin/origin_watch.h"
@@ -56,6 +57,7 @@ struct control {
 	struct loop_timer report;
 	uint64_t n_requests; /* at the last report */
 	double requests_per_s;
+	struct busy busy;
 
 	struct access_log_writer **logs; /* control_logs.c */
 	size_t n_logs;
@@ -88,6 +90,7 @@ enum control_metric {
 	CONTROL_METRIC_ORIGINS,
 	CONTROL_METRIC_ORIGINS_UP,
 	CONTROL_METRIC_POOLS_OLD,
+	CONTROL_METRIC_BUSY,
 	CONTROL_METRIC_CACHE_OBJECTS,
 	CONTROL_METRIC_CACHE_BYTES,
 	CONTROL_METRIC_CACHE_FLIGHTS,

@@ -67,6 +67,7 @@ struct service_report control_service_report(const struct control *control, size
 		.share_pct = share_pct,
 		.n_origins = (uint16_t)MIN(share.n_origins, UINT16_MAX),
 		.n_origins_up = (uint16_t)MIN(share.n_up, UINT16_MAX),
+		.capacity_rps = service->capacity.requests_per_second,
 	};
 }
 
@@ -103,6 +104,25 @@ static unsigned pools_old(const struct control *control)
 	return n;
 }
 
+/* More workers than processors have no more time for that. */
+static uint32_t take_busy(struct control *control, uint32_t n_open)
+{
+	struct busy_sample sample = { .at = loop_now(control->loop), .n_open = n_open };
+	size_t n_processors = process_n_workers(0);
+
+	for (size_t i = 0; i < control->n_workers; i++)
+		sample.cpu_ns += worker_cpu_ns(control->workers[i]) /
+				 (int64_t)MIN(control->n_workers, n_processors);
+	uint32_t permille = busy_take(&control->busy, &control->plan->edge->node.capacity, &sample);
+	metric_set(control->metrics, CONTROL_METRIC_BUSY, permille);
+	return permille;
+}
+
+json_t *control_busy_json(const struct control *control)
+{
+	return busy_to_json(&control->busy, &control->plan->edge->node.capacity);
+}
+
 static void report_load(struct control *control, uint32_t n_open)
 {
 	const struct edge_conf *edge = control->plan->edge;
@@ -114,7 +134,7 @@ static void report_load(struct control *control, uint32_t n_open)
 		loads[i] = (struct service_load){ edge->services[i].name,
 						  demand_take(control->plan->demand, i) };
 	int r = cluster_report_load(control->cluster, (uint32_t)(control->requests_per_s + 0.5),
-				    n_open, loads, n);
+				    n_open, take_busy(control, n_open), loads, n);
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
 }

@@ -599,6 +599,11 @@ int worker_start(struct worker *worker)
 	return err_pass(loop_thread_start(&worker->thread));
 }
 
+int64_t worker_cpu_ns(const struct worker *worker)
+{
+	return loop_thread_cpu_ns(&worker->thread);
+}
+
 void worker_stop(struct worker *worker)
 {
 	if (worker)

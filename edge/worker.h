@@ -49,6 +49,8 @@ int worker_set_origins(struct worker *worker, struct origin_view *origins);
 int worker_set_certs(struct worker *worker, struct edge_certs *certs);
 /* Keeps the snapshot until the worker is in another turn than now: what it may be looking at. */
 void worker_outlast(struct worker *worker, struct snapshot *snapshot);
+/* How long its thread has computed. */
+int64_t worker_cpu_ns(const struct worker *worker);
 /* Accepts what waits and nothing more; on_drained follows when all exchanges have ended.
  * `close_sockets`: nobody else listens on them, so who comes now is refused at once. */
 int worker_drain(struct worker *worker, bool close_sockets);

@@ -35,6 +35,7 @@ static void add_load(struct groups *groups, const struct member *member, struct 
 		return;
 	out->load_rps = load.requests_per_second;
 	out->open_connections = load.open_connections;
+	out->busy_permille = load.busy_permille;
 	for (size_t i = 0; i < out->n_services; i++) {
 		size_t at = content_find_service_load(&load, out->services[i].name);
 
@@ -119,10 +120,11 @@ bool describe_row(struct groups *groups, const struct roster *roster, const stru
 	out->services = view_services(view, roster->n_services);
 	for (size_t i = 0; out->services && i < roster->n_services; i++) {
 		if (row->health[i] != ROSTER_NO_SERVICE)
-			out->services[out->n_services++] =
-				(struct view_service){ .name = roster->services[i],
-						       .health =
-							       (enum health_state)row->health[i] };
+			out->services[out->n_services++] = (struct view_service){
+				.name = roster->services[i],
+				.health = (enum health_state)row->health[i],
+				.capacity_rps = row->capacities_rps ? row->capacities_rps[i] : 0,
+			};
 	}
 	return out->name && out->services;
 }

@@ -117,17 +117,35 @@ void load_on_total(struct groups *groups, const struct swim_event *event)
 		groups_view_changed(groups);
 }
 
+/* How busy the edges are that clients are at: one that drains, or is sick, makes no room. */
+struct busy_mean {
+	uint64_t sum, weight;
+};
+
+static void add_busy(struct busy_mean *mean, const struct content_load *load)
+{
+	uint64_t weight = (uint64_t)load->requests_per_second + load->open_connections + 1;
+
+	mean->sum += weight * load->busy_permille;
+	mean->weight += load->busy_permille > 0 ? weight : 0;
+}
+
 static struct content_load sum_up(const struct groups *groups)
 {
 	struct content_load total = groups->load;
+	struct busy_mean busy = { 0 };
 	struct heard_load *heard, *next;
 
+	add_busy(&busy, &groups->load);
 	TABLE_FOREACH (groups->loads, heard, next) {
 		const struct member *member = group_find(groups, LEVEL_REGION, &heard->from);
 
-		if (member && member_is_live(member->state))
-			content_add_load(&total, &heard->load);
+		if (!member || !member_is_live(member->state))
+			continue;
+		content_add_load(&total, &heard->load);
+		add_busy(&busy, &heard->load);
 	}
+	total.busy_permille = busy.weight > 0 ? (uint32_t)(busy.sum / busy.weight) : 0;
 	return total;
 }
 
@@ -259,8 +277,10 @@ static void share_out(struct view *view, const char *region, const struct conten
 		at_each_pot(&pots, edges[i], edges[i] == self ? take_known : queue_up);
 	for (size_t i = 0; i < n; i++) {
 		edges[i]->load_is_share = edges[i] != self;
-		if (edges[i]->load_is_share)
-			at_each_pot(&pots, edges[i], take_part);
+		if (!edges[i]->load_is_share)
+			continue;
+		at_each_pot(&pots, edges[i], take_part);
+		edges[i]->busy_permille = total->busy_permille;
 	}
 }
 

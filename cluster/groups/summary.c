@@ -67,12 +67,19 @@ static bool fill_row(struct groups *groups, const struct page *page, size_t i,
 	const struct view_member *described = &page->view->members[i];
 	struct span node = facts_bytes(&member->facts, CONTENT_NODE);
 	uint8_t *health = arena_take_bytes(page->arena, roster->n_services + 1);
+	uint32_t *capacities_rps =
+		arena_take(page->arena, (roster->n_services + 1) * sizeof(uint32_t));
+	bool has_capacity = false;
 
-	for (size_t k = 0; health && k < roster->n_services; k++) {
+	if (!health || !capacities_rps)
+		return false;
+	for (size_t k = 0; k < roster->n_services; k++) {
 		const struct view_service *service =
 			view_service_by_name(described, roster->services[k]);
 
 		health[k] = service ? (uint8_t)service->health : ROSTER_NO_SERVICE;
+		capacities_rps[k] = service ? service->capacity_rps : 0;
+		has_capacity |= capacities_rps[k] != 0;
 	}
 	roster->rows[i] = (struct roster_row){
 		.id = member->id,
@@ -81,11 +88,12 @@ static bool fill_row(struct groups *groups, const struct page *page, size_t i,
 		.gossip_addr = member->alive.addr,
 		.node = node.len <= ROSTER_MAX_NODE_BYTES ? node : SPAN_NONE,
 		.health = health,
+		.capacities_rps = has_capacity ? capacities_rps : NULL,
 		.secrets = describe_secrets(groups, member),
 	};
 	_Static_assert((int)VIEW_NAME_MAX == (int)CERTIFICATE_NAME_MAX, "a row has any name");
 	memcpy(roster->rows[i].name, certificate_of(groups, member)->name, VIEW_NAME_MAX);
-	return health != NULL;
+	return true;
 }
 
 /* Of its first members; empty: so many do not fit. */

@@ -96,6 +96,8 @@ size_t content_pack_services(const struct view_service *services, size_t n, uint
 		rows[i].share_pct = service->share_pct;
 		rows[i].n_origins = service->n_origins;
 		rows[i].n_origins_up = service->n_origins_up;
+		rows[i].has_capacity_rps = service->capacity_rps != 0;
+		rows[i].capacity_rps = service->capacity_rps;
 		pointers[i] = &rows[i];
 	}
 	fact.services = pointers;
@@ -129,6 +131,7 @@ bool content_unpack_services(struct door *door, struct span bytes, struct view *
 			.share_pct = (uint16_t)row->share_pct,
 			.n_origins = (uint16_t)row->n_origins,
 			.n_origins_up = (uint16_t)row->n_origins_up,
+			.capacity_rps = row->capacity_rps,
 		};
 		if (!services[i].name)
 			return false;
@@ -199,6 +202,8 @@ size_t content_pack_load(const struct content_load *load, uint8_t *at)
 
 	fact.requests_per_second = load->requests_per_second;
 	fact.open_connections = load->open_connections;
+	fact.has_busy_permille = load->busy_permille != 0;
+	fact.busy_permille = load->busy_permille;
 	fact.n_services = fact.n_services_rps = lent.n_services;
 	fact.services = lent.services;
 	fact.services_rps = lent.services_rps;
@@ -216,6 +221,7 @@ bool content_unpack_load(struct door *door, struct span bytes, struct content_lo
 	*ret_load = (struct content_load){ .requests_per_second = fact->requests_per_second,
 					   .open_connections = fact->open_connections,
 					   .n_services = (uint32_t)fact->n_services };
+	ret_load->busy_permille = MIN(fact->busy_permille, (uint32_t)MEMBER_MAX_BUSY_PERMILLE);
 	for (size_t i = 0; i < fact->n_services; i++) {
 		ret_load->services[i] = fact->services[i];
 		ret_load->services_rps[i] = fact->services_rps[i];

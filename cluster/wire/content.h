@@ -71,6 +71,7 @@ struct content_node {
 };
 struct content_load {
 	uint32_t requests_per_second, open_connections;
+	uint32_t busy_permille; /* at most MEMBER_MAX_BUSY_PERMILLE */
 	uint32_t n_services;
 	uint32_t services[CONTENT_LOAD_SERVICES], services_rps[CONTENT_LOAD_SERVICES];
 };
@@ -78,7 +79,7 @@ struct content_load {
 void content_add_service_load(struct content_load *load, const char *service, uint32_t rps);
 /* Its place in `services`; n_services: it has none. */
 size_t content_find_service_load(const struct content_load *load, const char *service);
-/* What is more than can be said is the most that can. */
+/* What is more than can be said is the most that can. busy_permille does not add up, and stays. */
 void content_add_load(struct content_load *sum, const struct content_load *more);
 
 /* All: the length into `at` (CONTENT_MAX_BYTES), 0 when it does not fit. */

@@ -25,6 +25,8 @@ static Meridian__RosterRow *put_row(const struct roster_row *row, size_t n_servi
 	to->addr = door_lend_addr(&row->gossip_addr, room->addr);
 	to->node = door_lend(row->node);
 	to->health = door_lend(span_of(row->health, n_services));
+	to->capacities_rps = row->capacities_rps;
+	to->n_capacities_rps = row->capacities_rps ? n_services : 0;
 	to->secrets = door_lend(
 		span_of(row->secrets.marks, row->secrets.n * sizeof(row->secrets.marks[0])));
 	return to;
@@ -58,6 +60,18 @@ static bool health_ok(struct span health, size_t n_services)
 	return health.len == n_services;
 }
 
+static bool get_capacities(const Meridian__RosterRow *from, size_t n_services, struct arena *arena,
+			   struct roster_row *row)
+{
+	if (from->n_capacities_rps == 0)
+		return true;
+	row->capacities_rps = arena_take(arena, from->n_capacities_rps * sizeof(uint32_t));
+	if (!row->capacities_rps || from->n_capacities_rps != n_services)
+		return false;
+	memcpy(row->capacities_rps, from->capacities_rps, n_services * sizeof(uint32_t));
+	return true;
+}
+
 static bool get_row(const Meridian__RosterRow *from, size_t n_services, struct arena *arena,
 		    struct roster_row *row)
 {
@@ -74,7 +88,8 @@ static bool get_row(const Meridian__RosterRow *from, size_t n_services, struct a
 	};
 	if (from->secrets.len > 0)
 		memcpy(row->secrets.marks, from->secrets.data, from->secrets.len);
-	return row->node.at && row->health && door_read_id(from->id, &row->id) &&
+	return row->node.at && row->health && get_capacities(from, n_services, arena, row) &&
+	       door_read_id(from->id, &row->id) &&
 	       door_read_text(from->name, row->name, sizeof(row->name)) &&
 	       door_read_addr(from->addr, &row->gossip_addr);
 }

@@ -29,6 +29,7 @@ struct roster_row {
 	struct span node; /* its fact, as it is */
 	const uint8_t
 		*health; /* for each service of the page: enum health_state, ROSTER_NO_SERVICE */
+	uint32_t *capacities_rps; /* likewise; NULL: none has one */
 	struct roster_secrets secrets;
 };
 

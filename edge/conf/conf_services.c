@@ -16,6 +16,15 @@ static const struct conf_section hsts_section = {
 	.help = "Strict-Transport-Security (RFC 6797), on every response that goes over TLS; an origin's gives way.",
 };
 
+static const struct conf_key capacity_keys[] = {
+	CONF_COUNT(struct service_capacity, requests_per_second, 0, 100000000, "0", "through this edge: a region's is the sum of its edges'; 0: no limit but `node.capacity`"),
+	CONF_END
+};
+static const struct conf_section capacity_section = {
+	.name = "services[].capacity", .struct_size = sizeof(struct service_capacity), .keys = capacity_keys,
+	.help = "For a service whose origins are full before the edge is. See docs/capacity.md.",
+};
+
 static const struct conf_key error_page_keys[] = {
 	{ .name = "status", .type = CONF_TYPE_LIST, .offset = offsetof(struct error_page_conf, status), .n_offset = offsetof(struct error_page_conf, n_status),
 	  .item = CONF_TYPE_COUNT, .has_range = true, .min = 400, .max = 599, .max_items = 64, .required = true, .help = "for which it is" },
@@ -35,6 +44,7 @@ static const struct conf_key service_keys[] = {
 	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "`www.example.com`, `*.example.com` for all below it, `*` for what nobody else has"),
 	CONF_LIST   (struct service_conf, routes, n_routes, &route_section, CONF_OPTIONAL, "at least one, but for a service of `pools`"),
 	CONF_LIST_OF(struct service_conf, pools, n_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "those that `listeners[].tcp` uses for it: GTMs steer by their health, and hosts and routes are not needed"),
+	CONF_SECTION(struct service_conf, capacity, &capacity_section, CONF_OPTIONAL, "what it can carry"),
 	CONF_SIZE   (struct service_conf, "max_body", max_body_bytes, 0, 1ULL << 50, "0", "of a request's body; a larger one gets 413. 0: no limit, for bodies are streamed and cost no memory"),
 	CONF_LIST_OF(struct service_conf, guards, n_guards, CONF_TYPE_STRING, CONF_OPTIONAL, "names of `guards` that hold for all its routes"),
 	CONF_SECTION_OPTIONAL(struct service_conf, hsts, &hsts_section, "browsers come by TLS alone"),

@@ -31,6 +31,9 @@ struct service_conf {
 	size_t n_guards;
 	struct hsts_conf hsts; /* RFC 6797 */
 	bool https_only;
+	struct service_capacity {
+		uint32_t requests_per_second; /* 0: no limit but the edge's */
+	} capacity;
 	struct fields_conf request_headers, response_headers; /* before its routes' */
 	struct polish_conf polish;                            /* where a route does not say it */
 	struct error_page_conf *error_pages;
