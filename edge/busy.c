@@ -6,6 +6,7 @@
 
 #include <math.h>
 
+#include "core/error.h"
 #include "core/hash.h"
 #include "core/log.h"
 #include "core/metrics.h"
@@ -30,7 +31,7 @@ static const char *read_file(struct busy_metric *metric, const char *path)
 		r = small_file_read(path, &file);
 	const char *text = r == 0 ? buf_text(&file) : NULL;
 	if (!text)
-		return strerror(r < 0 ? -r : EFBIG);
+		return err_text(r < 0 ? r : -EFBIG);
 	double value = strtod(text, &end);
 	if (end == text || !isfinite(value))
 		return "it does not begin with a number";

@@ -26,7 +26,7 @@ static const struct conf_key probe_keys[] = {
 	CONF_DURATION(struct probe_conf, "timeout", timeout_ms, ASK_MIN_MS, ASK_MAX_MS, "2s", "for connection, handshake and answer together, from the other side of the world"),
 	CONF_COUNT   (struct probe_conf, vantage_points, 1, ASK_MAX_VANTAGE_POINTS, "5", "members that look at each region, from as many other regions as there are"),
 	CONF_BOOL    (struct probe_conf, verify, "true", "a certificate that a client would refuse is a failure"),
-	CONF_PATH    (struct probe_conf, ca_file, CONF_OPTIONAL, CONF_NO_INITIAL, "the authorities to trust, PEM, at most 8 KiB: read here and sent to the vantage points; none: those of their systems"),
+	CONF_PATH    (struct probe_conf, ca, CONF_OPTIONAL, CONF_NO_INITIAL, "the authorities to trust, PEM, at most 8 KiB: read here and sent to the vantage points; none: those of their systems"),
 	CONF_END
 };
 const struct conf_section probe_section = {
@@ -40,20 +40,20 @@ static void read_authorities(struct conf *conf, struct probe_conf *probe)
 	CLEANUP(buf_fini) struct buf pem;
 
 	buf_init(&pem, MAX_PEM_BYTES);
-	int r = small_file_read(probe->ca_file, &pem);
+	int r = small_file_read(probe->ca, &pem);
 	char *text = r == 0 ? conf_alloc(conf, pem.len + 1) : NULL;
 	if (!text) {
-		conf_fault(conf, &probe->ca_file, "%s: %s; expected a file of at most %d bytes",
-			   probe->ca_file, strerror(r < 0 ? -r : ENOMEM), MAX_PEM_BYTES);
+		conf_fault(conf, &probe->ca, "%s: %s; expected a file of at most %d bytes",
+			   probe->ca, err_text(r < 0 ? r : -ENOMEM), MAX_PEM_BYTES);
 		return;
 	}
 	if (pem.len > 0)
 		memcpy(text, pem.at, pem.len);
 	text[pem.len] = '\0';
 	if (!strstr(text, "-----BEGIN CERTIFICATE-----") || strstr(text, "PRIVATE KEY-----"))
-		conf_fault(conf, &probe->ca_file,
+		conf_fault(conf, &probe->ca,
 			   "%s: expected certificates in PEM, and no key: all members get it",
-			   probe->ca_file);
+			   probe->ca);
 	probe->ca_pem = span_str(text);
 }
 
@@ -74,10 +74,10 @@ static void check_probe(struct conf *conf, struct gtm_steer_conf *steer)
 			   "expected a path as in a URL, \"/health\", of at most %d bytes",
 			   ASK_MAX_PATH_BYTES);
 	statuses_check(conf, probe->statuses, probe->n_statuses);
-	if (probe->ca_file && (probe->scheme == PROBE_HTTP || !probe->verify))
-		conf_fault(conf, &probe->ca_file,
+	if (probe->ca && (probe->scheme == PROBE_HTTP || !probe->verify))
+		conf_fault(conf, &probe->ca,
 			   "of no use with `scheme: http` or `verify: false`");
-	else if (probe->ca_file)
+	else if (probe->ca)
 		read_authorities(conf, probe);
 }
 

@@ -18,13 +18,13 @@ struct probe_conf {
 	int64_t interval_ms, timeout_ms;
 	uint32_t vantage_points;
 	bool verify;
-	const char *ca_file;
+	const char *ca;
 	struct span ca_pem; /* what stands in it */
 };
 
 extern const struct conf_section probe_section;
 
-/* Of all names; reads `ca_file`. Afterwards no service has more than one that is `set`, and that
+/* Of all names; reads `ca`. Afterwards no service has more than one that is `set`, and that
  * has a host and a port. */
 struct gtm_conf;
 void probe_conf_check(struct conf *conf, const struct gtm_conf *gtm);

@@ -21,6 +21,7 @@ class Large(Cluster):
     def __init__(self, folder):
         super().__init__(folder)
         self.version = 1
+        (folder / "metric").write_text("0")
         for region, size in SIZES.items():
             self.add_region(region, size)
         gtm = self.add_gtm("gtm-1")
@@ -32,6 +33,8 @@ class Large(Cluster):
                 plain(str(self.version), Cache_Control="max-age=100000"))
         for edge in self.edges.values():
             edge.config["workers"] = 1
+            edge.config["node"]["capacity"]["metric"] = {"file": str(folder / "metric"), "limit": 100}
+            edge.config["services"][0]["capacity"] = {"requests_per_second": 700}
             edge.config["pools"][0]["health_check"].update(interval="1s", timeout="5s")
             edge.config["stores"] = [{"name": "main", "memory": "16MiB"}]
             edge.config["services"][0]["routes"][0]["cache"] = {"store": "main"}
@@ -98,6 +101,13 @@ def test_a_wards_drain_and_load_reach_the_gtm(cluster):
         edges = [member for member in cluster.members() if member["region"] == "eu-west"]
         return sum(edge["load_rps"] for edge in edges) and sum(edge["services"][0]["load_rps"] for edge in edges)
     until(load_is_seen, "the region is busy, with its service")
+
+
+def test_limits_of_wards_reach_the_gtm(cluster):
+    (cluster.folder / "metric").write_text("20")
+    edges = lambda: [member for member in cluster.members() if member["name"] in cluster.edges]
+    until(lambda: all(100 < edge["busy_permille"] <= 200 for edge in edges()), "all are a little busy")
+    assert {edge["services"][0]["capacity_rps"] for edge in edges()} == {700}
 
 
 @pytest.mark.parametrize("post", ["ward", "speaker", None])

@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests of edge/health/status_set: how statuses are written, and which are in a set.
+ * Tests of core/net/status_set: how statuses are written, and which are in a set.
  */
-#include "../edge_test.h"
-
 #include "core/net/status_set.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#include "core/obj.h"
 
 static void statuses_are_written_alone_as_ranges_and_as_classes(void **state)
 {
