@@ -75,8 +75,7 @@ static void check_probe(struct conf *conf, struct gtm_steer_conf *steer)
 			   ASK_MAX_PATH_BYTES);
 	statuses_check(conf, probe->statuses, probe->n_statuses);
 	if (probe->ca && (probe->scheme == PROBE_HTTP || !probe->verify))
-		conf_fault(conf, &probe->ca,
-			   "of no use with `scheme: http` or `verify: false`");
+		conf_fault(conf, &probe->ca, "of no use with `scheme: http` or `verify: false`");
 	else if (probe->ca)
 		read_authorities(conf, probe);
 }

@@ -23,6 +23,7 @@
 
 enum {
 	MAX_WATCHES = 1024,
+	MAX_LOOKS_PER_S = 50, /* a handshake takes milliseconds, and the thread has other work */
 	ASKS_BYTES = 16 * 1024 * 1024,
 	STALE_LOOKS = 3, /* a sight outlives so many that should have renewed it */
 	GATHER_MS = 50,  /* what fails together is said together */
@@ -92,6 +93,12 @@ struct prober {
 	struct loop_timer say;
 };
 
+static int64_t interval_ms(const struct watch *watch)
+{
+	return MAX(watch->ask->interval_ms,
+		   TABLE_COUNT(watch->prober->watches) * MS_PER_S / MAX_LOOKS_PER_S);
+}
+
 /* --- saying --------------------------------------------------------------------------------- */
 
 static void say_within(struct prober *prober, int64_t ms)
@@ -146,7 +153,7 @@ static void on_say(void *arg)
 
 static void renew_sight(struct watch *watch)
 {
-	int64_t life_ms = (int64_t)STALE_LOOKS * (watch->ask->interval_ms + watch->ask->timeout_ms);
+	int64_t life_ms = STALE_LOOKS * (interval_ms(watch) + watch->ask->timeout_ms);
 
 	loop_timer_set(&watch->stale, mono_add_ms(loop_now(watch->prober->loop), life_ms));
 	if (watch->has_sight && watch->n_failed_said == watch->n_failed)
@@ -271,7 +278,7 @@ static void on_due(void *arg)
 	struct watch *watch = OBJ_CAST(struct watch, arg, WATCH_KIND);
 	struct prober *prober = watch->prober;
 
-	loop_timer_set(&watch->due, mono_add_ms(loop_now(prober->loop), watch->ask->interval_ms));
+	loop_timer_set(&watch->due, mono_add_ms(loop_now(prober->loop), interval_ms(watch)));
 	if (watch->waits ||
 	    (watch->n_flights > 0 && watch->n_flights + watch->n_failed >= SIGHT_MOST_FAILED))
 		return;
@@ -284,7 +291,7 @@ static void on_due(void *arg)
 /* --- what is ours --------------------------------------------------------------------------- */
 
 /* NULL: there is no room for it. */
-static struct watch *watch_new(struct prober *prober, uint64_t key, uint32_t interval_ms)
+static struct watch *watch_new(struct prober *prober, uint64_t key)
 {
 	struct watch *watch = TABLE_COUNT(prober->watches) < MAX_WATCHES
 				      ? OBJ_NEW(struct watch, WATCH_KIND)
@@ -300,9 +307,18 @@ static struct watch *watch_new(struct prober *prober, uint64_t key, uint32_t int
 	}
 	loop_timer_init(&watch->stale, prober->loop, on_stale, watch);
 	loop_timer_init(&watch->due, prober->loop, on_due, watch);
-	loop_timer_set(&watch->due, mono_add_ms(loop_now(prober->loop),
-						(int64_t)rng_below(&prober->rng, interval_ms)));
 	return watch;
+}
+
+/* One that is new begins at some time of its interval; so does one whose interval has shrunk. */
+static void watch_schedule(struct prober *prober, struct watch *watch)
+{
+	mono_t now = loop_now(prober->loop);
+	int64_t ms = interval_ms(watch);
+
+	if (mono_before(mono_add_ms(now, ms), watch->due.at))
+		loop_timer_set(&watch->due,
+			       mono_add_ms(now, (int64_t)rng_below(&prober->rng, (uint64_t)ms)));
 }
 
 static void watch_free(struct prober *prober, struct watch *watch)
@@ -339,7 +355,7 @@ static void on_ask(const struct ask *ask, void *arg)
 							      region, ask->n_vantage_points))
 			continue;
 		if (!watch)
-			watch = watch_new(choosing->prober, key, ask->interval_ms);
+			watch = watch_new(choosing->prober, key);
 		if (!watch) {
 			choosing->n_left_out++;
 			continue;
@@ -393,6 +409,8 @@ void prober_take_view(struct prober *prober, const struct view *view)
 		if (!watch->ask)
 			watch_free(prober, watch);
 	}
+	TABLE_FOREACH (prober->watches, watch, next)
+		watch_schedule(prober, watch);
 	if (choosing.n_left_out > 0)
 		LOG_WARN("probe.too_many", kv_uint("left_out", choosing.n_left_out));
 	metric_set(prober->metrics, METRIC_TARGETS, TABLE_COUNT(prober->watches));

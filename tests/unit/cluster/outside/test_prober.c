@@ -134,8 +134,11 @@ static void when_connections_are_short_all_have_their_turn(void **state)
 
 	stage_init(&stage);
 	assert_int_equal(listen(stage.fd, 1), 0);
-	ask_for(&stage, PROBER_MAX_CONNECTIONS + 20);
-	TURN_UNTIL(stage, stage.n_failing == PROBER_MAX_CONNECTIONS + 20);
+	stage.ask.timeout_ms = 1200;
+	while (stage.target.n_addresses < ASK_MAX_ADDRESSES)
+		stage.target.addresses[stage.target.n_addresses++] = stage.target.addresses[0];
+	ask_for(&stage, PROBER_MAX_CONNECTIONS / ASK_MAX_ADDRESSES + 5);
+	TURN_UNTIL(stage, stage.n_failing == PROBER_MAX_CONNECTIONS / ASK_MAX_ADDRESSES + 5);
 	assert_true(metric_read("meridian_probe_looks_delayed_total", NULL) > 0);
 	stage_fini(&stage);
 }
