@@ -15,6 +15,7 @@ from program import Program, run_tool
 from wait import until
 
 FAR = "ap-southeast"
+SOON_BACK = {"health": {"return_after": "1s", "slow_start": "0s", "flap_half_life": "0s"}}
 # With it, no handshake with our certificates succeeds.
 NO_ECDSA = "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nSignatureAlgorithms = RSA-PSS+SHA256\n"
 
@@ -38,6 +39,7 @@ class Probed(Cluster):
         del member["listeners"][0]
         for name in "gtm-1", "gtm-2":
             gtm = self.add_gtm(name)
+            gtm.config["steering"] = SOON_BACK
             steered(gtm)[0].update(ttl="1s", probe={"port": self.ports.https, "path": "/probe", "interval": "500ms",
                                                     "ca": str(self.authority.ca)})
         (folder / "openssl.cnf").write_text(NO_ECDSA)
@@ -137,6 +139,7 @@ def test_static_regions_are_probed(empty_cluster, has_cluster):
     first, second = (f"127.{cluster.octet}.9.{number}" for number in (1, 2))
     cluster.origins = {address: Origin(address, address, cluster.ports.http) for address in (first, second)}
     gtm = cluster.add_gtm("gtm-1")
+    gtm.config["steering"] = SOON_BACK
     if not has_cluster:
         del gtm.config["cluster"]
     gtm.config["regions"] = [{"name": "a", "static_addresses": [first]}, {"name": "b", "static_addresses": [second]}]
