@@ -372,7 +372,7 @@ static uint64_t stamp_of(const struct view *view)
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
-		if (vantage_may_look(member))
+		if (vantage_may_look(view, member))
 			stamp = hash_fixed(
 				member->notes[NOTE_ASKS],
 				hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), stamp));
@@ -399,7 +399,8 @@ void prober_take_view(struct prober *prober, const struct view *view)
 	for (size_t i = 0; i < view->n_members; i++) {
 		struct span note = view->members[i].notes[NOTE_ASKS];
 
-		if (note.len == 0 || !vantage_may_look(&view->members[i]) || span_eq(note, before))
+		if (note.len == 0 || !vantage_may_look(view, &view->members[i]) ||
+		    span_eq(note, before))
 			continue;
 		asks_read(note, &prober->asks, on_ask, &choosing);
 		before = note;

@@ -24,8 +24,10 @@ struct vantage {
 	struct point points[]; /* by region */
 };
 
-bool vantage_may_look(const struct view_member *member)
+bool vantage_may_look(const struct view *view, const struct view_member *member)
 {
+	if (view->is_deaf && !member_id_equal(&member->id, &view->self))
+		return false;
 	return member_is_live(member->state) && !member->remembered && member->post != POST_WARD;
 }
 
@@ -45,7 +47,7 @@ int vantage_new(const struct view *view, struct vantage **ret_vantage)
 		return err_new(-ENOMEM);
 	struct point *points = vantage->points;
 	for (size_t i = 0; i < view->n_members; i++) {
-		if (vantage_may_look(&view->members[i]))
+		if (vantage_may_look(view, &view->members[i]))
 			points[vantage->n++].member = &view->members[i];
 	}
 	qsort(points, vantage->n, sizeof(*points), compare_regions);

@@ -9,7 +9,7 @@
 #include "cluster/view.h"
 
 /* Does it hear what GTMs ask, and do we hear what it sees? */
-bool vantage_may_look(const struct view_member *member);
+bool vantage_may_look(const struct view *view, const struct view_member *member);
 
 /* Those who may. The view is borrowed. Errors: -ENOMEM. */
 struct vantage;

@@ -23,7 +23,7 @@ HOMES = [
     (re.compile(r"^jansson\.h"), ["core/json"]),
     (re.compile(r"^xxhash\.h"), ["core/hash.c"]),
     (re.compile(r"^uthash\.h"), ["core/table.h"]),
-    (re.compile(r"^(protobuf-c/|proto/)|\.pb-c\.h$"), ["cluster/wire/", "cluster/identity/", "gtm/server/dnstap.c"]),
+    (re.compile(r"^(protobuf-c/|proto/)|\.pb-c\.h$"), ["cluster/wire/", "cluster/identity/", "cluster/notes/", "gtm/server/dnstap.c"]),
 ]
 
 

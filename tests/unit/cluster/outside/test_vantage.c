@@ -63,6 +63,9 @@ static void a_gtm_that_hears_nobody_looks_itself(void **state)
 	(void)state;
 	struct view *view = view_of("abcda");
 
+	view->is_deaf = true;
+	assert_true(who_looks(view, "web", 1) & 1 << 4);
+	view->is_deaf = false;
 	view->members[1].state = MEMBER_DEAD;
 	view->members[2].remembered = true;
 	view->members[3].post = POST_WARD;
