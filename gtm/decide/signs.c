@@ -30,6 +30,12 @@ bool signs_serves(const struct view_member *edge, const struct view_service *ser
 	       (service->health == HEALTH_UP || service->health == HEALTH_DEGRADED);
 }
 
+/* An edge may fill without requests, by connections that stay: that counts as one a second. */
+static double unasked_rps(const struct view_member *edge)
+{
+	return edge->load_rps == 0 && edge->busy_permille >= TELLING_PERMILLE ? 1 : 0;
+}
+
 /* What it says, or less if something else runs out before. */
 static double capacity_rps(const struct view_member *edge)
 {
@@ -37,7 +43,7 @@ static double capacity_rps(const struct view_member *edge)
 
 	if (edge->busy_permille < TELLING_PERMILLE)
 		return said;
-	return fmin(said, MAX(edge->load_rps, 1u) * 1000.0 / edge->busy_permille);
+	return fmin(said, (edge->load_rps + unasked_rps(edge)) * 1000.0 / edge->busy_permille);
 }
 
 static double service_capacity_rps(const struct view_member *edge,
@@ -64,7 +70,9 @@ struct inside signs_inside(const struct crew *crew, const char *service_name)
 		if (!service)
 			continue;
 		inside.known = true;
-		inside.usage.load_rps += member_is_live(edge->state) ? service->load_rps : 0;
+		if (member_is_live(edge->state))
+			inside.usage.load_rps +=
+				service->load_rps + unasked_rps(edge) / (double)edge->n_services;
 		if (member_is_live(edge->state) && edge->draining)
 			inside.n_resting++;
 		if (!takes_clients(edge))
@@ -86,8 +94,8 @@ struct usage signs_usage(const struct crew *crew)
 	struct usage usage = { 0 };
 
 	for (size_t i = 0; i < crew->n; i++) {
-		usage.load_rps +=
-			member_is_live(crew->edges[i]->state) ? crew->edges[i]->load_rps : 0;
+		if (member_is_live(crew->edges[i]->state))
+			usage.load_rps += crew->edges[i]->load_rps + unasked_rps(crew->edges[i]);
 		usage.capacity_rps +=
 			takes_clients(crew->edges[i]) ? capacity_rps(crew->edges[i]) : 0;
 	}

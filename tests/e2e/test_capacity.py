@@ -36,6 +36,7 @@ class Busy(Cluster):
             program.write_config()
         self.home = self.edges[f"{HOME}-1"]
         self.kept: dict[str, http.client.HTTPConnection] = {}
+        self.is_idle = False  # they ask the edge once, and stay
         self.over = threading.Event()
 
     def answer(self, network: str, gtm: str) -> str:
@@ -49,6 +50,8 @@ class Busy(Cluster):
         address = self.answer(network, "gtm-1")
         if network in self.kept and self.kept[network].host != address:
             self.kept.pop(network).close()
+        if self.is_idle and network in self.kept:
+            return
         client = self.kept.setdefault(network, http.client.HTTPConnection(address, self.ports.http, 30))
         client.request("GET", "/", headers={"Host": WWW})
         client.getresponse().read()
@@ -102,3 +105,13 @@ def test_what_workers_compute_reaches_the_gtm(cluster):
     until(lambda: any(member.get("busy_permille", 0) > 1 for member in cluster.status("gtm-1")["view"]["members"]),
           "it is busy")
     assert cluster.status(cluster.home.name)["busy_permille"]["cpu"] > 0
+
+
+def test_connections_that_ask_nothing_fill_a_region_too(cluster):
+    cluster.limit({}, {})
+    until(lambda: len(cluster.kept) == len(NETWORKS), "all have come")
+    cluster.is_idle = True
+    until(lambda: set(cluster.where()) == {HOME} and not any(
+        member["load_rps"] for member in cluster.status("gtm-1")["view"]["members"]), "all is quiet", 60, 0.5)
+    cluster.limit({"connections": LIMIT}, {})
+    until(lambda: 0 < cluster.where().count(HOME) <= LIMIT, "some go elsewhere", pause_s=0.5)
