@@ -335,12 +335,16 @@ static void on_datagram_message(void *arg, const struct member_id *from, const s
 	drive_step(cluster, &event);
 }
 
-static void on_datagram(void *arg, const struct addr *from, struct span packet)
+static void on_datagram(void *arg, const struct addr *from, struct span packet, int64_t waited_ms)
 {
 	struct cluster *cluster = drive_enter(arg);
 
 	count(cluster, CLUSTER_METRIC_PACKETS_IN, 1);
 	count(cluster, CLUSTER_METRIC_BYTES_IN, packet.len);
+	if (links_is_overdue(packet, waited_ms)) {
+		on_rejected(cluster, from, REJECT_BUSY);
+		return;
+	}
 	links_receive(cluster->links, loop_now(cluster->thread.loop),
 		      loop_wall_s(cluster->thread.loop), from, packet);
 }

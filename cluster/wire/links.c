@@ -12,6 +12,7 @@
 enum {
 	HELLO_FIRST_WAIT_MS = 100, /* doubled with each try */
 	HELLO_MAX_TRIES = 5,
+	HELLO_OVERDUE_MS = 1000, /* all tries last 3.1 s, and the answer may wait as long as this */
 	LINK_IDLE_MS = 10 * 60 * 1000,
 };
 
@@ -410,6 +411,14 @@ static void on_data(struct links *links, mono_t now, int64_t wall_s, const struc
 			links->out->deliver(links->arg, &header->sender, from,
 					    span_of(plain, packet.len - SEAL_OVERHEAD_BYTES));
 	}
+}
+
+bool links_is_overdue(struct span packet, int64_t waited_ms)
+{
+	struct seal_header header;
+
+	return waited_ms > HELLO_OVERDUE_MS && seal_read_header(packet, &header) == SEAL_OK &&
+	       header.kind == SEAL_HELLO;
 }
 
 void links_receive(struct links *links, mono_t now, int64_t wall_s, const struct addr *from,

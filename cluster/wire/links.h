@@ -50,6 +50,9 @@ enum links_outcome {
  * Errors: -ENOMEM, -EIO. */
 int links_send(struct links *links, mono_t now, const struct member_id *to, const struct addr *addr,
 	       struct span plain);
+/* Is it a greeting that has waited for us too long? Who is behind and answers all in turn answers
+ * each when its sender has given up and greets anew, and never catches up. */
+bool links_is_overdue(struct span packet, int64_t waited_ms);
 /* A datagram that came in. */
 void links_receive(struct links *links, mono_t now, int64_t wall_s, const struct addr *from,
 		   struct span packet);

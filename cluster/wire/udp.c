@@ -29,6 +29,7 @@ struct udp {
 	struct mmsghdr messages[BATCH];
 	struct iovec iov[BATCH];
 	struct sockaddr_storage from[BATCH];
+	_Alignas(struct cmsghdr) uint8_t stamps[BATCH][CMSG_SPACE(sizeof(struct timespec))];
 	uint8_t bytes[BATCH][SLOT_BYTES];
 };
 
@@ -36,10 +37,13 @@ static bool receive_batch(struct udp *udp)
 {
 	for (int i = 0; i < BATCH; i++) {
 		udp->iov[i] = (struct iovec){ .iov_base = udp->bytes[i], .iov_len = SLOT_BYTES };
-		udp->messages[i].msg_hdr = (struct msghdr){ .msg_name = &udp->from[i],
-							    .msg_namelen = sizeof(udp->from[i]),
-							    .msg_iov = &udp->iov[i],
-							    .msg_iovlen = 1 };
+		udp->messages[i].msg_hdr =
+			(struct msghdr){ .msg_name = &udp->from[i],
+					 .msg_namelen = sizeof(udp->from[i]),
+					 .msg_iov = &udp->iov[i],
+					 .msg_iovlen = 1,
+					 .msg_control = udp->stamps[i],
+					 .msg_controllen = sizeof(udp->stamps[i]) };
 	}
 	int n = recvmmsg(udp->io.fd, udp->messages, BATCH, MSG_DONTWAIT, NULL);
 	/* ECONNREFUSED and its like are ICMP's answers to what we sent: the probes will tell. */
@@ -50,6 +54,18 @@ static bool receive_batch(struct udp *udp)
 	return n > 0;
 }
 
+static int64_t waited_ms(const struct msghdr *message)
+{
+	const struct cmsghdr *stamp = CMSG_FIRSTHDR(message);
+	struct timespec came, now;
+
+	if (!stamp || stamp->cmsg_level != SOL_SOCKET || stamp->cmsg_type != SCM_TIMESTAMPNS)
+		return 0;
+	memcpy(&came, CMSG_DATA(stamp), sizeof(came));
+	clock_gettime(CLOCK_REALTIME, &now);
+	return (now.tv_sec - came.tv_sec) * MS_PER_S + (now.tv_nsec - came.tv_nsec) / NS_PER_MS;
+}
+
 static void hand_out(struct udp *udp)
 {
 	int i = udp->next++;
@@ -58,7 +74,8 @@ static void hand_out(struct udp *udp)
 
 	if (from.len != 0)
 		udp->out->received(udp->arg, &from,
-				   span_of(udp->bytes[i], udp->messages[i].msg_len));
+				   span_of(udp->bytes[i], udp->messages[i].msg_len),
+				   waited_ms(&udp->messages[i].msg_hdr));
 }
 
 static void on_readable(void *arg)
@@ -79,8 +96,11 @@ static void on_readable(void *arg)
 
 int udp_new(struct loop *loop, int fd, const struct udp_out *out, void *arg, struct udp **ret_udp)
 {
-	struct udp *udp = OBJ_NEW(struct udp, UDP_KIND);
+	const int on = 1;
 
+	if (setsockopt(fd, SOL_SOCKET, SO_TIMESTAMPNS, &on, sizeof(on)) < 0)
+		return err_new(-errno);
+	struct udp *udp = OBJ_NEW(struct udp, UDP_KIND);
 	if (!udp)
 		return err_new(-ENOMEM);
 	udp->out = out;

@@ -13,11 +13,12 @@ struct udp;
 
 struct udp_out {
 	/* `packet` is valid during the call. Longer ones than SEAL_MAX_DATAGRAM_BYTES come with a
-	 * length that says so. */
-	void (*received)(void *arg, const struct addr *from, struct span packet);
+	 * length that says so. `waited_ms`: since it came; by the wall clock, so
+	 * wrong for those that waited while it was set. */
+	void (*received)(void *arg, const struct addr *from, struct span packet, int64_t waited_ms);
 };
 
-/* `fd` is the registry's: non-blocking, bound. Errors: -ENOMEM. */
+/* `fd` is the registry's: non-blocking, bound. Errors: -ENOMEM, setsockopt()'s. */
 int udp_new(struct loop *loop, int fd, const struct udp_out *out, void *arg, struct udp **ret_udp);
 void udp_free(struct udp *udp); /* NULL is fine */
 /* Errors: -EAGAIN, -ENOBUFS, -ENETUNREACH, … */

@@ -4,6 +4,7 @@ import ctypes
 import os
 import re
 import select
+import signal
 import socket
 import struct
 
@@ -198,4 +199,23 @@ def test_silent_lines_and_huge_lengths_keep_no_member_out(cluster):
     assert now_s() - started < 15
     for line in lines:
         line.close()
+    cluster.settle()
+
+
+def test_greetings_that_waited_for_seconds_get_no_answer(cluster):
+    """Their senders have given up. Members short of processor time spent it on those."""
+    edge, stranger = cluster.edges["eu-west-1"], Stranger(cluster, "eu-west-1")
+    hellos = [packet for _, packet in cluster.recorded.read() if packet[0] & 15 == HELLO]
+    before = stranger.rejected("busy")
+    edge.signal(signal.SIGSTOP)
+    try:
+        os.waitpid(edge.pid, os.WUNTRACED)
+        for hello in hellos:
+            stranger.say(hello)
+        stranger.listen(2)
+    finally:
+        edge.signal(signal.SIGCONT)
+    until(lambda: stranger.rejected("busy") - before >= len(hellos), "they are counted")
+    stranger.listen(0)
+    assert hellos and stranger.got == 0
     cluster.settle()

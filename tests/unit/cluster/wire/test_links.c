@@ -165,6 +165,24 @@ static int say(struct end *from, struct end *to, bool by_id, const char *text)
 			  by_id ? &to->identity->certificate.id : NULL, &to->addr, span_str(text));
 }
 
+static void only_a_hello_is_ever_overdue(void **state)
+{
+	struct world *w = world_make();
+
+	(void)state;
+	assert_int_equal(say(&w->a, &w->b, true, "one"), LINKS_WAITING);
+	for (size_t i = 0; i < 3; i++) { /* HELLO, WELCOME, DATA */
+		struct span packet = span_of(w->flights[i].bytes, w->flights[i].len);
+
+		assert_int_equal(w->n_flights, i + 1);
+		assert_false(links_is_overdue(packet, 500));
+		assert_int_equal(links_is_overdue(packet, 2000), i == 0);
+		put(w, &w->flights[i]);
+	}
+	assert_false(links_is_overdue(SPAN_LIT("x"), 2000));
+	world_drop(w);
+}
+
 static void first_message_arrives_behind_a_greeting(void **state)
 {
 	struct world *w = world_make();
@@ -491,6 +509,7 @@ static void garbage_is_counted_and_dropped(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(only_a_hello_is_ever_overdue),
 		cmocka_unit_test(first_message_arrives_behind_a_greeting),
 		cmocka_unit_test(both_may_greet_at_once),
 		cmocka_unit_test(recorded_packets_do_nothing),

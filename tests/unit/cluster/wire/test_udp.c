@@ -15,9 +15,10 @@ struct end {
 	struct addr addr;
 	size_t n, last_len, n_of_turn;
 	struct addr last_from;
+	int64_t last_waited_ms;
 };
 
-static void on_received(void *arg, const struct addr *from, struct span packet)
+static void on_received(void *arg, const struct addr *from, struct span packet, int64_t waited_ms)
 {
 	struct end *end = arg;
 
@@ -25,6 +26,7 @@ static void on_received(void *arg, const struct addr *from, struct span packet)
 	end->n_of_turn++;
 	end->last_len = packet.len;
 	end->last_from = *from;
+	end->last_waited_ms = waited_ms;
 }
 
 static const struct udp_out out = { .received = on_received };
@@ -84,6 +86,27 @@ static void datagrams_arrive_with_their_sender(void **state)
 	loop_free(loop);
 }
 
+static void a_datagram_tells_how_long_it_waited(void **state)
+{
+	const struct timespec away = { .tv_nsec = 20 * NS_PER_MS };
+	mono_t begun = mono_read();
+	struct loop *loop;
+	struct end a;
+
+	(void)state;
+	assert_int_equal(loop_new("test", &loop), 0);
+	end_make(&a, loop);
+	/* The kernel begins to stamp a little after it was asked to. */
+	while (a.last_waited_ms < 15 && a.n < 500) {
+		assert_int_equal(udp_send(a.udp, &a.addr, SPAN_LIT("x")), 0);
+		nanosleep(&away, NULL);
+		turn_until(&a, a.n + 1);
+	}
+	assert_in_range(a.last_waited_ms, 15, mono_diff_ms(mono_read(), begun) + 1);
+	end_drop(&a);
+	loop_free(loop);
+}
+
 static void unreachable_is_an_error_and_no_end(void **state)
 {
 	struct loop *loop;
@@ -109,6 +132,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(datagrams_arrive_with_their_sender),
+		cmocka_unit_test(a_datagram_tells_how_long_it_waited),
 		cmocka_unit_test(unreachable_is_an_error_and_no_end),
 	};
 
