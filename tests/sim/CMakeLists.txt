@@ -32,6 +32,11 @@ meridian_sim_test(pauses pauses --members 100 --seeds 1)
 meridian_sim_test(pair chaos --members 2 --seeds 20)
 meridian_sim_test(three chaos --members 3 --seeds 40)
 meridian_sim_test(news news --members 32 --seeds 1 --net world)
+meridian_sim_test(silent_many silent --members 16 --silent 3 --seeds 3)
+
+# As many are suspected wrongly as on real sockets (docs/cluster-sockets.md).
+meridian_sim_test(as_on_sockets peace --net 100 --loss 20 --seeds 3)
+set_tests_properties(sim.as_on_sockets PROPERTIES PASS_REGULAR_EXPRESSION " 0 violated.*\n[4-7][0-9][.][0-9] refutations")
 
 # Regions with groups of their own.
 set(large --members 18 --regions 2 --net world)

@@ -363,6 +363,16 @@ static void send_datagram(struct world *world, size_t from, size_t to, const str
 	}
 }
 
+/* Until TCP sends again. Linux reckons a round trip and 200 ms, but its longer timers are coarse.
+ * Measured at 100 ms, where it decides whether a probe fails (docs/cluster-sockets.md). */
+static int64_t resend_us(int64_t way_us)
+{
+	enum { LEAST_US = 200000, COARSE_FROM_US = 256000, LATE_US = 35000 };
+	int64_t us = LEAST_US + 2 * way_us;
+
+	return us < COARSE_FROM_US ? us : us + LATE_US;
+}
+
 static void send_stream(struct world *world, size_t from, size_t to, const struct swim_send *send)
 {
 	int64_t way_us = net_delay_us(world, from, to);
@@ -373,7 +383,7 @@ static void send_stream(struct world *world, size_t from, size_t to, const struc
 	}
 	int64_t delay_us = n_ways(world, from, to, SWIM_TCP) * way_us;
 	while (rng_unit(&world->rng) < world->loss && delay_us < 3000000)
-		delay_us += 200000 + 2 * way_us; /* sent again */
+		delay_us += resend_us(way_us);
 	deliver(world, from, to, send, delay_us);
 }
 
@@ -459,6 +469,6 @@ void net_line_lost(struct world *world, size_t at, size_t lost)
 	};
 
 	while (rng_unit(&world->rng) < world->loss) /* the FIN is sent again */
-		coming.at = mono_add_us(coming.at, 200000 + 2 * net_delay_us(world, at, lost));
+		coming.at = mono_add_us(coming.at, resend_us(net_delay_us(world, at, lost)));
 	net_push(world, &coming);
 }

@@ -106,11 +106,18 @@ static void run_silent(struct world *world, struct samples *samples)
 
 	scenario_form(world);
 	grow_old(world, 40000);
+	for (size_t i = 0; i < world->n_silent && world->violated == KEPT; i++) {
+		if (i > 0) {
+			world_kill(world, gone);
+			gone = (gone + 1) % world->n_hosts;
+			world_run(world, 1000 + (int64_t)rng_below(&world->rng, 500));
+		}
+		world->suspected_at = MONO_ZERO;
+		world_unplug(world, gone);
+		watch_gone(world, gone, silent_bound_ms(world), samples);
+	}
 	if (world->violated != KEPT)
 		return;
-	world->suspected_at = MONO_ZERO;
-	world_unplug(world, gone);
-	watch_gone(world, gone, silent_bound_ms(world), samples);
 	world_run(world, 10000);
 	world_replug(world, gone);
 	check_until_agreed(world, AGREE_BOUND_MS, NOT_HEALED);

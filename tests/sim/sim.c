@@ -5,10 +5,12 @@
  *     meridian-sim [SCENARIO] [--members N] [--seeds N] [--first K | --seed K] [--trace]
  *                  [--net lan|world|RTT_MS] [--loss PERCENT] [--lasts SECONDS] [--weigh]
  *                  [--regions N] [--hours MEMBER_HOURS] [--break WHAT --expect INVARIANT]
+ *                  [--silent N]
  *
  * The scenario `any`, or none, lets each seed draw another one, and net, loss, size and regions.
  * With --regions two members are GTMs, and the others the edges of so many regions. --hours runs
- * seed after seed until members have lived so long together.
+ * seed after seed until members have lived so long together. --silent: the scenario of that name
+ * unplugs so many in a run.
  *
  * `lan` (and the numbers for a region) is what is taken unless told otherwise; `world` is twenty
  * places as far from each other as they are. --weigh encodes all that is sent and counts bytes.
@@ -26,7 +28,7 @@
 struct options {
 	const struct scenario *scenario; /* NULL: any */
 	bool chosen;
-	uint64_t n_members, n_regions, n_seeds, hours, first, loss_pct, lasts_s, rtt_ms;
+	uint64_t n_members, n_regions, n_seeds, n_silent, hours, first, loss_pct, lasts_s, rtt_ms;
 	enum net_kind net;
 	enum breakage breakage;
 	const char *expect;
@@ -44,7 +46,8 @@ static int usage(void)
 	fprintf(stderr,
 		"usage: meridian-sim [SCENARIO] [--members N] [--seeds N] [--first K | --seed K]\n"
 		"       [--trace] [--net lan|world|RTT_MS] [--loss PERCENT] [--lasts SECONDS]\n"
-		"       [--regions N] [--hours N] [--weigh] [--break WHAT --expect INVARIANT]\n");
+		"       [--regions N] [--hours N] [--weigh] [--break WHAT --expect INVARIANT]\n"
+		"       [--silent N]\n");
 	for (size_t i = 0; i < n_scenarios; i++)
 		fprintf(stderr, "  %-10s %s\n", scenarios[i].name, scenarios[i].what);
 	return 64;
@@ -90,6 +93,8 @@ static bool read_option(struct options *options, char **argv, int *i)
 		return read_number(value, &options->n_members);
 	if (strcmp(word, "--regions") == 0)
 		return read_number(value, &options->n_regions);
+	if (strcmp(word, "--silent") == 0)
+		return read_number(value, &options->n_silent);
 	if (strcmp(word, "--hours") == 0)
 		return read_number(value, &options->hours);
 	if (strcmp(word, "--seeds") == 0)
@@ -160,6 +165,7 @@ static void draw(struct options *options, uint64_t seed)
 
 struct totals {
 	uint64_t n_steps, n_datagrams, n_streams, n_violated, n_other, n_false_deaths, n_bytes;
+	uint64_t n_refutations;
 	int64_t host_ms;
 };
 
@@ -179,6 +185,7 @@ static void run_seed(const struct options *given, uint64_t seed, struct samples 
 		       (unsigned long long)options->n_regions,
 		       (unsigned long long)options->loss_pct);
 	world_init(&world, seed, options->n_members, options->n_regions, options->breakage);
+	world.n_silent = MIN(options->n_silent, options->n_members - 1);
 	world.trace = options->trace;
 	world.weigh = options->weigh;
 	world.net = options->net;
@@ -195,6 +202,7 @@ static void run_seed(const struct options *given, uint64_t seed, struct samples 
 	totals->n_datagrams += world.n_datagrams;
 	totals->n_streams += world.n_streams;
 	totals->n_false_deaths += world.n_false_deaths;
+	totals->n_refutations += world.n_refutations;
 	totals->n_bytes += world.n_bytes;
 	totals->host_ms += mono_diff_ms(world.now, world.counted_from) * (int64_t)world.n_hosts;
 	if (world.violated != KEPT) {
@@ -211,7 +219,7 @@ static void run_seed(const struct options *given, uint64_t seed, struct samples 
 
 int main(int argc, char **argv)
 {
-	struct options options = { .n_members = 8, .n_seeds = 10, .first = 1 };
+	struct options options = { .n_members = 8, .n_seeds = 10, .n_silent = 1, .first = 1 };
 	struct totals totals = { 0 };
 
 	struct samples samples = { 0 };
@@ -223,6 +231,8 @@ int main(int argc, char **argv)
 			     : n_runs < options.n_seeds)
 		run_seed(&options, options.first + n_runs++, &samples, &totals);
 	series_print("ms", &samples.ms);
+	series_print("unsuspected", &samples.unsuspected);
+	series_print("suspected", &samples.suspected);
 	series_print("first", &samples.first);
 	series_print("each", &samples.each);
 	series_print("all", &samples.all);
@@ -230,6 +240,8 @@ int main(int argc, char **argv)
 	       (unsigned long long)n_runs, (unsigned long long)totals.n_violated,
 	       (unsigned long long)totals.n_steps, (unsigned long long)totals.n_datagrams,
 	       (unsigned long long)totals.n_streams);
+	printf("%.1f refutations a member-hour\n",
+	       (double)totals.n_refutations * 3.6e6 / (double)(totals.host_ms + 1));
 	costs_print(totals.n_false_deaths, (double)(totals.host_ms + 1) / 1e3, totals.n_bytes,
 		    totals.n_datagrams + totals.n_streams);
 	if (options.expect)

@@ -177,7 +177,8 @@ struct world {
 	bool lossless;          /* no loss so far: FALSE_DEATH is checked */
 	enum invariant violated;
 	char why[256];
-	uint64_t n_steps, n_datagrams, n_streams, n_riders, n_bytes, n_false_deaths;
+	size_t n_silent; /* `silent` unplugs so many, one after the other */
+	uint64_t n_steps, n_datagrams, n_streams, n_riders, n_bytes, n_false_deaths, n_refutations;
 	mono_t counted_from;
 	int64_t lasts_ms; /* what the scenario is about; 0: as it likes */
 	bool trace;
@@ -268,6 +269,7 @@ struct series {
 /* Over all runs: one a run, or the first member, each member, and the last one. */
 struct samples {
 	struct series ms, first, each, all;
+	struct series unsuspected, suspected; /* the two parts of `first`, of a death */
 };
 void series_add(struct series *series, int64_t ms);
 void series_print(const char *name, struct series *series); /* and forgets it */

@@ -95,10 +95,13 @@ static int64_t look(struct world *world, struct watch *watch)
 	return ms;
 }
 
-static void check_suspicion(struct world *world)
+static void check_suspicion(struct world *world, const struct watch *watch)
 {
 	int64_t ms = mono_diff_ms(world->now, world->suspected_at);
 
+	series_add(&watch->samples->unsuspected,
+		   mono_diff_ms(world->suspected_at, watch->began_at));
+	series_add(&watch->samples->suspected, ms);
 	if (world->lossless && world->net == NET_LAN && ms > SUSPECT_BOUND_MS)
 		violate(world, LATE_DETECTION, "a member was suspected for %lld ms", (long long)ms);
 }
@@ -116,7 +119,7 @@ void watch_gone(struct world *world, size_t gone, int64_t bound_ms, struct sampl
 			net_replay(world, gone);
 		ms = look(world, &watch);
 		if (nobody_knew && watch.n_waiting < watch.n && world->suspected_at.ns != 0)
-			check_suspicion(world);
+			check_suspicion(world, &watch);
 		if (watch.n_waiting && ms >= bound_ms)
 			violate(world, LATE_DETECTION,
 				"%zu members do not know after %lld ms that host %zu is gone",

@@ -108,6 +108,7 @@ size_t world_host_of(const struct world *world, const struct member_id *id)
 void world_count_anew(struct world *world)
 {
 	world->n_datagrams = world->n_streams = world->n_bytes = world->n_false_deaths = 0;
+	world->n_refutations = 0;
 	world->counted_from = world->now;
 	for (size_t i = 0; i < world->n_hosts; i++)
 		world->hosts[i].n_bytes = 0;
@@ -167,6 +168,7 @@ static void on_act(void *arg, const struct swim_actions *actions)
 	struct world *world = host->world;
 	size_t i = (size_t)(host - world->hosts);
 
+	world->n_refutations += actions->incarnation_raised;
 	if (actions->incarnation_raised)
 		host->top_incarnation = MAX(host->top_incarnation, actions->incarnation);
 	if (actions->view_changed)
