@@ -19,12 +19,15 @@ import program  # noqa: E402
 from relay import Relay  # noqa: E402
 from wait import until  # noqa: E402
 
-PORT, EDGES_A_REGION = 7946, 5
+PORT, EDGES_A_REGION, N_SEEDS = 7946, 5, 2
 WARM_S = 60    # as the simulator's `peace`
 BOUND_S = 30   # who does not know by then counts with this time
 ECHO_S = 15    # so long one death may still be told
-CALM_PACKETS_PER_S, CALM_S = 18, 15  # from each; a lossy net is never so calm
+CALM_PACKETS_PER_S, CALM_S = 18, 15  # from each
+FORGET_S = 25  # five half-lives of a member's lag (cluster/swim/swim.c)
+GONE_ONE_OF = 5  # at most, at a time
 DEATH = re.compile(r"^(\S+) \w+ cluster\.member member=edge-(\d+) .* from=(?:alive|suspect) to=dead", re.M)
+SUSPICION = re.compile(r"^(\S+) \w+ cluster\.member member=edge-(\d+) .* to=suspect", re.M)
 COUNTER = re.compile(r"^meridian_cluster_(\w+)_total (\d+)", re.M)
 
 
@@ -36,6 +39,7 @@ class Group:
     def __init__(self, folder: pathlib.Path, relay: Relay, n_members: int, preset: str):
         self.relay, self.hosts = relay, range(n_members)
         self.outages: list[tuple[int, float, float]] = []  # host, from, until
+        self.gone: dict[int, float] = {}  # since
         self.exits_ms: list[int] = []
         program.run_tool("meridianctl", "cluster", "init", folder / "keys")
         self.edges = [self.admit(folder, host, preset) for host in self.hosts]
@@ -46,7 +50,8 @@ class Group:
                          "--role", "edge", "--out", folder / name / "identity")
         edge = program.Program(name, "meridian-edge", {
             "node": {"name": name, "region": region, "addresses": [address(host)]},
-            "cluster": {"listen": f"{address(host)}:{PORT}", "join": [f"{address(seed)}:{PORT}" for seed in (0, 1)],
+            "cluster": {"listen": f"{address(host)}:{PORT}",
+                        "join": [f"{address(seed)}:{PORT}" for seed in range(N_SEEDS)],
                         "keyring": str(folder / "keys/cluster.keys"), "identity": str(folder / name / "identity"),
                         "timing": {"preset": preset}},
             "admin": {"socket": str(folder / name / "admin.sock")},
@@ -75,18 +80,9 @@ class Group:
         for host in self.hosts:
             until(lambda: self.ask(host, "GET /status").count('"alive"') == len(self.hosts), "all know all", 120, 0.5)
 
-    def hurry(self) -> None:
-        """We and the edges come before the machine's other work, or it is the wait for a core that is measured.
-        Not while the group forms: that takes all there is."""
-        for pid in [os.getpid(), *(edge.pid for edge in self.edges)]:
-            for thread in os.listdir(f"/proc/{pid}/task"):
-                with contextlib.suppress(ProcessLookupError):
-                    os.sched_setscheduler(int(thread), os.SCHED_RR, os.sched_param(1))
-
     def close(self) -> None:
         for edge in self.edges:
             edge.kill()
-        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
 
     # -- asking --------------------------------------------------------------------------------
 
@@ -104,9 +100,10 @@ class Group:
         found = re.search(rf'"name": ?"edge-{host}".*?"{key}": ?([^,]+)', self.ask(by, "GET /status"), re.S)
         return found and json.loads(found[1])
 
-    def deaths(self, by: int) -> list[tuple[int, float]]:
+    def logged(self, what: re.Pattern, by: int, from_byte: int = 0) -> list[tuple[int, float]]:
+        """Of whom, and when."""
         return [(int(host), datetime.datetime.fromisoformat(at).timestamp() + 0.0005)  # the log cuts to ms
-                for at, host in DEATH.findall(self.edges[by].log())]
+                for at, host in what.findall(self.edges[by].log(), from_byte)]
 
     def counts(self) -> collections.Counter:
         counts = self.relay.counts()
@@ -115,14 +112,14 @@ class Group:
         return counts
 
     def others(self, host: int) -> list[int]:
-        return [other for other in self.hosts if other != host]
+        return [other for other in self.hosts if other != host and other not in self.gone]
 
     def false_deaths(self, since: float) -> int:
         """Once for all who hear of it."""
         def troubled(host: int, at: float) -> bool:
             return any(host == gone and began - 0.001 <= at <= ended + ECHO_S for gone, began, ended in self.outages)
 
-        wrong = sorted((host, at) for by in self.hosts for host, at in self.deaths(by)
+        wrong = sorted((host, at) for by in self.hosts for host, at in self.logged(DEATH, by)
                        if at > since and not troubled(host, at) and not troubled(by, at))
         return sum(host != before or at - before_at > ECHO_S
                    for (before, before_at), (host, at) in itertools.pairwise([(None, 0), *wrong]))
@@ -152,55 +149,77 @@ class Group:
         time.sleep(random.uniform(1, 1.5))
         return round((unknown_at - began) * 1000), round((known_at - began) * 1000)
 
-    def known_ms(self, host: int, by: int, began: float) -> int:
-        while True:
-            for dead, at in self.deaths(by):
-                if dead == host and at >= began:
-                    return round((at - began) * 1000)
-            if time.time() > began + BOUND_S:
-                return BOUND_S * 1000
-            time.sleep(0.3)
+    def lose(self, host: int, silently: bool) -> tuple[int, int, int]:
+        """ms until the first knows, until all do, and until the first suspects it."""
+        read_to = {by: self.edges[by].log_path.stat().st_size for by in self.others(host)}
 
-    def lose(self, host: int, silently: bool) -> tuple[int, int]:
-        """ms until the first knows, and until all do. Then it is started anew."""
-        edge, began = self.edges[host], time.time()
+        def logged_ms(what: re.Pattern, by: int) -> list[int]:
+            return [round((at - began) * 1000) for whom, at in self.logged(what, by, read_to[by])
+                    if whom == host and at >= began]
+
+        def known_ms(by: int) -> int:
+            while not (ms := logged_ms(DEATH, by)) and time.time() < began + BOUND_S:
+                time.sleep(0.3)
+            return min(ms, default=BOUND_S * 1000)
+
+        began = self.gone[host] = time.time()
         if silently:
             self.relay.cut([address(host)], list(map(address, self.hosts)))
         else:
-            edge.kill()
+            self.edges[host].kill()
             self.exits_ms.append(round((time.time() - began) * 1000))
-        ms = [self.known_ms(host, by, began) for by in self.others(host)]
-        edge.kill()
+        known = [known_ms(by) for by in read_to]
+        self.edges[host].kill()
         self.relay.heal()
-        edge.start()
-        for by in self.others(host):
-            until(lambda: self.seen(host, by, "state") == "alive", f"{edge.name} is back", 120, 0.3)
-        self.outages.append((host, began, time.time()))
-        time.sleep(random.uniform(3, 4))
-        return min(ms), max(ms)
+        time.sleep(random.uniform(1, 1.5))
+        return min(known), max(known), min(known + [ms for by in read_to for ms in logged_ms(SUSPICION, by)])
 
+    def bring_back(self) -> None:
+        while self.gone:
+            host, began = self.gone.popitem()
+            self.edges[host].start()
+            time.sleep(0.5)
+            for by in self.others(host):
+                until(lambda: self.seen(host, by, "state") == "alive", f"edge-{host} is back", 120, 0.3)
+            self.outages.append((host, began, time.time()))
 
-def measure(build: pathlib.Path, net: str, loss_pct: int, n_members: int, n_trials: int, rest_s: int) -> dict:
-    program.BIN = build / "bin"
-    with (tempfile.TemporaryDirectory(dir="/dev/shm") as folder,  # a hundred machines share no disk
-          contextlib.closing(Relay(list(map(address, range(n_members))), net, loss_pct)) as relay,
-          contextlib.closing(Group(pathlib.Path(folder), relay, n_members, "lan" if net == "lan" else "wan")) as group):
-        group.start()
-        began = time.time()
+    def lose_many(self, n_trials: int, silently: bool) -> list[tuple[int, int, int]]:
+        """Nobody comes back just before a silence: all greet him at once, lag on few cores, and who lags is patient."""
+        trials = []
+        while n := min(n_trials - len(trials), max(len(self.hosts) // GONE_ONE_OF, 1)):
+            time.sleep(FORGET_S if silently and trials else 5)
+            trials += [self.lose(host, silently) for host in random.sample(self.hosts[N_SEEDS:], n)]
+            self.bring_back()
+        return trials
+
+    def measure(self, loss_pct: int, n_trials: int, rest_s: int) -> dict:
+        self.relay.set_loss(loss_pct)
+        self.exits_ms = []
+        began, before = time.time(), self.relay.counts()
         time.sleep(WARM_S)
-        group.hurry()
-        victims = itertools.cycle(random.sample(group.hosts, n_members))
         found = {
             "date": str(datetime.date.today()),
             "rest_s": rest_s,
-            "rest": group.rest(rest_s),
-            "news": [group.news(next(victims)) for _ in range(n_trials)],
-            "silent": [group.lose(next(victims), silently=True) for _ in range(n_trials)],
-            "kill": [group.lose(next(victims), silently=False) for _ in range(n_trials)],
-            "exit": group.exits_ms,
+            "rest": self.rest(rest_s),
+            "news": [self.news(random.choice(self.hosts)) for _ in range(n_trials)],
+            "silent": self.lose_many(n_trials, silently=True),
+            "kill": self.lose_many(n_trials, silently=False),
+            "exit": self.exits_ms,
         }
-        counts = relay.counts()
-        return found | {"false_deaths": group.false_deaths(began),
-                        "member_hours": round((time.time() - began) * n_members / 3600, 1),
+        counts = self.relay.counts() - before
+        return found | {"false_deaths": self.false_deaths(began),
+                        "member_hours": round((time.time() - began) * len(self.hosts) / 3600, 1),
                         "relay_late_ms": round(counts["late_s"] / counts["carried"] * 1000, 2),
                         "load": round(os.getloadavg()[1], 1)}
+
+
+@contextlib.contextmanager
+def formed(build: pathlib.Path, net: str, n_members: int):
+    """From now on we and the edges come before the machine's other work, or the wait for a core is measured."""
+    program.BIN = build / "bin"
+    os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(1))
+    with (tempfile.TemporaryDirectory(dir="/dev/shm") as folder,  # a hundred machines share no disk
+          contextlib.closing(Relay(list(map(address, range(n_members))), net)) as relay,
+          contextlib.closing(Group(pathlib.Path(folder), relay, n_members, "lan" if net == "lan" else "wan")) as group):
+        group.start()
+        yield group

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real edges on a bad network beside the simulator: writes the tables of docs/cluster-sockets.md. Needs root.
 
-    tests/bench/cluster_real.py                              all 24 cases, some nine minutes each
+    tests/bench/cluster_real.py                              all 24 cases, five to fifteen minutes each
     tests/bench/cluster_real.py --net 100 --loss 2 --jobs 3  three sizes, side by side
     tests/bench/cluster_real.py --only sim                   after a change of the simulator; no root
 
@@ -10,6 +10,7 @@ Every trial on sockets is kept in cluster_real.jsonl, a case a line; cases that 
 import argparse
 import concurrent.futures
 import fcntl
+import functools
 import itertools
 import json
 import pathlib
@@ -17,40 +18,52 @@ import re
 import statistics
 import subprocess
 
-from cluster_group import measure
+from cluster_group import GONE_ONE_OF, formed
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 KEPT = ROOT / "tests/bench/cluster_real.jsonl"
 PAGE = ROOT / "docs/cluster-sockets.md"
 MARK = "<!-- tests/bench/cluster_real.py writes all below -->\n"
 TOLERANCE = 0.15
-SIM_MEMBERS = 1200  # in all runs of one scenario together
+SIM_MEMBERS = 600  # in all runs of one scenario together
 
 
 def case_of(real: dict) -> tuple[str, int, int]:
     return real["net"], real["loss"], real["members"]
 
 
-def run_case(options: argparse.Namespace, net: str, loss: int, members: int) -> None:
-    real = {"net": net, "loss": loss, "members": members}
-    real |= measure(options.build.resolve(), net, loss, members, options.trials, options.rest)
+def is_detailed(real: dict) -> bool:
+    """Older runs have neither the first suspicion nor what TCP sent again."""
+    return len(real["silent"][0]) > 2
+
+
+def keep(real: dict) -> None:
     with open(KEPT, "a+") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         file.seek(0)
         cases = {case_of(kept): kept for kept in [*map(json.loads, file), real]}
         file.truncate(0)
         file.writelines(json.dumps(cases[case], separators=(",", ":")) + "\n" for case in sorted(cases))
-    print(f"measured: net {net}, {loss}% loss, {members} members", flush=True)
+    print("measured: net {net}, {loss}% loss, {members} members".format(**real), flush=True)
 
 
-def simulate(build: pathlib.Path, real: dict, scenario: str, seeds: int, *more: object) -> dict[str, float]:
-    words = [build / "tests/meridian-sim", scenario, "--members", real["members"], "--net", real["net"],
-             "--loss", real["loss"], "--seeds", max(seeds, 1), "--first", 5000, *more]
+def run_cases(options: argparse.Namespace, net: str, members: int) -> None:
+    with formed(options.build.resolve(), net, members) as group:
+        for loss in sorted(options.loss):
+            keep({"net": net, "loss": loss, "members": members} | group.measure(loss, options.trials, options.rest))
+
+
+@functools.cache
+def simulate(build: pathlib.Path, case: tuple[str, int, int], scenario: str, seeds: int, *more: object) -> dict:
+    net, loss, members = case
+    words = [build / "tests/meridian-sim", scenario, "--members", members, "--net", net, "--loss", loss,
+             "--seeds", max(seeds, 1), "--first", 5000 + 1000 * loss, *more]  # or all losses share one luck
     done = subprocess.run(list(map(str, words)), capture_output=True, text=True, check=False)
     if done.returncode != 0:  # a run beyond its bound: the others still count
         print(*words, done.stdout, done.stderr)
     totals = re.search(r"(\d+) false deaths in ([\d.]+) member-hours; (\d+) bytes and ([\d.]+) packets", done.stdout)
     found = dict(zip(("false_deaths", "member_hours", "bytes", "packets"), map(float, totals.groups())))
+    found["refutations"] = float(re.search(r"([\d.]+) refutations", done.stdout)[1])
     return found | {name: int(ms) for name, ms in re.findall(r"^(\w+): p50 (\d+) ms", done.stdout, re.M)}
 
 
@@ -60,14 +73,30 @@ def beside(real: float, simulated: float, digits: int = 0) -> str:
     return f"{real:,.{digits}f} / {simulated:,.{digits}f} = {bold}{ratio:.2f}{bold}"
 
 
+def silences(build: pathlib.Path, real: dict) -> dict:
+    return simulate(build, case_of(real), "silent", SIM_MEMBERS // real["members"], "--lasts", 200,
+                    "--silent", max(real["members"] // GONE_ONE_OF, 1))
+
+
+def parts(build: pathlib.Path, real: dict) -> dict[str, str]:
+    simulated, trials = silences(build, real), real["silent"]
+    return {
+        "until the first suspicion": beside(statistics.median(ms for _, _, ms in trials), simulated["unsuspected"]),
+        "from there to the first death": beside(statistics.median(first - ms for first, _, ms in trials),
+                                                simulated["suspected"]),
+        "trials above the simulator's median":
+            f"{sum(first > simulated['first'] for first, _, _ in trials)} of {len(trials)}",
+    }
+
+
 def times(build: pathlib.Path, real: dict) -> dict[str, str]:
     seeds, row = SIM_MEMBERS // real["members"], {}
-    for scenario, title in (("kill", "killed"), ("silent", "silent")):
-        simulated = simulate(build, real, scenario, seeds, "--lasts", 200)
+    kills = simulate(build, case_of(real), "kill", seeds // 2, "--lasts", 200)
+    for scenario, title, simulated in (("kill", "killed", kills), ("silent", "silent", silences(build, real))):
         for who, ms in zip(("first", "all"), zip(*real[scenario])):
             row[f"{title}, {who}"] = beside(statistics.median(ms), simulated[who])
     row["news, all"] = beside(statistics.median(most for _, most in real["news"]),
-                              simulate(build, real, "news", seeds // 10)["all"])
+                              simulate(build, case_of(real), "news", seeds // 10)["all"])
     return row
 
 
@@ -75,7 +104,8 @@ def at_rest(build: pathlib.Path, real: dict) -> dict[str, str]:
     def total(pattern: str) -> float:
         return sum(n for name, n in real["rest"].items() if re.fullmatch(pattern, name))
 
-    simulated = simulate(build, real, "peace", SIM_MEMBERS // 5 // real["members"], "--weigh", "--lasts", real["rest_s"])
+    simulated = simulate(build, case_of(real), "peace", SIM_MEMBERS // 3 // real["members"],
+                         "--weigh", "--lasts", real["rest_s"])
     of_membership = total("sent_datagrams|sent_streams")
     return {
         "bytes": beside(total(r"bytes\..*"), simulated["bytes"]),
@@ -84,6 +114,8 @@ def at_rest(build: pathlib.Path, real: dict) -> dict[str, str]:
         "other messages": f"{total('messages_out') - of_membership:.1f}",
         "empty packets": f"{total('packets.empty'):.1f}",
         "bytes of greetings": f"{total('bytes.*greeting'):,.0f}",
+        "bytes sent again": f"{total('bytes_again'):,.0f}" if is_detailed(real) else "",
+        "refutations an hour": f"{total('refutations') * 3600:.0f} / {simulated['refutations']:.0f}",
         "bytes with headers": f"{total('ip_bytes'):,.0f}",
         "false deaths in member-hours": " / ".join(
             f"{side['false_deaths']:g} in {side['member_hours']:g}" for side in (real, simulated)),
@@ -93,7 +125,7 @@ def at_rest(build: pathlib.Path, real: dict) -> dict[str, str]:
 def circumstances(real: dict) -> dict[str, object]:
     return {
         "trials": len(real["kill"]),
-        **{f"slowest {what}": f"{max(ms for _, ms in real[what]):,}" for what in ("kill", "silent", "news")},
+        **{f"slowest {what}": f"{max(trial[1] for trial in real[what]):,}" for what in ("kill", "silent", "news")},
         "news is seen late by up to": f"{statistics.median(most - least for least, most in real['news']):.0f}",
         "a process ends in": f"{statistics.median(real['exit']):.0f}",
         "the relay is late by": real["relay_late_ms"],
@@ -112,6 +144,8 @@ def table(title: str, cases: list[dict], row_of) -> str:
 def write_page(build: pathlib.Path) -> None:
     cases = [json.loads(line) for line in KEPT.read_text().splitlines()]
     tables = (table("Until it is known: median ms, sockets / simulator", cases, lambda real: times(build, real)) +
+              table("The two parts of a silence: median ms, sockets / simulator", list(filter(is_detailed, cases)),
+                    lambda real: parts(build, real)) +
               table("At rest: a second from each member, sockets / simulator", cases, lambda real: at_rest(build, real)) +
               table("The runs on sockets: times in ms", cases, circumstances))
     PAGE.write_text(PAGE.read_text().partition(MARK)[0] + MARK + tables)
@@ -125,13 +159,13 @@ def main() -> None:
     parser.add_argument("--members", nargs="+", type=int, default=[8, 32, 100], help="254 at most")
     parser.add_argument("--trials", type=int, default=20, help="of each scenario")
     parser.add_argument("--rest", type=int, default=120, help="seconds in which bytes are counted")
-    parser.add_argument("--jobs", type=int, default=1, help="cases at a time; 32 members take a core while they join")
+    parser.add_argument("--jobs", type=int, default=1, help="groups at a time; each needs two cores of its own")
     parser.add_argument("--only", choices=["sockets", "sim"], help="sockets: the page is not written")
     options = parser.parse_args()
     if options.only != "sim":
-        cases = itertools.product(options.net, options.loss, options.members)
+        groups = itertools.product(options.net, options.members)
         with concurrent.futures.ProcessPoolExecutor(options.jobs) as pool:
-            for job in [pool.submit(run_case, options, *case) for case in cases]:
+            for job in [pool.submit(run_cases, options, *group) for group in groups]:
                 job.result()
     if options.only != "sockets":
         write_page(options.build)

@@ -22,7 +22,7 @@ import subprocess
 import time
 
 CLONE_NEWNET, TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x40000000, 0x400454CA, 0x1, 0x1000
-TCP, UDP = 6, 17
+TCP, UDP, SYN = 6, 17, 0x02
 LIBC = ctypes.CDLL(None, use_errno=True)
 GREETING_BYTES, GREETING_KINDS, FRAME_PREFIX_BYTES = 640, (1, 2), 4  # cluster/wire: handshake.h, seal.h, line.c
 
@@ -65,15 +65,28 @@ def weigh(packet: bytes) -> tuple[str, int]:
 class Carrier:
     """The relay's own process."""
 
-    def __init__(self, tuns: dict[str, int], net: str, loss_pct: int):
-        self.tuns, self.loss = tuns, loss_pct / 100
+    def __init__(self, tuns: dict[str, int], net: str):
+        self.tuns, self.loss_pct = tuns, 0
         self.cut: set[frozenset[str]] = set()
         self.coming: list[tuple[float, int, str, bytes]] = []
         self.numbers = itertools.count()
         self.counts = collections.Counter()
         self.last_at = collections.defaultdict(float)
+        self.sent_to: dict[bytes, int] = {}  # by addresses and ports: the sequence number that is new
         self.way_s = collections.defaultdict(
             lambda: random.uniform(0.0001, 0.0021) if net == "lan" else int(net) / 2000)
+
+    def bytes_again(self, packet: bytes, n_bytes: int) -> int:
+        """How many of this segment's bytes TCP has sent before."""
+        ports, number, flags = struct.unpack_from("!4sI5xB", packet, (packet[0] & 15) * 4)
+        line = packet[12:20] + ports
+        if flags & SYN:
+            self.sent_to[line] = number + 1
+        if n_bytes == 0:
+            return 0
+        n_old = max(ctypes.c_int32(self.sent_to[line] - number).value, 0)
+        self.sent_to[line] = number + max(n_old, n_bytes)
+        return min(n_old, n_bytes)
 
     def take(self, tun: int) -> None:
         packet = os.read(tun, 2048)
@@ -85,7 +98,9 @@ class Carrier:
         self.counts[f"packets.{kind}"] += 1
         self.counts[f"bytes.{kind}"] += n_bytes
         self.counts["ip_bytes"] += len(packet)
-        if pair in self.cut or random.random() < self.loss:
+        if packet[9] == TCP:
+            self.counts["bytes_again"] += self.bytes_again(packet, n_bytes)
+        if pair in self.cut or random.random() * 100 < self.loss_pct:
             return
         way_s = self.way_s[pair] * (1 + random.expovariate(10))
         # A queue keeps its order; TCP would take overtaking for loss.
@@ -115,21 +130,22 @@ class Carrier:
             for tun, _ in devices.poll(0):
                 self.take(tun)
             if orders in ready:
-                self.cut, way_s = orders.recv()
+                self.cut, self.loss_pct, way_s = orders.recv()
                 self.way_s.update(way_s)
                 orders.send(self.counts)
 
 
 class Relay:
-    """Hosts go by their addresses. `net` is "lan" or a round trip in ms; the loss is that of each packet, each way."""
+    """Hosts go by their addresses. `net` is "lan" or a round trip in ms."""
 
-    def __init__(self, hosts: list[str], net: str = "0", loss_pct: int = 0):
+    def __init__(self, hosts: list[str], net: str = "0"):
         with concurrent.futures.ThreadPoolExecutor(1) as thread:
             self.namespaces, self.tuns = (dict(zip(hosts, fds)) for fds in zip(*thread.map(make_host, hosts)))
         self.cut_pairs: set[frozenset[str]] = set()
+        self.loss_pct = 0
         self.orders, theirs = multiprocessing.Pipe()
         self.process = multiprocessing.get_context("fork").Process(
-            target=Carrier(self.tuns, net, loss_pct).run, args=(theirs, self.orders), daemon=True)
+            target=Carrier(self.tuns, net).run, args=(theirs, self.orders), daemon=True)
         self.process.start()
         theirs.close()
 
@@ -148,12 +164,17 @@ class Relay:
                 enter(before.fileno())
 
     def order(self, way_s: dict[frozenset[str], float]) -> collections.Counter:
-        self.orders.send((self.cut_pairs, way_s))
+        self.orders.send((self.cut_pairs, self.loss_pct, way_s))
         return self.orders.recv()
 
     def set_rtt(self, host: str, others: list[str], rtt_ms: float) -> None:
         """The least; a tenth more is usual."""
         self.order({frozenset((host, other)): rtt_ms / 2000 for other in others})
+
+    def set_loss(self, loss_pct: int) -> None:
+        """Of each packet, each way."""
+        self.loss_pct = loss_pct
+        self.order({})
 
     def cut(self, these: list[str], those: list[str]) -> None:
         """Nothing passes between them, and nobody is told."""
