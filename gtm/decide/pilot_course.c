@@ -38,7 +38,7 @@ static const char *why_fewer(const struct pilot_site *site, struct admits admits
 	if (!admits.rest || admits.guests_permille == ALL_PERMILLE)
 		return NULL;
 	if (admits.own_permille < admits.rest || admits.rest == ALL_PERMILLE)
-		return "it would be too full";
+		return "it is short of room, or was";
 	if (admits.rest == site->ordered.permille)
 		return "an operator's override";
 	return site->verdict.is_flapping ? "it has gone down too often" : "it is starting slowly";

@@ -111,6 +111,7 @@ struct seen { /* of one service */
 struct eye {
 	const struct steer_conf *conf;
 	uint8_t own_region;         /* an edge's word on that is no sight from outside */
+	bool is_ours;
 	region_set looked, reached; /* for any service */
 	struct seen *seen;
 };
@@ -130,11 +131,13 @@ static void on_sight(const struct sight *sight, void *arg)
 		eye->seen[service].failing[i] |= region_bit(region);
 }
 
-/* Who does not reach half of the others says more of himself than of this one. */
+/* Who does not reach half of the others says more of himself than of this one. One other is too
+ * few to tell, of somebody whom we hear. */
 static bool is_blind(const struct eye *eye, region_set region)
 {
-	return 2 * __builtin_popcountll(eye->reached & ~region) <
-	       __builtin_popcountll(eye->looked & ~region);
+	int n_others = __builtin_popcountll(eye->looked & ~region);
+
+	return (n_others > 1 || eye->is_ours) && 2 * __builtin_popcountll(eye->reached & ~region) < n_others;
 }
 
 static void count(const struct eye *eye, const struct seen *seen, uint64_t place,
@@ -173,7 +176,7 @@ int signs_outside(const struct steer_conf *conf, const struct view *view, struct
 			continue;
 		uint8_t region = ground_region(conf->ground, span_str(member->region));
 		struct eye eye = { conf, member->roles & ROLE_EDGE ? region : NO_REGION,
-				   .seen = seen };
+				   member_id_equal(&member->id, &view->self), .seen = seen };
 		size_t place = region != NO_REGION
 				       ? region
 				       : hash_fixed(span_str(member->region), 0) % NEAR_MAX_REGIONS;
