@@ -88,6 +88,16 @@ void buf_add_byte(struct buf *buf, uint8_t byte)
 	buf_add(buf, span_of(&byte, 1));
 }
 
+void buf_add_u16(struct buf *buf, size_t value)
+{
+	const uint8_t bytes[] = { (uint8_t)(value >> 8), (uint8_t)value };
+
+	if (value > UINT16_MAX)
+		buf->failed = true;
+	else
+		buf_add(buf, span_of(bytes, sizeof(bytes)));
+}
+
 void buf_add_percent(struct buf *buf, struct span bytes)
 {
 	for (size_t i = 0; i < bytes.len; i++) {

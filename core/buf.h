@@ -26,6 +26,7 @@ void buf_empty(struct buf *buf);
 void buf_add(struct buf *buf, struct span bytes);
 void buf_add_str(struct buf *buf, const char *s);
 void buf_add_byte(struct buf *buf, uint8_t byte);
+void buf_add_u16(struct buf *buf, size_t value); /* big-endian; more than fits: failed */
 /* %XX for each byte but letters, digits and "-._~" (RFC 3986 2.3): a part of a URL, or of a file's
  * name. */
 void buf_add_percent(struct buf *buf, struct span bytes);

@@ -25,4 +25,5 @@ target_sources(core PRIVATE
 	tls_peer.c
 	tls_pipe.c
 	tls_resume.c
+	tls_vouch.c
 )

@@ -123,6 +123,17 @@ void conn_want(struct conn *conn, bool read, bool write);
 /* MONO_NEVER: none. Cheap to push out. */
 void conn_set_deadline(struct conn *conn, mono_t at);
 
+/* A connection that somebody else has, as he tells of it. */
+struct conn_told {
+	struct addr from, local;
+	const char *tls_version, *tls_cipher; /* "": plain */
+	struct span server_name;
+	struct tls_peer peer; /* without a fingerprint: none was shown */
+};
+/* A conn that answers the questions below by that, and is good for nothing else. In the arena, and
+ * never closed; texts are borrowed. NULL: the arena is full. */
+struct conn *conn_stand_in(const struct conn_told *told, struct arena *arena);
+
 const struct addr *conn_from(const struct conn *conn); /* the other side */
 const struct addr *conn_local(struct conn *conn);      /* ours, asked of the kernel once */
 /* Another address of ours, that a proxy in front has told. Errors: -ENOMEM. */
@@ -135,7 +146,9 @@ const char *conn_tls_cipher(const struct conn *conn);
 bool conn_tls_resumed(const struct conn *conn); /* by a session, without a full handshake */
 /* False: the other side has shown no certificate. What it has shown was verified. */
 bool conn_peer(const struct conn *conn, struct arena *arena, struct tls_peer *ret_peer);
-/* Until when that certificate holds; 0: there is none. */
+/* What was found of the other side by core/net/tls_vouch.h; NULL: it has not come that way. */
+const void *conn_vouched(const struct conn *conn);
+/* Until when its certificate holds; 0: there is none. */
 int64_t conn_peer_until_s(const struct conn *conn);
 /* May a request for this host come on this connection (RFC 9110 7.4)? Not when the client asked for
  * a name by SNI, and the certificate that it got for it does not hold the host. Plain: always. */

@@ -10,6 +10,32 @@
 #include "core/net/conn_priv.h"
 #include "core/net/tls_priv.h"
 
+struct stand_in {
+	struct conn conn;
+	struct conn_told told;
+};
+
+struct conn *conn_stand_in(const struct conn_told *told, struct arena *arena)
+{
+	struct stand_in *in = arena_take(arena, sizeof(*in));
+
+	if (!in)
+		return NULL;
+	in->told = *told;
+	in->conn = (struct conn){
+		.fd = -1, .is_told = true, .local = &in->told.local, .from = told->from
+	};
+	return &in->conn;
+}
+
+/* Of one without TLS of its own. */
+static const struct conn_told *told_of(const struct conn *conn)
+{
+	static const struct conn_told plain = { .tls_version = "", .tls_cipher = "" };
+
+	return conn->is_told ? &((const struct stand_in *)conn)->told : &plain;
+}
+
 const struct addr *conn_from(const struct conn *conn)
 {
 	return &conn->from;
@@ -47,7 +73,7 @@ const struct addr *conn_local(struct conn *conn)
 
 bool conn_is_tls(const struct conn *conn)
 {
-	return conn->pipe != NULL;
+	return conn->pipe || (conn->is_told && told_of(conn)->tls_version[0]);
 }
 
 struct span conn_alpn(const struct conn *conn)
@@ -62,21 +88,19 @@ struct span conn_alpn(const struct conn *conn)
 
 struct span conn_server_name(const struct conn *conn)
 {
-	const char *name = NULL;
-
-	if (conn->pipe)
-		name = SSL_get_servername(conn->pipe->ssl, TLSEXT_NAMETYPE_host_name);
-	return span_str(name);
+	if (!conn->pipe)
+		return told_of(conn)->server_name;
+	return span_str(SSL_get_servername(conn->pipe->ssl, TLSEXT_NAMETYPE_host_name));
 }
 
 const char *conn_tls_version(const struct conn *conn)
 {
-	return conn->pipe ? SSL_get_version(conn->pipe->ssl) : "";
+	return conn->pipe ? SSL_get_version(conn->pipe->ssl) : told_of(conn)->tls_version;
 }
 
 const char *conn_tls_cipher(const struct conn *conn)
 {
-	return conn->pipe ? SSL_get_cipher_name(conn->pipe->ssl) : "";
+	return conn->pipe ? SSL_get_cipher_name(conn->pipe->ssl) : told_of(conn)->tls_cipher;
 }
 
 bool conn_tls_resumed(const struct conn *conn)
@@ -91,8 +115,15 @@ bool conn_is_established(const struct conn *conn)
 
 bool conn_peer(const struct conn *conn, struct arena *arena, struct tls_peer *ret_peer)
 {
-	*ret_peer = (struct tls_peer){ .subject = SPAN_NONE };
-	return conn->pipe && conn->pipe->ssl && tls_peer_read(conn->pipe->ssl, arena, ret_peer);
+	if (conn->pipe && conn->pipe->ssl)
+		return tls_peer_read(conn->pipe->ssl, arena, ret_peer);
+	*ret_peer = told_of(conn)->peer;
+	return ret_peer->fingerprint.len > 0;
+}
+
+const void *conn_vouched(const struct conn *conn)
+{
+	return conn->pipe && conn->pipe->ssl ? tls_vouched(conn->pipe->ssl) : NULL;
 }
 
 int64_t conn_peer_until_s(const struct conn *conn)

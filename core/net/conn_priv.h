@@ -42,6 +42,7 @@ struct conn {
 	bool write_failed; /* of a plain conn: what has come can still be read */
 	bool finish_asked; /* FIN when all that is left has gone */
 	bool established;
+	bool is_told; /* conn_stand_in(): it has no socket */
 	struct loop *loop;
 	struct tls_pipe *pipe; /* behind us in memory; NULL: plain */
 	const struct conn_events *events;

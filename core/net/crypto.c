@@ -301,6 +301,11 @@ int sign_key_new(const uint8_t seed[CRYPTO_KEY_BYTES], struct sign_key **ret_key
 	return 0;
 }
 
+EVP_PKEY *sign_key_pkey(const struct sign_key *key)
+{
+	return key->pkey;
+}
+
 void sign_key_free(struct sign_key *key)
 {
 	if (!key)

@@ -51,6 +51,7 @@ int sign_key_generate(uint8_t ret_seed[CRYPTO_KEY_BYTES]);
 int sign_key_new(const uint8_t seed[CRYPTO_KEY_BYTES], struct sign_key **ret_key);
 void sign_key_free(struct sign_key *key);
 void sign_key_public(const struct sign_key *key, uint8_t ret_public[CRYPTO_KEY_BYTES]);
+struct evp_pkey_st *sign_key_pkey(const struct sign_key *key); /* for TLS; borrowed */
 int sign_make(const struct sign_key *key, struct span bytes,
 	      uint8_t ret_signature[CRYPTO_SIGNATURE_BYTES]);
 int verify_key_new(const uint8_t public_key[CRYPTO_KEY_BYTES], struct verify_key **ret_key);

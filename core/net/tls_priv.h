@@ -10,6 +10,7 @@
 #include "core/net/tls.h"
 #include "core/net/tls_peer.h"
 #include "core/net/tls_resume.h"
+#include "core/net/tls_vouch.h"
 #include "core/obj.h"
 
 #define TLS_KIND OBJ_KIND('t', 'l', 's', 'c')
@@ -35,6 +36,8 @@ struct tls_context {
 	struct tls_tickets *tickets; /* a reference; NULL: OpenSSL's own keys */
 	struct tls_certificate certificates[TLS_MAX_CERTIFICATES];
 	size_t n_certificates;
+	tls_vouch_fn judge; /* NULL: certificates are judged as X.509 has it */
+	uint8_t authority[CRYPTO_KEY_BYTES];
 	pthread_mutex_t lock;
 	size_t alpn_len;
 	uint8_t alpn[];
@@ -60,6 +63,11 @@ static inline void tls_ctx_drop(SSL_CTX **ctx)
 SSL *tls_ssl_new(struct tls_context *tls, const char *server_name);
 /* As conn_peer(). */
 bool tls_peer_read(const SSL *ssl, struct arena *arena, struct tls_peer *ret_peer);
+/* As conn_vouched(). */
+const void *tls_vouched(const SSL *ssl);
+/* For SSL_CTX_set_alpn_select_cb(): by the context's list. */
+int tls_alpn_choose(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const uint8_t *in,
+		    unsigned in_len, void *arg);
 /* As conn_peer_until_s(). */
 int64_t tls_peer_until_s(const SSL *ssl);
 /* conn_covers() in two steps, the first cheap: is it what SNI asked for? If not, look. */

@@ -38,8 +38,8 @@ static const char usual_suites[] =
 
 /* RFC 7301 3.2: no common protocol is a fatal no_application_protocol. The context is looked up
  * from the connection: SNI may have changed it. */
-static int alpn_choose(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const uint8_t *in,
-		       unsigned in_len, void *arg)
+int tls_alpn_choose(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const uint8_t *in,
+		    unsigned in_len, void *arg)
 {
 	const struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
 	uint8_t *out = NULL;
@@ -303,7 +303,7 @@ static int server_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *re
 	SSL_CTX_set_tlsext_servername_callback(ctx, on_server_name);
 	SSL_CTX_set_tlsext_status_cb(ctx, on_status);
 	if (conf->alpn_len)
-		SSL_CTX_set_alpn_select_cb(ctx, alpn_choose, NULL);
+		SSL_CTX_set_alpn_select_cb(ctx, tls_alpn_choose, NULL);
 	return err_pass(client_set(ctx, conf, reterr));
 }
 
