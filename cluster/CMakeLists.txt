@@ -10,6 +10,7 @@ target_sources(cluster PRIVATE
 	drive_events.c
 	drive_secrets.c
 	drive_feed.c
+	edge_tls.c
 	journal.c
 	proof.c
 	remembered.c
@@ -47,6 +48,7 @@ target_sources(cluster PRIVATE
 	outside/look.c
 	outside/prober.c
 	outside/vantage.c
+	notes/ways.c
 	secrets/secrets.c
 	state/state.c
 	swim/claims.c

@@ -63,6 +63,7 @@ static int open_identity(struct cluster *cluster, enum member_role role)
 	}
 	cluster->self = (struct handshake_self){ &cluster->keyring, cluster->identity,
 						 &cluster->evictions };
+	memcpy(cluster->authority, cluster->keyring.cluster_public, CRYPTO_KEY_BYTES);
 	r = check_certificate(cluster, role);
 	return r < 0 ? r : err_pass(drive_keys_load(cluster));
 }
@@ -151,6 +152,7 @@ int cluster_start(const struct cluster_start *start, struct cluster **ret_cluste
 	cluster->node = start->node;
 	cluster->conf = start->cluster;
 	cluster->role = start->role;
+	cluster->rescue_addr = start->rescue_addr;
 	if (start->keeper)
 		cluster->keeper = *start->keeper;
 	if (start->surveyor)

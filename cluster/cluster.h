@@ -117,7 +117,8 @@ struct cluster_surveyor {
 struct cluster_start {
 	const struct node_conf *node;       /* borrowed until cluster_stop() */
 	const struct cluster_conf *cluster; /* likewise */
-	enum member_role role; /* what this program is; the certificate must allow it */
+	enum member_role role;   /* what this program is; the certificate must allow it */
+	struct addr rescue_addr; /* as in a view */
 	struct sock_registry *socks;
 	const struct cluster_doer *doer;         /* NULL: nothing is for us to do */
 	const struct cluster_keeper *keeper;     /* NULL: nothing is for us to keep */

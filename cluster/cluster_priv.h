@@ -104,8 +104,10 @@ struct cluster {
 	struct loop_timer events_timer;
 
 	enum member_role role;
-	struct secrets *secrets;      /* NULL: nothing is for us to keep */
-	struct cluster_keeper keeper; /* fn NULL: likewise */
+	struct addr rescue_addr;
+	uint8_t authority[CRYPTO_KEY_BYTES]; /* the keyring's, for other threads */
+	struct secrets *secrets;             /* NULL: nothing is for us to keep */
+	struct cluster_keeper keeper;        /* fn NULL: likewise */
 	struct loop_timer secrets_timer;
 
 	struct rtt_table *rtts;           /* NULL: we are no edge */

@@ -629,6 +629,7 @@ static void say_who_we_are(struct cluster *cluster)
 				     .latitude = conf->location.latitude,
 				     .longitude = conf->location.longitude,
 				     .capacity_rps = conf->capacity.requests_per_second,
+				     .rescue_addr = cluster->rescue_addr,
 				     .version = MERIDIAN_VERSION };
 	uint8_t bytes[CONTENT_MAX_BYTES];
 

@@ -50,6 +50,15 @@ struct view *view_new(size_t n_members)
 	return &whole->view;
 }
 
+bool member_ids_have(struct span ids, const struct member_id *id)
+{
+	for (; ids.len; ids = span_from(ids, MEMBER_ID_BYTES)) {
+		if (span_starts(ids, span_of(id->bytes, MEMBER_ID_BYTES)))
+			return true;
+	}
+	return false;
+}
+
 const char *view_str(struct view *view, const char *s)
 {
 	return arena_copy_str(&whole_of(view)->arena, span_str(s));

@@ -37,6 +37,7 @@ static inline bool member_id_equal(const struct member_id *a, const struct membe
 {
 	return memcmp(a->bytes, b->bytes, MEMBER_ID_BYTES) == 0;
 }
+bool member_ids_have(struct span ids, const struct member_id *id); /* one after the other */
 
 enum health_state { HEALTH_UNKNOWN, HEALTH_UP, HEALTH_DEGRADED, HEALTH_DOWN };
 const char *health_state_name(enum health_state state);
@@ -59,6 +60,7 @@ enum note {
 	NOTE_RESCUE, /* where a region takes what it cannot serve */
 	NOTE_GATES,  /* how many of its clients each region is given */
 	NOTE_ORDERS, /* what operators have said */
+	NOTE_WAYS,   /* no GTM's, but a speaker's to his wards: where they take requests */
 	N_NOTES,
 };
 enum { NOTE_MAX_BYTES = 32 * 1024 };
@@ -86,6 +88,7 @@ struct view_member {
 	struct member_id told_by;
 	uint64_t incarnation;
 	struct addr gossip_addr;
+	struct addr rescue_addr; /* where it takes what other edges cannot serve; len 0: nowhere */
 	bool has_location;
 	double latitude, longitude;
 	struct addr
@@ -132,6 +135,7 @@ struct view {
 	bool is_incomplete; /* some region has wards, and nobody has told us of them yet */
 	bool is_deaf;       /* we hear nobody: whom we take for dead may well live */
 	struct view_report beyond;
+	struct span evicted; /* their ids */
 	uint64_t keyring_revision;
 	struct view_secret secrets[VIEW_MAX_SECRETS];
 	size_t n_secrets;

@@ -30,6 +30,12 @@ struct view *view_build(struct cluster *cluster)
 
 	if (!view)
 		return NULL;
+	view->evicted = view_bytes(
+		view, span_of(cluster->evictions.ids, cluster->evictions.n * MEMBER_ID_BYTES));
+	if (cluster->evictions.n && !view->evicted.len) {
+		view_unref(view);
+		return NULL;
+	}
 	for (size_t i = 0; cluster->events && i < view->n_members; i++)
 		view->members[i].confirmed =
 			events_confirmed(cluster->events, &view->members[i].id);

@@ -163,7 +163,7 @@ bool group_enter(struct groups *groups, enum level level)
 	for (size_t i = 0; i < ours->n; i++) {
 		const struct swim_fact *fact = &ours->all[i]->said;
 
-		if (fact->key != CONTENT_LOAD)
+		if (fact->key != CONTENT_LOAD && fact->key != CONTENT_NOTES + NOTE_WAYS)
 			group_publish(groups, level, fact->key, fact->bytes);
 	}
 	return true;
@@ -244,6 +244,8 @@ static void apply(struct groups *groups, const struct swim_event *event)
 	case SWIM_PUBLISH:
 		if (event->key == CONTENT_LOAD)
 			load_publish(groups, event->bytes);
+		else if (event->key == CONTENT_NOTES + NOTE_WAYS)
+			group_step(groups, LEVEL_REGION, event);
 		else
 			step_both(groups, event);
 		return;

@@ -38,15 +38,9 @@ static size_t number_of(struct names *names, const char *name)
 	return names->n++;
 }
 
-static void put_u16(struct buf *out, size_t value)
-{
-	buf_add_byte(out, (uint8_t)(value >> 8));
-	buf_add_byte(out, (uint8_t)value);
-}
-
 static void put_names(struct buf *out, const struct names *names)
 {
-	put_u16(out, names->n);
+	buf_add_u16(out, names->n);
 	for (size_t i = 0; i < names->n; i++)
 		buf_add(out, span_of(names->at[i], strlen(names->at[i]) + 1));
 }
@@ -57,14 +51,14 @@ static void put_room(struct buf *out, uint32_t rps)
 
 	while (rps >> shift >> ROOM_BITS)
 		shift++;
-	put_u16(out, shift > 15 ? ANY_ROOM : shift << ROOM_BITS | rps >> shift);
+	buf_add_u16(out, shift > 15 ? ANY_ROOM : shift << ROOM_BITS | rps >> shift);
 }
 
 static void put_row(struct buf *out, const struct rescue_row *row, struct names *regions,
 		    struct names *services)
 {
 	MUST(row->n_targets <= RESCUE_MAX_TARGETS);
-	put_u16(out, number_of(services, row->service));
+	buf_add_u16(out, number_of(services, row->service));
 	buf_add_byte(out, (uint8_t)number_of(regions, row->region));
 	buf_add_byte(out, (uint8_t)((row->is_drained ? DRAINED : 0) | row->n_targets));
 	for (size_t i = 0; i < row->n_targets; i++) {
@@ -93,7 +87,7 @@ int rescue_pack(const struct rescue_row *rows, size_t n, struct buf *out)
 	struct buf table;
 
 	buf_init(&table, (size_t)4 * NOTE_MAX_BYTES);
-	put_u16(&table, n);
+	buf_add_u16(&table, n);
 	for (size_t i = 0; i < n; i++)
 		put_row(&table, &rows[i], &regions, &services);
 	bool fits = regions.n <= MAX_REGIONS &&

@@ -22,6 +22,8 @@ bool content_allowed(uint32_t key, unsigned roles)
 	bool is_of_edges = key == CONTENT_LOAD || key == CONTENT_POST || content_is_services(key) ||
 			   content_is_roster(key);
 
+	if (key == CONTENT_NOTES + NOTE_WAYS)
+		return (roles & ROLE_EDGE) != 0;
 	if (content_is_note(key))
 		return key == CONTENT_NOTES + NOTE_SIGHTS || (roles & ROLE_GTM) != 0;
 	return !is_of_edges || (roles & ROLE_EDGE) != 0;
@@ -31,6 +33,7 @@ size_t content_pack_node(const struct content_node *node, uint8_t *at)
 {
 	Meridian__NodeFact fact = MERIDIAN__NODE_FACT__INIT;
 	ProtobufCBinaryData addresses[MEMBER_MAX_ADDRESSES];
+	uint8_t rescue[DOOR_ADDR_BYTES];
 
 	MUST(node->n_addresses <= MEMBER_MAX_ADDRESSES);
 	for (size_t i = 0; i < node->n_addresses; i++)
@@ -42,6 +45,9 @@ size_t content_pack_node(const struct content_node *node, uint8_t *at)
 	fact.longitude = node->longitude;
 	fact.has_capacity_rps = node->capacity_rps != 0;
 	fact.capacity_rps = node->capacity_rps;
+	fact.has_rescue_addr = node->rescue_addr.len != 0;
+	if (fact.has_rescue_addr)
+		fact.rescue_addr = door_lend_addr(&node->rescue_addr, rescue);
 	fact.has_version = true;
 	fact.version = door_lend(span_str(node->version));
 	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
@@ -70,6 +76,8 @@ bool content_unpack_node(struct door *door, struct span bytes, struct content_no
 		if (node.addresses[i].len == 0)
 			return false;
 	}
+	if (fact->has_rescue_addr && !door_read_addr(fact->rescue_addr, &node.rescue_addr))
+		return false;
 	node.n_addresses = fact->n_addresses;
 	node.has_location = fact->has_latitude;
 	node.latitude = fact->latitude;

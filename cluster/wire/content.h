@@ -67,6 +67,7 @@ struct content_node {
 	struct addr addresses[MEMBER_MAX_ADDRESSES];
 	size_t n_addresses;
 	uint32_t capacity_rps;
+	struct addr rescue_addr;
 	char version[CONTENT_VERSION_MAX];
 };
 struct content_load {
