@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl drain: an edge says that it wants no new clients; it serves those that come.
+ * meridianctl drain: an edge says that it wants no new clients; those that come are served, or
+ * rescued.
  */
 #include "ctl/command.h"
 

@@ -250,6 +250,19 @@ static int print_steering(struct buf *out, const json_t *names)
 	return err_pass(r);
 }
 
+/* Of an edge that has a part in it. */
+static void print_rescue(struct buf *out, const json_t *requests)
+{
+	if (requests)
+		buf_printf(out,
+			   "\nrescued elsewhere: %lld without an origin, %lld drained, %lld over "
+			   "capacity; %lld missed\n"
+			   "rescued here: %lld; %lld declined\n",
+			   number_at(requests, "no_origin"), number_at(requests, "drained"),
+			   number_at(requests, "excess"), number_at(requests, "missed"),
+			   number_at(requests, "taken"), number_at(requests, "declined"));
+}
+
 static int compare_members(const void *a, const void *b)
 {
 	const json_t *const *x = a, *const *y = b;
@@ -291,6 +304,7 @@ static int print_status(struct buf *out, const json_t *root)
 		r = print_services(out, members);
 	if (r == 0 && json_array_size(json_object_get(root, "steering")))
 		r = print_steering(out, json_object_get(root, "steering"));
+	print_rescue(out, json_object_get(json_object_get(root, "rescue"), "requests"));
 	buf_add_str(out, "\n* as seen by ");
 	text_add_plain(out, string_at(root, "node"));
 	buf_add_str(out, " (");

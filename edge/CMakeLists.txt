@@ -124,6 +124,7 @@ target_sources(edge-lib PRIVATE
 	control_plan.c
 	control_purge.c
 	control_report.c
+	control_rescue.c
 	discover/discover.c
 	discover/discover_conf.c
 	discover/discover_etcd.c
@@ -145,6 +146,7 @@ target_sources(edge-lib PRIVATE
 	region_share.c
 	exchange/admission.c
 	exchange/alter.c
+	exchange/carry.c
 	exchange/choice.c
 	exchange/deliver.c
 	exchange/exchange.c
@@ -154,6 +156,7 @@ target_sources(edge-lib PRIVATE
 	exchange/fill_body.c
 	exchange/fill_head.c
 	exchange/fill_slice.c
+	exchange/guest.c
 	exchange/hold.c
 	exchange/inquiry.c
 	exchange/lookup.c
@@ -170,6 +173,7 @@ target_sources(edge-lib PRIVATE
 	exchange/slices_find.c
 	exchange/tunnel.c
 	exchange/wake.c
+	fetch/env.c
 	fetch/fetch.c
 	fetch/fetch_body.c
 	fetch/fetch_hedge.c
@@ -288,6 +292,10 @@ target_sources(edge-lib PRIVATE
 	report/reasons.c
 	report/scrub.c
 	report/vars.c
+	rescue/budget.c
+	rescue/chart.c
+	rescue/havens.c
+	rescue/marker.c
 	route/answer.c
 	route/error_page.c
 	route/fields.c

@@ -3,7 +3,7 @@
  * control: the life of the process, from the first socket to the last exchange.
  *
  * Sockets come first (a busy port stops everything, and privileges are given up after it), then the
- * names of origins, so that the first request finds them; then workers, the cluster, and the word
+ * names of origins, so that the first request finds them; then the cluster, workers, and the word
  * that we serve, which also tells an old process that it may go.
  */
 #include "edge/control.h"
@@ -117,8 +117,8 @@ static void on_stop(void *arg, bool at_once)
 	if (control->phase != CONTROL_SERVING)
 		return;
 	process_notify("STOPPING=1");
-	control_set_drain(control, true);
 	phase_goto(control, CONTROL_NOTICE);
+	control_set_drain(control, true);
 	phase_wait(control, control->plan->edge->timeouts.drain_notice_ms);
 }
 
@@ -209,9 +209,11 @@ static int offer_open(struct control *control)
 static int serve(struct control *control, enum process_exit *ret_exit)
 {
 	control_cache_start(control);
-	int r = workers_start(control);
+	int r = control_cluster_start(control, ret_exit);
 	if (r == 0)
-		r = control_cluster_start(control, ret_exit);
+		r = control_rescue_equip(control, control->plan);
+	if (r == 0)
+		r = workers_start(control);
 	if (r == 0)
 		r = offer_open(control);
 	if (r < 0)
@@ -392,6 +394,7 @@ int control_new(const struct control_setup *setup, struct control **ret_control,
 	control->plan = edge_plan_ref(setup->plan);
 	control->mailbox.fd = -1;
 	TAILQ_INIT(&control->purge_waits);
+	control_rescue_init(control);
 	loop_timer_init(&control->timer, setup->loop, on_timer, control);
 	int r = control_make(control, ret_exit);
 	if (r < 0) {
@@ -443,6 +446,7 @@ void control_free(struct control *control)
 	origin_stats_table_free(control->stats);
 	origin_edits_free(control->edits);
 	view_unref(control->view);
+	control_rescue_fini(control);
 	sock_offer_close(control->offer);
 	sock_heir_give_up(control->heir, control->socks);
 	admin_close(control->admin);

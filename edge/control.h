@@ -77,6 +77,7 @@ int control_change_origin(struct control *control, enum origin_change change,
 /* So that the next process knows it, too. Errors: -ENOENT (no `state_folder`), -errno. */
 int control_save_origins(const struct control *control);
 const struct origin_edits *control_edits(const struct control *control);
+json_t *control_rescue_json(const struct control *control); /* the caller's; null: it has no part */
 bool control_is_draining(const struct control *control);
 void control_set_drain(struct control *control, bool draining);
 struct control_purged {

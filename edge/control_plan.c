@@ -178,6 +178,7 @@ static bool same_text(const char *a, const char *b)
 /* What was fixed when the process began. */
 static void restart_check(const struct edge_conf *first, const struct edge_conf *now)
 {
+	const struct addr told = edge_conf_rescue_addr(first), to_tell = edge_conf_rescue_addr(now);
 	const char *key = NULL;
 
 	if (first->workers != now->workers)
@@ -192,6 +193,8 @@ static void restart_check(const struct edge_conf *first, const struct edge_conf 
 		 !addr_eq(&first->admin.listen, &now->admin.listen) ||
 		 !same_text(first->admin.socket, now->admin.socket))
 		key = "admin";
+	else if (!addr_eq(&told, &to_tell))
+		key = "listeners[].rescue";
 	if (key)
 		LOG_WARN("config.restart-needed", kv_str("key", key));
 }
@@ -199,8 +202,10 @@ static void restart_check(const struct edge_conf *first, const struct edge_conf 
 static int plan_swap(struct control *control, struct edge_plan *plan)
 {
 	CLEANUP(free_drop) int *fds = NULL;
-	int r = control_sockets(control, plan, &fds);
+	int r = control_rescue_equip(control, plan);
 
+	if (r == 0)
+		r = control_sockets(control, plan, &fds);
 	if (r == 0)
 		r = control_logs_open(control, plan);
 	if (r == 0)

@@ -71,6 +71,14 @@ struct control {
 	LIST_HEAD(, deed) deeds;              /* what the cluster has us do: control_events.c */
 	TAILQ_HEAD(, purge_wait) purge_waits; /* the oldest first: control_purge.c */
 
+	/* control_rescue.c. */
+	struct control_rescue {
+		struct buf heard;    /* for ways_find() */
+		struct chart *chart; /* a reference: the workers' */
+		bool is_drained;     /* by the operator: who only stops serves to the end */
+		bool speaks;         /* our wards have the ways from us */
+	} rescue;
+
 	/* What guards keep: control_guards.c. */
 	struct kept_care guard_care;
 
@@ -155,6 +163,18 @@ int control_guards_start(struct control *control);
 void control_guards_stop(struct control *control);
 /* This edge's part of limits that are the region's, as the cluster looks now. */
 void control_guards_share(const struct control *control);
+
+/* ---- control_rescue.c --------------------------------------------------------------------------
+ */
+
+void control_rescue_init(struct control *control);
+void control_rescue_fini(struct control *control);
+/* Fills in plan->rescue, once the cluster has started. Errors: -ENOMEM, -EIO, -EINVAL (logged). */
+int control_rescue_equip(struct control *control, struct edge_plan *plan);
+/* The view has changed, or whether we are drained. */
+void control_rescue_renew(struct control *control);
+/* Once a second, with the load of the plan's first n services. */
+void control_rescue_weigh(struct control *control, const struct service_load *loads, size_t n);
 
 /* ---- control_cache.c ---------------------------------------------------------------------------
  */

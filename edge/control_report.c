@@ -133,6 +133,7 @@ static void report_load(struct control *control, uint32_t n_open)
 	for (size_t i = 0; i < n; i++)
 		loads[i] = (struct service_load){ edge->services[i].name,
 						  demand_take(control->plan->demand, i) };
+	control_rescue_weigh(control, loads, n);
 	int r = cluster_report_load(control->cluster, (uint32_t)(control->requests_per_s + 0.5),
 				    n_open, take_busy(control, n_open), loads, n);
 	if (r < 0)
@@ -173,6 +174,7 @@ void control_set_drain(struct control *control, bool draining)
 	control->draining = draining;
 	LOG_INFO("edge.drain", kv_bool("draining", draining));
 	admin_set_unhealthy(control->admin, draining ? "draining" : NULL);
+	control_rescue_renew(control);
 	int r = control->cluster ? cluster_report_drain(control->cluster, draining) : 0;
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
@@ -198,6 +200,7 @@ static void on_view(struct view *view, void *arg)
 	control->view = view;
 	if (control->prober)
 		prober_take_view(control->prober, view);
+	control_rescue_renew(control);
 }
 
 /* Without memory they are lost: others come. */
@@ -222,6 +225,7 @@ int control_cluster_start(struct control *control, enum process_exit *ret_exit)
 		.node = &edge->node,
 		.cluster = &edge->cluster.conf,
 		.role = ROLE_EDGE,
+		.rescue_addr = edge_conf_rescue_addr(edge),
 		.socks = control->socks,
 		.doer = &doer,
 		.keeper = &keeper,

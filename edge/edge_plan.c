@@ -12,6 +12,7 @@
 #include "core/net/country_map.h"
 #include "core/obj.h"
 #include "edge/report/vars.h"
+#include "edge/rescue/budget.h"
 
 enum { RETERR_BYTES = 256 };
 
@@ -34,6 +35,9 @@ static void plan_free(struct snapshot *snapshot)
 	for (size_t i = 0; plan->tcp && i < plan->edge->n_listeners; i++)
 		tcp_routes_free(plan->tcp[i]);
 	free(plan->tcp);
+	tls_unref(plan->rescue.server);
+	tls_unref(plan->rescue.client);
+	budget_free(plan->rescue.budget);
 	edge_certs_unref(plan->certs);
 	tls_tickets_unref(plan->tickets);
 	for (size_t i = 0; plan->logs && i < plan->edge->n_access_logs; i++)

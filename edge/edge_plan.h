@@ -31,6 +31,11 @@ struct edge_plan {
 	struct queue_hall **pool_halls;   /* references: where each pool's requests wait */
 	struct edge_certs *certs;         /* a reference */
 	struct tls_tickets *tickets;      /* a reference; the same for all plans of a process */
+	/* The control thread adds it before workers see the plan; all NULL: no listener has it. */
+	struct plan_rescue {
+		struct tls_context *server, *client; /* references */
+		struct budget *budget;
+	} rescue;
 };
 
 enum edge_plan_outcome {

@@ -15,6 +15,7 @@
 #include "edge/http1/h1_client.h"
 #include "edge/listen/listener.h"
 #include "edge/report/edge_metrics.h"
+#include "edge/rescue/havens.h"
 #include "edge/worker_world.h"
 
 #define WORKER_KIND OBJ_KIND('w', 'r', 'k', 'r')
@@ -50,6 +51,7 @@ struct worker {
 	struct metric_block *metrics;
 	struct exchange_env env;
 	struct exchange_maker maker;
+	struct chart *chart; /* a reference; NULL: none has come */
 	struct crowd crowd;
 	struct sampler *sampler; /* NULL: nobody wants to know */
 	struct port_list ports;
@@ -172,6 +174,25 @@ static struct h2_limits http2_limits(const struct edge_conf *edge)
 	};
 }
 
+/* One connection has the requests of many clients, each of whom was held to the limits where he has
+ * come: none of them may end it for all. It is closed by who has made it. */
+static void listener_conf_for_edges(struct tls_context *tls, struct listener_conf *conf)
+{
+	enum { MAX_STREAMS = 256, ANY = 1000 * 1000 };
+	struct h2_limits *http2 = &conf->http2;
+
+	MUST(tls);
+	conf->edges = tls;
+	conf->max_client_conns = 0;
+	http2->max_streams = MAX_STREAMS;
+	http2->window_bytes = h2_limits_usual.window_bytes;
+	http2->head.max_bytes += HAVEN_MORE_HEAD_BYTES;
+	http2->head.max_fields = HTTP_MAX_FIELDS;
+	http2->body.min_bytes = http2->write.min_bytes = 0;
+	http2->idle_timeout_ms = 2 * (int64_t)HAVEN_IDLE_MS;
+	http2->resets = http2->controls = (struct h2_budget_conf){ ANY, ANY };
+}
+
 /* The world is the plan's. */
 static void listener_conf_fill(const struct edge_plan *plan, size_t i, struct exchange_world *world,
 			       struct listener_conf *ret_conf)
@@ -206,6 +227,8 @@ static void listener_conf_fill(const struct edge_plan *plan, size_t i, struct ex
 		.client_v4_bits = (uint8_t)limits->client_v4_bits,
 		.client_v6_bits = (uint8_t)limits->client_v6_bits,
 	};
+	if (plan->edge->listeners[i].rescue)
+		listener_conf_for_edges(plan->rescue.server, ret_conf);
 }
 
 /* Who was in the middle of connecting has come through. Who comes now is refused, and not left
@@ -335,6 +358,30 @@ struct plan_mail {
 	int fds[];
 };
 
+static void chart_apply(struct worker *worker)
+{
+	struct havens *havens = worker->env.world ? worker->env.world->havens : NULL;
+	int r = havens && worker->chart ? havens_set_chart(havens, worker->chart) : 0;
+
+	if (r < 0)
+		LOG_ERROR("worker.rescue", kv_uint("worker", worker->setup.slot), kv_err(r));
+}
+
+static void on_chart(struct snapshot *snapshot, void *arg)
+{
+	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
+
+	chart_unref(worker->chart);
+	worker->chart = CONTAINER_OF(snapshot, struct chart, snapshot);
+	chart_apply(worker);
+}
+
+int worker_set_chart(struct worker *worker, struct chart *chart)
+{
+	snapshot_ref(&chart->snapshot);
+	return err_pass(snapshot_post(&worker->thread.mailbox, &chart->snapshot, on_chart, worker));
+}
+
 static int plan_take(struct worker *worker, const struct plan_mail *order)
 {
 	struct exchange_world *world;
@@ -348,6 +395,7 @@ static int plan_take(struct worker *worker, const struct plan_mail *order)
 	}
 	exchange_world_unref(worker->env.world);
 	worker->env.world = world;
+	chart_apply(worker);
 	splice_pool_set_max(worker->pipes, order->plan->edge->limits.splice_pipes);
 	coder_pool_set_max(worker->coders, order->plan->edge->limits.compression_bytes);
 	if (!worker->draining)
@@ -481,6 +529,7 @@ static void on_end(void *arg)
 		port_free(port);
 	exchange_world_unref(worker->env.world);
 	worker->env.world = NULL;
+	chart_unref(TAKE(worker->chart));
 	loop_timer_stop(&worker->lingered);
 	sampler_free(TAKE(worker->sampler));
 	conn_end_lingering(worker->thread.loop);

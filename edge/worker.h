@@ -9,6 +9,7 @@
 #include "edge/edge_plan.h"
 #include "edge/listen/sampler.h"
 #include "edge/origin/origin_view.h"
+#include "edge/rescue/chart.h"
 
 struct worker;
 
@@ -47,6 +48,8 @@ int worker_set_plan(struct worker *worker, const struct worker_orders *orders);
 int worker_set_origins(struct worker *worker, struct origin_view *origins);
 /* The same plan, its certificates have changed. Errors: -ENOMEM. */
 int worker_set_certs(struct worker *worker, struct edge_certs *certs);
+/* For this plan and those to come. Errors: -ENOMEM. */
+int worker_set_chart(struct worker *worker, struct chart *chart);
 /* Keeps the snapshot until the worker is in another turn than now: what it may be looking at. */
 void worker_outlast(struct worker *worker, struct snapshot *snapshot);
 /* How long its thread has computed. */

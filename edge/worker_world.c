@@ -7,6 +7,7 @@
 
 #include "core/error.h"
 #include "core/obj.h"
+#include "edge/rescue/havens.h"
 
 #define WORLD_KIND OBJ_KIND('w', 'r', 'l', 'd')
 
@@ -28,6 +29,7 @@ static void world_free(struct exchange_world *base)
 		origin_set_free(base->pools[i].origins);
 	}
 	free(base->pools);
+	havens_free(base->havens);
 	regex_scratch_free(base->scratch);
 	access_logs_free(base->logs);
 	edge_plan_unref(world->plan);
@@ -87,6 +89,21 @@ static int pool_make(const struct exchange_env *env, const struct edge_plan *pla
 	return err_pass(r);
 }
 
+static int havens_make(const struct exchange_env *env, const struct edge_plan *plan,
+		       struct exchange_world *world)
+{
+	const struct havens_setup setup = {
+		.env = env,
+		.world = world,
+		.n_services = plan->edge->n_services,
+		.max_head_bytes = plan->edge->limits.response_head_bytes,
+		.tls = plan->rescue.client,
+		.budget = plan->rescue.budget,
+	};
+
+	return err_pass(havens_new(&setup, &world->havens));
+}
+
 int worker_world_new(const struct exchange_env *env, struct edge_plan *plan,
 		     struct exchange_world **ret_world)
 {
@@ -117,6 +134,8 @@ int worker_world_new(const struct exchange_env *env, struct edge_plan *plan,
 		world->world.n_pools = i + 1;
 		r = pool_make(env, plan, i, &rng, &world->world.pools[i]);
 	}
+	if (r == 0 && plan->rescue.budget)
+		r = havens_make(env, plan, &world->world);
 	if (r == 0)
 		r = regex_scratch_new(REGEX_MAX_STEPS, &world->world.scratch);
 	if (r == 0 && edge->n_access_logs)
@@ -131,46 +150,11 @@ int worker_world_new(const struct exchange_env *env, struct edge_plan *plan,
 	return 0;
 }
 
-static int pool_set_origins(const struct exchange_pool *pool, const struct origin_pool_fact *facts)
-{
-	CLEANUP(free_drop)
-	struct pool_member *members = calloc(facts->n_origins + 1, sizeof(*members));
-	struct origin_set *set = pool->origins;
-
-	if (!members)
-		return err_new(-ENOMEM);
-	int r = origin_set_update(set, facts->origins, facts->n_origins);
-	if (r < 0)
-		return err_pass(r);
-	for (size_t i = 0; i < facts->n_origins; i++) {
-		const struct origin_fact *fact = &facts->origins[i];
-		members[i] = (struct pool_member){
-			.id = fact->id,
-			.weight = fact->weight,
-			.max_busy = fact->max_connections,
-			.up = origin_is_in(fact) || (facts->panics && !fact->held),
-			.on_trial = origin_usable(fact) && !facts->panics &&
-				    fact->standing == ORIGIN_ON_TRIAL,
-			.backup = fact->backup,
-			.far = fact->far,
-			.sticky = fact->sticky,
-			.origin = origin_set_at(set, i),
-			.stats = origin_own_stats(origin_set_at(set, i)),
-		};
-	}
-	if (facts->stats)
-		pool_share(pool->pool, facts->stats);
-	r = pool_set(pool->pool, members, facts->n_origins);
-	if (r < 0)
-		pool_clear(pool->pool); /* some of its members may have gone */
-	return err_pass(r);
-}
-
 int worker_world_set_origins(struct exchange_world *world, const struct origin_view *origins)
 {
 	MUST(origins->n_pools == world->n_pools);
 	for (size_t i = 0; i < world->n_pools; i++) {
-		int r = pool_set_origins(&world->pools[i], &origins->pools[i]);
+		int r = exchange_pool_set(&world->pools[i], &origins->pools[i]);
 		if (r < 0)
 			return err_pass(r);
 	}

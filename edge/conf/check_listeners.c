@@ -3,6 +3,7 @@
  * check_listeners: `listeners`, as far as no single key can say it.
  */
 #include "edge/conf/check_priv.h"
+#include "edge/listen/listener.h"
 
 static void certificates_check(struct conf *conf, const struct listener_section *listener)
 {
@@ -10,6 +11,57 @@ static void certificates_check(struct conf *conf, const struct listener_section 
 		const struct certificate_conf *at = &listener->tls.certificates[i];
 		secret_file_check(conf, at->key ? &at->key : &at->certificate);
 	}
+}
+
+static const struct listener_section *rescue_listener(const struct edge_conf *edge)
+{
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		if (edge->listeners[i].rescue)
+			return &edge->listeners[i];
+	}
+	return NULL;
+}
+
+struct addr edge_conf_rescue_addr(const struct edge_conf *edge)
+{
+	static const uint8_t wildcard[16];
+	const struct listener_section *listener = rescue_listener(edge);
+	const struct cluster_conf *cluster = &edge->cluster.conf;
+
+	if (!listener)
+		return (struct addr){ .len = 0 };
+	const struct addr *addr =
+		listener->advertise.len ? &listener->advertise : &listener->address;
+	struct span ip = addr_ip(addr);
+	if (span_starts(span_of(wildcard, sizeof(wildcard)), ip))
+		ip = addr_ip(cluster->advertise.len ? &cluster->advertise : &cluster->listen);
+	return addr_from_ip(ip, addr_port(addr));
+}
+
+static void rescue_check(struct conf *conf, const struct edge_conf *edge,
+			 const struct listener_section *listener)
+{
+	const struct addr *told =
+		listener->advertise.len ? &listener->advertise : &listener->address;
+
+	if (!listener->rescue && listener->advertise.len)
+		conf_fault(conf, &listener->advertise,
+			   "this is for a listener with `rescue: true`");
+	if (!listener->rescue)
+		return;
+	if (!edge->cluster.set)
+		conf_fault(conf, &listener->rescue,
+			   "rescue is between members: expected a section `cluster`");
+	if (listener != rescue_listener(edge))
+		conf_fault(conf, &listener->rescue,
+			   "another listener has `rescue`: expected one at most");
+	if (listener->tls.set || listener->tcp.set || listener->http == LISTENER_HTTP1)
+		conf_fault(conf, &listener->rescue,
+			   "edges speak HTTP/2 and TLS with their own keys: expected no `tls`, "
+			   "`tcp` or `http`");
+	if (told->len && addr_port(told) == 0)
+		conf_fault(conf, told,
+			   "other edges connect to this: expected an IP address and a port");
 }
 
 void listeners_check(struct conf *conf, const struct edge_conf *edge)
@@ -27,6 +79,7 @@ void listeners_check(struct conf *conf, const struct edge_conf *edge)
 					   "another listener has the address %s",
 					   addr_text(&listener->address, text));
 		}
+		rescue_check(conf, edge, listener);
 		tcp_check(conf, edge, &listener->tcp);
 		guard_names_check(conf, edge, listener->guards, listener->n_guards);
 		certificates_check(conf, listener);

@@ -67,6 +67,8 @@ static const struct conf_key listener_keys[] = {
 	CONF_SECTION_OPTIONAL(struct listener_section, proxy_protocol, &proxy_protocol_section, "a PROXY header before all else"),
 	CONF_SECTION_OPTIONAL(struct listener_section, tls, &listener_tls_section, "TLS to clients"),
 	CONF_SECTION_OPTIONAL(struct listener_section, tcp, &tcp_section, "pass connections on as they are, and speak no HTTP"),
+	CONF_BOOL  (struct listener_section, rescue, "false", "not for clients: here other edges of the cluster bring what they cannot serve, by TLS with the members' own keys; and with it this edge takes its own to them. One at most; others learn of a change at a restart"),
+	CONF_SCALAR(struct listener_section, CONF_TYPE_ADDRESS, advertise, CONF_OPTIONAL, "with `rescue`: where others reach it; not given: at `address`, or for a wildcard at the IP address of our gossip"),
 	CONF_END
 };
 const struct conf_section listener_section = {

@@ -55,6 +55,8 @@ struct listener_section {
 		} client_certificate;
 	} tls;
 	struct tcp_conf tcp;
+	bool rescue;           /* it is for other edges */
+	struct addr advertise; /* to them; len 0: not given */
 };
 
 struct purge_section_conf {
@@ -134,6 +136,8 @@ struct edge_conf {
 
 extern const struct conf_section edge_section;
 
+/* Where other edges are to bring requests; len 0: no listener has `rescue`. */
+struct addr edge_conf_rescue_addr(const struct edge_conf *edge);
 /* Adds what it finds to conf's errors. */
 void edge_conf_check(struct conf *conf, const struct edge_conf *edge);
 /* Warns of routes that no request can reach; the table was made of the same document. */

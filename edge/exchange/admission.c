@@ -8,6 +8,7 @@
 #include "core/obj.h"
 #include "edge/exchange/inquiry.h"
 #include "edge/exchange/pace.h"
+#include "edge/rescue/marker.h"
 
 struct admission {
 	struct guard_visit visit;
@@ -80,6 +81,45 @@ static int on_ask(struct guard_visit *visit, const struct guard_question *questi
 	return 0;
 }
 
+/* By its place in the chain; NULL: there are no more. */
+static const char *name_at(const struct exchange *x, size_t i)
+{
+	const struct service_conf *service = x->service->conf;
+	const struct route_conf *route = x->route->conf;
+
+	if (i < service->n_guards)
+		return service->guards[i];
+	return i - service->n_guards < route->n_guards ? route->guards[i - service->n_guards]
+						       : NULL;
+}
+
+struct span admission_names(const struct exchange *x)
+{
+	const char *name;
+	size_t len = 0;
+
+	for (size_t i = 0; (name = name_at(x, i)); i++)
+		len += strlen(name) + 1;
+	uint8_t *names = arena_take_bytes(x->arena, len + 1), *at = names;
+	for (size_t i = 0; names && (name = name_at(x, i)); i++)
+		at = mempcpy(at, name, strlen(name) + 1);
+	return names ? span_of(names, len) : SPAN_NONE;
+}
+
+/* Guards that another edge has asked are not asked again, and what they have found holds. */
+static void visit_continue(const struct exchange *x, struct guard_visit *visit)
+{
+	const char *name;
+
+	visit->identity = x->marker->identity;
+	for (size_t i = 0; i < GUARD_MAX_CHAIN && (name = name_at(x, i)); i++) {
+		struct span rest = x->marker->guards, passed;
+
+		while (span_cut(&rest, '\0', &passed))
+			visit->exempt |= (uint64_t)span_eq(passed, span_str(name)) << i;
+	}
+}
+
 int admission_begin(struct exchange *x)
 {
 	struct exchange_env *env = x->env;
@@ -99,6 +139,8 @@ int admission_begin(struct exchange *x)
 		.decided = on_decided,
 		.ask = on_ask,
 	};
+	if (x->marker)
+		visit_continue(x, &admission->visit);
 	admission->facts.identity = &admission->visit.identity;
 	x->admission = admission;
 	return 0;
@@ -151,7 +193,9 @@ void admission_cancel(struct exchange *x)
 
 const struct facts_identity *admission_identity(const struct exchange *x)
 {
-	return x->admission ? &x->admission->visit.identity : NULL;
+	if (x->admission)
+		return &x->admission->visit.identity;
+	return x->marker ? &x->marker->identity : NULL;
 }
 
 void admission_leave(struct exchange *x)

@@ -26,3 +26,5 @@ void admission_cancel(struct exchange *x);
 const struct facts_identity *admission_identity(const struct exchange *x);
 /* The exchange ends. */
 void admission_leave(struct exchange *x);
+/* Of the guards of service and route, each with a NUL; in the arena, .at NULL when that is full. */
+struct span admission_names(const struct exchange *x);

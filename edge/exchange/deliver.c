@@ -10,9 +10,11 @@
 #include "core/obj.h"
 #include "edge/exchange/admission.h"
 #include "edge/exchange/alter.h"
+#include "edge/exchange/carry.h"
 #include "edge/exchange/choice.h"
 #include "edge/exchange/exchange_priv.h"
 #include "edge/exchange/file_send.h"
+#include "edge/exchange/guest.h"
 #include "edge/exchange/hold.h"
 #include "edge/exchange/send_coded.h"
 #include "edge/exchange/serve.h"
@@ -41,7 +43,9 @@ int exchange_head_finish(const struct exchange *x, struct http_head *head)
 		r = admission_fields(x, head);
 	if (r == 0)
 		r = polish_apply(polish, x->request, x->client.secure, head);
-	return r < 0 ? err_pass(r) : err_pass(alter_response(x, head));
+	if (r == 0)
+		r = alter_response(x, head);
+	return err_pass(r == 0 && x->guest ? guest_head_finish(x, head) : r);
 }
 
 /* RFC 9110 9.3.7, 15.5.6. */
@@ -157,10 +161,8 @@ static const struct error_page *page_find(const struct exchange *x, unsigned sta
 
 	if (!world->error_pages)
 		return NULL;
-	if (x->service) {
-		size_t i = (size_t)(x->service->conf - world->service_confs);
-		page = error_pages_find(world->error_pages[i + 1], status);
-	}
+	if (x->service)
+		page = error_pages_find(world->error_pages[exchange_service_at(x) + 1], status);
 	return page ? page : error_pages_find(world->error_pages[0], status);
 }
 
@@ -380,6 +382,16 @@ static void tunnel_begin(struct exchange *x)
 	x->responder->ops->want_body(x->responder);
 }
 
+/* What another edge has answered is finished, but for what our guards have to say. */
+static bool head_dress(struct exchange *x, struct http_head *head)
+{
+	if (carry_is_away(x))
+		return admission_fields(x, head) == 0;
+	return forward_response(x->world->forward, head, fetch_arena(x->fetch)) == 0 &&
+	       serve_status_add(x, head) == 0 && choice_cookie_add(x, head) == 0 &&
+	       exchange_head_finish(x, head) == 0;
+}
+
 static void on_head(void *arg, struct http_head *head, bool end)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
@@ -395,14 +407,14 @@ static void on_head(void *arg, struct http_head *head, bool end)
 		exchange_fail(x, r < 0 ? REASON_MEMORY : REASON_ORIGIN_MALFORMED);
 		return;
 	}
-	if (exchange_intercept(x, head))
+	if (carry_is_away(x))
+		x->carry->is_answered = true;
+	else if (exchange_intercept(x, head))
 		return;
 	if (x->service->routes.caches)
 		lookup_heard(x, head);
 	exchange_goto(x, r == TUNNEL_OPEN ? EXCHANGE_TUNNEL : EXCHANGE_DELIVER);
-	if (forward_response(x->world->forward, head, fetch_arena(x->fetch)) < 0 ||
-	    serve_status_add(x, head) < 0 || choice_cookie_add(x, head) < 0 ||
-	    exchange_head_finish(x, head) < 0 || exchange_send_head(x, head, end) < 0) {
+	if (!head_dress(x, head) || exchange_send_head(x, head, end) < 0) {
 		exchange_fail(x, REASON_MEMORY);
 		return;
 	}
@@ -461,10 +473,20 @@ static void on_ready(void *arg)
 		x->responder->ops->want_body(x->responder);
 }
 
+static bool on_stuck(void *arg, enum close_reason reason, bool untouched,
+		     struct fetch_detour *ret_detour)
+{
+	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
+
+	return !is_late(x) && x->world->havens && carry_on(x, reason, untouched, ret_detour);
+}
+
 static void on_fetch_failed(void *arg, enum close_reason reason)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
+	if (x->carry && !x->carry->haven && x->carry->at_home != REASON_DONE)
+		reason = x->carry->at_home; /* nobody could help */
 	if (!is_late(x))
 		exchange_fail(x, reason);
 }
@@ -476,5 +498,6 @@ const struct fetch_events exchange_fetch_events = {
 	.on_pipe = on_fetch_pipe,
 	.on_trailers = on_fetch_trailers,
 	.on_ready = on_ready,
+	.on_stuck = on_stuck,
 	.on_failed = on_fetch_failed,
 };

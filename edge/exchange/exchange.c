@@ -9,9 +9,11 @@
 #include "core/obj.h"
 #include "edge/exchange/admission.h"
 #include "edge/exchange/alter.h"
+#include "edge/exchange/carry.h"
 #include "edge/exchange/choice.h"
 #include "edge/exchange/exchange_priv.h"
 #include "edge/exchange/file_send.h"
+#include "edge/exchange/guest.h"
 #include "edge/exchange/hold.h"
 #include "edge/exchange/lookup.h"
 #include "edge/exchange/mirror.h"
@@ -97,9 +99,11 @@ enum exchange_step exchange_proxy(struct exchange *x)
 			return STEP_WAIT;
 		}
 	}
-	if (x->route->conf->mirror.set)
+	if (x->route->conf->mirror.set && !x->guest)
 		mirror_begin(x);
-	if (x->route->cache && lookup_applies(x->request)) {
+	if (x->world->havens)
+		carry_if_drained(x);
+	if (x->route->cache && lookup_applies(x->request) && !carry_is_away(x)) {
 		exchange_goto(x, EXCHANGE_LOOKUP);
 		return STEP_AGAIN;
 	}
@@ -171,12 +175,12 @@ static bool evades_guards(const struct exchange *x, struct match_request *reques
 	return r < 0 || (r == ROUTE_FOUND && !has_same_guards(x->route->conf, other->conf));
 }
 
-/* False: the request was refused. */
-static bool route_choose(struct exchange *x)
+struct match_request exchange_match_request(const struct exchange *x)
 {
 	/* "OPTIONS *" asks about the whole server. */
 	bool has_path = span_starts(x->request->path, SPAN_LIT("/"));
-	struct match_request request = {
+
+	return (struct match_request){
 		.head = x->request,
 		.path = has_path ? x->request->path : SPAN_LIT("/"),
 		.client = x->client.addr,
@@ -184,6 +188,12 @@ static bool route_choose(struct exchange *x)
 		.scratch = x->world->scratch,
 		.arena = x->arena,
 	};
+}
+
+/* False: the request was refused. */
+static bool route_choose(struct exchange *x)
+{
+	struct match_request request = exchange_match_request(x);
 
 	int r = route_find(&x->service->routes, &request, &x->route, &x->captures);
 	if (r == ROUTE_FOUND && x->route->files) {
@@ -219,6 +229,20 @@ enum exchange_step exchange_act(struct exchange *x)
 	return reply_as_last(x) ? STEP_WAIT : route_act(x);
 }
 
+/* Finds client and service. REASON_DONE: it is served. */
+static enum close_reason client_arrive(struct exchange *x)
+{
+	if (client_find(&x->world->forward->client, x->request, conn_from(x->conn), &x->env->rng,
+			x->arena, &x->client) < 0)
+		return REASON_CLIENT_HEAD_LARGE;
+	if (x->request->method == HTTP_METHOD_CONNECT)
+		return REASON_METHOD_REFUSED;
+	if (!conn_covers(x->conn, x->request->host))
+		return REASON_MISDIRECTED;
+	x->service = service_find(x->world->services, x->request->host);
+	return x->service ? REASON_DONE : REASON_NO_SERVICE;
+}
+
 static enum exchange_step step_route(struct exchange *x)
 {
 	if (x->reason != REASON_DONE) { /* of its head we know what could be read */
@@ -226,22 +250,9 @@ static enum exchange_step step_route(struct exchange *x)
 		exchange_refuse(x, x->reason);
 		return STEP_WAIT;
 	}
-	if (client_find(&x->world->forward->client, x->request, conn_from(x->conn), &x->env->rng,
-			x->arena, &x->client) < 0) {
-		exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
-		return STEP_WAIT;
-	}
-	if (x->request->method == HTTP_METHOD_CONNECT) {
-		exchange_refuse(x, REASON_METHOD_REFUSED);
-		return STEP_WAIT;
-	}
-	if (!conn_covers(x->conn, x->request->host)) {
-		exchange_refuse(x, REASON_MISDIRECTED);
-		return STEP_WAIT;
-	}
-	x->service = service_find(x->world->services, x->request->host);
-	if (!x->service) {
-		exchange_refuse(x, REASON_NO_SERVICE);
+	enum close_reason reason = x->guest ? guest_arrive(x) : client_arrive(x);
+	if (reason != REASON_DONE) {
+		exchange_refuse(x, reason);
 		return STEP_WAIT;
 	}
 	if (reply_by_https(x) || !route_choose(x))
@@ -347,6 +358,8 @@ static enum exchange_step step_fetch(struct exchange *x)
 		exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
 		return STEP_WAIT;
 	}
+	if (x->world->havens)
+		carry_if_excess(x);
 	bool introduced = x->world->pools[x->pool].conf->proxy_protocol;
 	const struct fetch_setup setup = {
 		.env = x->env,
@@ -361,6 +374,7 @@ static enum exchange_step step_fetch(struct exchange *x)
 		.body = x->buffer,
 		.body_goes_on = !x->is_held,
 		.trailers = x->trailers,
+		.detour = carry_is_away(x) ? &x->carry->detour : NULL,
 	};
 	r = fetch_begin(&setup, &x->fetch);
 	if (r < 0)
@@ -385,7 +399,7 @@ static void count(const struct exchange *x, int64_t duration_us)
 	struct metric_block *metrics = x->env->metrics;
 	unsigned status = x->begun ? x->response->status : 0;
 
-	if (status >= 200 && status < 600)
+	if (status >= 200 && status < 600 && !x->guest)
 		metric_add(metrics, (size_t)EDGE_METRIC_RESPONSES_2XX + status / 100 - 2, 1);
 	metric_move(metrics, EDGE_METRIC_REQUESTS_OPEN, -1);
 	metric_add(metrics, EDGE_METRIC_REQUEST_BODY_BYTES, x->request_bytes);
@@ -396,9 +410,12 @@ static void count(const struct exchange *x, int64_t duration_us)
 	else
 		metric_observe_us(metrics, EDGE_METRIC_REQUEST_TIME, (uint64_t)duration_us);
 	edge_metrics_ended(metrics, x->reason);
-	if (x->service)
-		demand_count(x->world->demand,
-			     (size_t)(x->service->conf - x->world->service_confs));
+	if (x->guest) /* it is demand where its client has come */
+		guest_count(x);
+	else if (x->service)
+		demand_count(x->world->demand, exchange_service_at(x));
+	if (x->carry)
+		carry_count(x);
 	if (x->lookup)
 		metric_add(metrics, (size_t)EDGE_METRIC_CACHE_NONE + x->lookup->outcome, 1);
 }
@@ -437,7 +454,11 @@ void exchange_facts(const struct exchange *x, struct facts *ret_facts)
 		.reason = x->reason,
 		.identity = admission_identity(x),
 		.guard = admission_mark(x),
+		.rescue = x->guest ? "from" : NULL,
+		.rescue_with = x->guest ? x->guest->name : NULL,
 	};
+	if (x->carry)
+		carry_facts(x, ret_facts);
 }
 
 /* A route says it, or else its service. */
@@ -661,7 +682,8 @@ void *exchange_begin(void *arg, struct responder *responder, struct http_head *h
 	loop_timer_init(&x->total, env->loop, on_total_timeout, x);
 	if (x->world->total_timeout_ms)
 		loop_timer_set(&x->total, mono_add_ms(x->began_at, x->world->total_timeout_ms));
-	metric_add(env->metrics, EDGE_METRIC_REQUESTS, 1);
+	x->guest = conn_vouched(x->conn);
+	metric_add(env->metrics, EDGE_METRIC_REQUESTS, !x->guest);
 	metric_move(env->metrics, EDGE_METRIC_REQUESTS_OPEN, 1);
 	*ret_events = &request_events;
 	exchange_run(x);

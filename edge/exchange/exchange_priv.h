@@ -29,6 +29,10 @@ struct exchange {
 	struct arena *arena;           /* the responder's */
 	struct conn *conn;             /* the client's, as long as the responder */
 	struct client client;
+	const struct edge_peer *guest; /* the edge that has brought it, likewise; NULL: none has */
+	const struct marker
+		*marker;     /* what that one says; in the arena; NULL: nothing to believe */
+	struct carry *carry; /* in the arena; NULL: there was no reason to take it elsewhere */
 	const struct service *service; /* NULL: none was found */
 	const struct route *route;
 	uint32_t pool;                  /* that is asked, by its place in the world */
@@ -62,6 +66,13 @@ struct exchange {
 	uint64_t piped_bytes; /* of the response's */
 };
 
+/* Its service's place in the configuration. */
+static inline size_t exchange_service_at(const struct exchange *x)
+{
+	return (size_t)(x->service->conf - x->world->service_confs);
+}
+/* What routes are chosen by. */
+struct match_request exchange_match_request(const struct exchange *x);
 void exchange_goto(struct exchange *x, enum exchange_state next);
 /* What is known of it by now; borrowed from it. */
 void exchange_facts(const struct exchange *x, struct facts *ret_facts);

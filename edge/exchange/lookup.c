@@ -11,6 +11,7 @@
 #include "core/obj.h"
 #include "edge/cache/packed.h"
 #include "edge/exchange/alter.h"
+#include "edge/exchange/carry.h"
 #include "edge/exchange/choice.h"
 #include "edge/exchange/serve.h"
 #include "edge/exchange/slices.h"
@@ -468,6 +469,8 @@ static enum exchange_step flight_failed(struct exchange *x, enum close_reason re
 {
 	if (lookup_outlives(x))
 		return STEP_WAIT;
+	if (carry_if_failed(x, reason))
+		return lookup_ask_alone(x, LOOKUP_PASS);
 	exchange_fail(x, reason);
 	return STEP_WAIT;
 }

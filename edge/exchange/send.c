@@ -6,12 +6,13 @@
  */
 #include "core/error.h"
 #include "core/obj.h"
+#include "edge/exchange/carry.h"
 #include "edge/exchange/pace.h"
 #include "edge/exchange/send_coded.h"
 
 int exchange_send_head(struct exchange *x, struct http_head *head, bool end)
 {
-	bool may_code = x->route && x->route->conf->compress.set;
+	bool may_code = x->route && x->route->conf->compress.set && (x->own || !carry_is_away(x));
 
 	MUST(!x->begun);
 	int r = may_code ? send_coded_head(x, head, end) : 0;

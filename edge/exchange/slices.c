@@ -6,6 +6,7 @@
  */
 #include "core/error.h"
 #include "core/obj.h"
+#include "edge/exchange/carry.h"
 #include "edge/exchange/serve.h"
 #include "edge/exchange/slices_priv.h"
 
@@ -241,6 +242,10 @@ enum exchange_step slices_step(struct exchange *x)
 	case GOT_PASSED:
 		return slices_pass(x);
 	case GOT_FAILED:
+		if (carry_if_failed(x, slices->reason)) {
+			slices->outcome = LOOKUP_PASS;
+			return slices_pass(x);
+		}
 		exchange_fail(x, slices->reason);
 		return STEP_WAIT;
 	case GOT_WAIT:

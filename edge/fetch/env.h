@@ -39,7 +39,10 @@ struct exchange_pool {
 	struct latencies *latencies; /* owned; NULL: no second origin is asked beside a slow one */
 	const struct var_template *hash_key; /* of edge_vars; NULL: it hashes none */
 	struct origin_set *origins;
+	bool is_of_edges; /* they may decline a request: edge/rescue/havens.h */
 };
+/* These are its origins from now on. Errors: -ENOMEM. */
+int exchange_pool_set(const struct exchange_pool *pool, const struct origin_pool_fact *facts);
 
 struct exchange_world {
 	uint32_t n_refs;
@@ -56,6 +59,7 @@ struct exchange_world {
 	int64_t max_lag_us; /* over it requests are turned away; 0: never */
 	struct exchange_pool *pools;
 	size_t n_pools;
+	struct havens *havens;         /* owned; NULL: this edge has no part in rescue */
 	struct regex_scratch *scratch; /* of this worker; NULL: no route has an expression */
 };
 

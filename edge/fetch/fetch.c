@@ -127,13 +127,24 @@ void fetch_fail(struct fetch *fetch, enum close_reason reason)
 		events->on_failed(subscriber, reason);
 }
 
+static void turn_or_fail(struct fetch *fetch)
+{
+	struct fetch_detour detour;
+
+	if (fetch->events->on_stuck && !fetch->spoken && !fetch->body.lost &&
+	    fetch->events->on_stuck(fetch->subscriber, fetch->reason, !fetch->touched, &detour))
+		fetch_turn(fetch, &detour);
+	else
+		fetch_fail(fetch, fetch->reason);
+}
+
 static void on_task(void *arg)
 {
 	struct fetch *fetch = OBJ_CAST(struct fetch, arg, FETCH_KIND);
 
 	MUST(fetch->subscriber); /* without one we would have ended */
 	if (fetch->state == FETCH_IDLE)
-		fetch_fail(fetch, fetch->reason);
+		turn_or_fail(fetch);
 	else if (fetch->try->requester)
 		fetch_body_pump(fetch);
 }
@@ -164,6 +175,10 @@ static void on_head(void *arg, struct http_head *head, bool end)
 	struct fetch *fetch = try->fetch;
 	unsigned status = end ? grpc_status_meant(head) : head->status;
 
+	if (fetch->pool->is_of_edges && http_head_find(head, HTTP_NAME_MERIDIAN_RESCUE)) {
+		fetch_try_declined(try);
+		return;
+	}
 	answer_note(try, status);
 	if (fetch->pool->retry.repeats && fetch_passes_on(try, status))
 		return;
@@ -273,7 +288,10 @@ int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch)
 	};
 	*ret_fetch = fetch;
 	fetch_body_begin(fetch, setup);
-	fetch_next(fetch);
+	if (setup->detour)
+		fetch_turn(fetch, setup->detour);
+	else
+		fetch_next(fetch);
 	return 0;
 }
 
@@ -371,5 +389,5 @@ bool fetch_is_queued(const struct fetch *fetch)
 
 uint32_t fetch_n_tries(const struct fetch *fetch)
 {
-	return fetch->n_tries;
+	return fetch->n_tries_before + fetch->n_tries;
 }

@@ -32,6 +32,12 @@ enum { FETCH_N_STATES = FETCH_ENDED + 1 };
 const char *fetch_state_name(enum fetch_state state);
 extern const unsigned fetch_may_follow[FETCH_N_STATES]; /* bits: 1 << state */
 
+/* Who is asked instead of those that a fetch was begun for, and what. */
+struct fetch_detour {
+	struct exchange_pool *pool;      /* of the fetch's world */
+	const struct http_head *request; /* as that of fetch_setup, and with the same body */
+};
+
 struct fetch_events {
 	/* 1xx, but for 100, which we ask for in nobody's name. Borrowed for the call. */
 	void (*on_interim)(void *subscriber, const struct http_head *head);
@@ -45,6 +51,10 @@ struct fetch_events {
 	void (*on_trailers)(void *subscriber, const struct http_head *trailers);
 	/* The origin takes request body: at first, and again after fetch_send_body() left some. */
 	void (*on_ready)(void *subscriber);
+	/* Before on_failed, if nothing was handed on and the body can be sent again. `untouched`:
+	 * who was asked last cannot have acted. True: it goes on there. May be NULL. */
+	bool (*on_stuck)(void *subscriber, enum close_reason reason, bool untouched,
+			 struct fetch_detour *ret_detour);
 	/* No response, or none that is whole. The last call. */
 	void (*on_failed)(void *subscriber, enum close_reason reason);
 };
@@ -65,6 +75,7 @@ struct fetch_setup {
 	struct body_buffer *body;
 	bool body_goes_on; /* `body` is its beginning, and fetch_send_body() follows */
 	const struct http_head *trailers;
+	const struct fetch_detour *detour; /* from the start; NULL: none */
 };
 
 /* Begins; one reference is the caller's, for fetch_leave(). Errors: -ENOMEM. */

@@ -17,11 +17,22 @@ void fetch_body_begin(struct fetch *fetch, const struct fetch_setup *setup)
 		*body = (struct fetch_body){ .held = setup->body,
 					     .whole = !setup->body_goes_on,
 					     .trailers = setup->trailers };
-		setup->body->keeps = rules->max_tries > 1;
+		setup->body->keeps = rules->max_tries > 1 || fetch->world->havens;
 		return;
 	}
-	if (!rules->repeats || request->body == HTTP_BODY_NONE ||
-	    (request->has_length && request->body_length > rules->max_body_bytes))
+	if (rules->repeats &&
+	    !(request->has_length && request->body_length > rules->max_body_bytes))
+		fetch_body_hold(fetch);
+}
+
+void fetch_body_hold(struct fetch *fetch)
+{
+	const struct retry_rules *rules = &fetch->pool->retry;
+	struct fetch_body *body = &fetch->body;
+
+	if (body->held)
+		body->held->max_bytes = MAX(body->held->max_bytes, rules->max_body_bytes);
+	if (body->held || body->lost || fetch->request->body == HTTP_BODY_NONE)
 		return;
 	body->held = ARENA_NEW(&fetch->arena, struct body_buffer);
 	if (!body->held)
@@ -41,6 +52,7 @@ void fetch_body_end(struct fetch *fetch)
 
 void fetch_body_again(struct fetch *fetch)
 {
+	fetch->body.sent = false;
 	if (fetch->body.held)
 		body_buffer_rewind(fetch->body.held);
 }
@@ -56,7 +68,7 @@ static int held_send(struct fetch *fetch, bool *ret_dry)
 {
 	const struct requester_ops *ops = fetch->try->requester->ops;
 	struct fetch_body *body = &fetch->body;
-	bool last = false;
+	bool last = body->sent;
 
 	*ret_dry = false;
 	while (!last) {
@@ -71,6 +83,7 @@ static int held_send(struct fetch *fetch, bool *ret_dry)
 			return err_pass(r);
 		if (!chain_empty(chain))
 			return 0; /* until there is room */
+		body->sent = end;
 	}
 	*ret_dry = true;
 	return 0;

@@ -161,6 +161,22 @@ void fetch_next(struct fetch *fetch)
 	fetch_go_on(try, behind ? POOL_ALL_BUSY : fetch_pick(try));
 }
 
+void fetch_turn(struct fetch *fetch, const struct fetch_detour *detour)
+{
+	MUST(fetch->state == FETCH_IDLE && !fetch->body.lost);
+	if (fetch->timer.loop)
+		loop_timer_stop(&fetch->timer);
+	fetch->pool = detour->pool;
+	fetch->request = detour->request;
+	fetch->n_tries_before += fetch->n_tries;
+	fetch->n_tries = 0;
+	fetch->tried.n = 0;
+	fetch->touched = false;
+	fetch_body_again(fetch);
+	fetch_body_hold(fetch);
+	fetch_next(fetch);
+}
+
 /* Another origin takes the place of this one, which has not failed outright. False: there is none,
  * or it may not be. */
 static bool replace(struct fetch_try *try, enum retry_cause cause, unsigned status)
@@ -226,6 +242,8 @@ void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool unto
 	enum retry_cause cause = retry_cause_of(reason, untouched);
 
 	fetch->reason = reason;
+	fetch->touched = !untouched;
+	fetch_body_hold(fetch); /* it may have been asked for, and come between two tries */
 	if (second_chance(try, cause))
 		return;
 	struct fetch_try *other = fetch_other_try(try);
@@ -244,4 +262,13 @@ void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool unto
 		outcome = POOL_ALL_TRIED; /* a pool that is full gets no work twice */
 	}
 	fetch_go_on(try, outcome);
+}
+
+void fetch_try_declined(struct fetch_try *try)
+{
+	struct requester *requester = TAKE(try->requester);
+
+	requester->ops->cancel(requester);
+	try->on_kept = false; /* it is not the connection */
+	fetch_try_failed(try, REASON_RESCUE_DECLINED, true);
 }

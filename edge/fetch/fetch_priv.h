@@ -53,6 +53,7 @@ struct fetch_body {
 		*held; /* what was taken of it, to be sent again; NULL: it passes through */
 	bool own;      /* `held` is in our arena, else the subscriber's */
 	bool whole;    /* its end is in `held` */
+	bool sent;     /* that end, to the origin that is asked now */
 	bool lost;     /* some has passed through: it cannot be sent again */
 	const struct http_head *trailers; /* borrowed; NULL: none */
 };
@@ -82,8 +83,9 @@ struct fetch {
 	struct loop_timer timer; /* TRY: when another origin is to be asked, if none has answered */
 	bool hedges;             /* that one is asked beside the first, and not instead */
 	struct pool_tried tried;
-	uint32_t n_tries;
-	bool spoken; /* an interim response was handed on: no other origin may take over */
+	uint32_t n_tries, n_tries_before; /* in this pool, and in others */
+	bool touched; /* by the last try that failed: its origin may have acted */
+	bool spoken;  /* an interim response was handed on: no other origin may take over */
 	bool tunnel, body_ended, response_ended;
 	bool alone; /* the subscriber has left, and we end by ourselves */
 	struct arena arena;
@@ -118,6 +120,10 @@ void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool unto
 /* A head with this status has come. True: another origin is asked instead, or is being asked, and
  * nobody is to hear of this one. */
 bool fetch_passes_on(struct fetch_try *try, unsigned status);
+/* Its origin is an edge, and has said that it will not serve this. */
+void fetch_try_declined(struct fetch_try *try);
+/* IDLE: as fetch_next(), in another pool. */
+void fetch_turn(struct fetch *fetch, const struct fetch_detour *detour);
 void fetch_on_timer(void *arg); /* of fetch->timer */
 /* IDLE: the subscriber hears at the end of the turn that there is no response. */
 void fetch_fail_later(struct fetch *fetch, enum close_reason reason);
@@ -158,6 +164,8 @@ bool fetch_is_choosy(const struct fetch *fetch);
  */
 
 void fetch_body_begin(struct fetch *fetch, const struct fetch_setup *setup);
+/* What comes from now on is held, as far as the pool allows, if nothing has passed yet. */
+void fetch_body_hold(struct fetch *fetch);
 void fetch_body_end(struct fetch *fetch);
 /* Another origin is to get it from the start. */
 void fetch_body_again(struct fetch *fetch);

@@ -52,6 +52,13 @@ enum retry_cause retry_cause_of(enum close_reason reason, bool untouched)
 	}
 }
 
+bool retry_was_unsent(enum close_reason reason)
+{
+	return reason == REASON_NO_ORIGIN || reason == REASON_ORIGINS_BUSY ||
+	       reason == REASON_QUEUE_TIMEOUT || reason == REASON_BREAKER_OPEN ||
+	       retry_cause_of(reason, false) == RETRY_CONNECT_FAILURE;
+}
+
 /* ---- rules -------------------------------------------------------------------------------------
  */
 

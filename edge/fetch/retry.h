@@ -35,6 +35,8 @@ enum retry_cause {
 bool retry_cause_parse(struct span word, enum retry_cause *ret_cause);
 /* Why a try failed. `untouched`: as response_events.on_failed. */
 enum retry_cause retry_cause_of(enum close_reason reason, bool untouched);
+/* Does a fetch end so only when it has found nobody to send the request to? */
+bool retry_was_unsent(enum close_reason reason);
 
 /* Of a pool. */
 struct retry_rules {

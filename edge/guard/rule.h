@@ -175,6 +175,8 @@ struct guard_visit {
 	int (*ask)(struct guard_visit *visit, const struct guard_question *question);
 	struct body_buffer *body; /* whole; NULL: nobody has wanted it, or there is none */
 	bool body_is_large;       /* it was wanted, but does not fit; no `body` */
+	uint64_t
+		exempt; /* bits: guards that are not asked (further), by their place in the chain */
 
 	/* Said by rules. */
 	struct facts_identity identity;
@@ -189,7 +191,6 @@ struct guard_visit {
 
 	/* For guard.c. */
 	size_t next;
-	uint64_t exempt;
 	bool waits;
 };
 

@@ -133,6 +133,8 @@ static bool passes(struct draft *draft, const struct http_field *field)
 		return kept(draft, &draft->has_port);
 	case HTTP_NAME_X_REAL_IP:
 		return !conf->x_real_ip && trusted;
+	case HTTP_NAME_MERIDIAN_RESCUE:
+		return false;
 	case HTTP_NAME_OTHER:
 		return !is_claim(draft, field->name);
 	default:

@@ -37,7 +37,7 @@ struct arrival {
 	LIST_ENTRY(arrival) link;
 	struct listener *listener;
 	struct conn *conn;        /* owned; NULL: its PROXY header is awaited */
-	struct cert_set *certs;   /* a reference; NULL: plain */
+	struct cert_set *certs;   /* a reference; NULL: plain, or an edge */
 	struct announced *header; /* owned; NULL: none is awaited */
 	bool is_proxied;          /* it had one */
 };
@@ -215,7 +215,7 @@ static void on_open(struct conn *conn, void *arg)
 	struct listener *listener = arrival->listener;
 
 	MUST(listener->kind == LISTENER_KIND && arrival->conn == conn);
-	if (arrival->certs)
+	if (conn_is_tls(conn))
 		metric_add(listener->maker->metrics, EDGE_METRIC_TLS_HANDSHAKES, 1);
 	if (listener->sampler && listener->conf.measured && !arrival->is_proxied &&
 	    !client_is_proxy(listener->conf.measured, conn_from(conn)))
@@ -233,7 +233,7 @@ static void on_failed(struct conn *conn, void *arg)
 	struct listener *listener = arrival->listener;
 
 	MUST(listener->kind == LISTENER_KIND && arrival->conn == conn);
-	if (arrival->certs) {
+	if (conn_is_tls(conn)) {
 		metric_add(listener->maker->metrics, EDGE_METRIC_TLS_FAILURES, 1);
 		edge_metrics_ended(listener->maker->metrics, REASON_CLIENT_TLS);
 		LOG_DEBUG("listener.handshake-failed", kv_str("listener", listener->name),
@@ -287,7 +287,7 @@ static int arrival_open(struct arrival *arrival, int fd, const struct addr *from
 {
 	struct listener *listener = arrival->listener;
 	struct cert_set *certs = listener->conf.certs;
-	struct tls_context *tls = certs ? cert_set_context(certs) : NULL;
+	struct tls_context *tls = certs ? cert_set_context(certs) : listener->conf.edges;
 	int r = conn_accept(listener->maker->loop, fd, from, tls, &arrival_events, arrival,
 			    &arrival->conn);
 
@@ -300,11 +300,11 @@ static int arrival_open(struct arrival *arrival, int fd, const struct addr *from
 		client_leave(count);
 		return err_pass(r);
 	}
-	if (certs) {
+	if (certs)
 		arrival->certs = cert_set_ref(certs);
+	if (tls)
 		conn_set_deadline(arrival->conn, mono_add_ms(loop_now(listener->maker->loop),
 							     listener->conf.handshake_timeout_ms));
-	}
 	return 0;
 }
 

@@ -20,7 +20,8 @@ struct listener;
 enum listener_http { LISTENER_HTTP_BOTH, LISTENER_HTTP1, LISTENER_HTTP2 };
 
 struct listener_conf {
-	struct cert_set *certs; /* NULL: plain; a reference is taken */
+	struct cert_set *certs;    /* NULL: plain; a reference is taken */
+	struct tls_context *edges; /* instead: it is for other edges; borrowed as `proxies` */
 	struct h1_server_limits http1;
 	struct h2_limits http2;
 	/* Without TLS; with it `certs` decide, by the ALPN that they offer. */

@@ -22,7 +22,8 @@ static const struct {
 } formats[] = {
 	[ACCESS_LOG_COMBINED] = { COMBINED_LINE, "", "" },
 	[ACCESS_LOG_TEXT] = { COMBINED_LINE
-			      " host=\"$host\" service=$service guard=$guard pool=$pool "
+			      " host=\"$host\" rescue=$rescue service=$service guard=$guard "
+			      "pool=$pool "
 			      "origin=$origin "
 			      "tries=$tries ms=$duration_ms first_byte_ms=$first_byte_ms "
 			      "received=$request_body_bytes reason=$reason",
@@ -34,7 +35,7 @@ static const struct {
 			      "\"response_body_bytes\":$response_body_bytes,\"request_body_bytes\":"
 			      "$request_body_bytes,\"duration_ms\":$duration_ms,\"first_byte_ms\":"
 			      "$first_byte_ms,\"service\":\"$service\",\"guard\":\"$guard\","
-			      "\"pool\":\"$pool\","
+			      "\"pool\":\"$pool\",\"rescue\":\"$rescue\","
 			      "\"origin\":"
 			      "\"$origin\",\"tries\":$tries,\"reason\":\"$reason\",\"referer\":"
 			      "\"$header_referer\",\"user_agent\":\"$header_user_agent\",\"tls\":"

@@ -68,5 +68,7 @@ struct facts {
 	const struct facts_captures *captures; /* NULL: none */
 	struct facts_maps *maps;               /* NULL: none */
 	const struct facts_identity *identity; /* NULL: nobody was asked who it is */
+	/* "from" and an edge, or why it was taken elsewhere and to which region; NULL: neither. */
+	const char *rescue, *rescue_with;
 	const char *guard; /* GUARD/RULE that refused it, or would have; NULL: none */
 };

@@ -438,6 +438,18 @@ static struct span get_guard(void *subject, struct span rest, struct arena *aren
 	return text_of(((const struct facts *)subject)->guard);
 }
 
+static struct span get_rescue(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return facts->rescue ? foreign(facts,
+				       text_of(arena_printf(arena, "%s:%s", facts->rescue,
+							    facts->rescue_with)),
+				       arena)
+			     : SPAN_NONE;
+}
+
 static struct span get_region(void *subject, struct span rest, struct arena *arena)
 {
 	(void)rest;
@@ -644,6 +656,7 @@ const struct var_def edge_vars[] = {
 	{ "origin",               get_origin,          "the address of the origin that was asked last" },
 	{ "cache_status",         get_cache_status,    "of what use the cache was: `hit`, `stale`, `revalidated`, `miss`, `collapsed`, `pass`, `bypass`; `-`: none was asked" },
 	{ "tries",                get_tries,           "how many origins were tried" },
+	{ "rescue",               get_rescue,          "`no-origin:REGION`, `drained:REGION`, `excess:REGION`: why it was taken to another edge, and where; `from:EDGE`: who has brought it; empty: neither" },
 	{ "log_weight",           get_log_weight,      "in a log that is sampled: for how many requests the line stands" },
 	{ "reason",               get_reason,          "why the exchange ended: done, client-gone, …" },
 	{ "guard",                get_guard,           "GUARD/RULE: what has refused the request, or would have but for its `dry_run`" },

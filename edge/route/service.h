@@ -34,6 +34,7 @@ struct service_conf {
 	struct service_capacity {
 		uint32_t requests_per_second; /* 0: no limit but the edge's */
 	} capacity;
+	bool rescue; /* its requests go to other edges, and come from them */
 	struct fields_conf request_headers, response_headers; /* before its routes' */
 	struct polish_conf polish;                            /* where a route does not say it */
 	struct error_page_conf *error_pages;

@@ -246,3 +246,25 @@ def test_retries_of_an_origin_are_limited(site):
         until(lambda: site.green.requests("/retries/stall"), "one retry is in hand")
         assert site.get("/retries/two").status == 502
     assert site.metric("meridian_edge_breaker_retries_total") == 1
+
+
+def test_a_body_that_comes_between_two_tries_is_not_lost(tmp_path):
+    """It was asked for when the first origin had the head, and comes while the second does not accept."""
+    red, deaf, edge = Origin("red"), Deaf(), OneEdge(tmp_path)
+    red.answers["/late"] = lambda seen, peer: red.stop()
+    edge.program.config["pools"][0] = {
+        "name": "app", "balance": "first_available", "retries": 2, "connect_timeout": "1s",
+        "origins": [{"address": origin.address} for origin in (red, deaf, edge.origin)]}
+    edge.program.write_config()
+    try:
+        with edge.start().client() as peer:
+            peer.sock.sendall(b"GET /kept HTTP/1.1\r\n" + HOST + b"\r\n")
+            peer.until(b"path=/kept\n")
+            peer.sock.sendall(b"POST /late HTTP/1.1\r\n" + HOST + b"Content-Length: 4\r\nConnection: close\r\n\r\n")
+            until(lambda: edge.program.says("origin.connect"), "the first is given up")
+            peer.sock.sendall(b"late")
+            assert rest(peer).startswith(b"HTTP/1.1 200 ")
+        assert edge.origin.requests("/late")[0].body == b"late"
+    finally:
+        edge.stop()
+        deaf.close()

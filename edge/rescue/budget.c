@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * budget: buckets of core/limit_rate.h that hold a second's worth, each one atomic number.
+ */
+#include "edge/rescue/budget.h"
+
+#include "core/error.h"
+#include "core/limit_rate.h"
+#include "core/obj.h"
+
+struct account {
+	_Atomic uint32_t excess, room_rps;
+	_Atomic int64_t taken_ns, sent_ns[RESCUE_MAX_TARGETS];
+};
+
+struct budget {
+	_Atomic uint32_t share;
+	struct account edge, services[];
+};
+
+int budget_new(size_t n_services, struct budget **ret_budget)
+{
+	struct budget *budget = calloc(1, sizeof(*budget) + n_services * sizeof(struct account));
+
+	if (!budget)
+		return err_new(-ENOMEM);
+	budget->share = BUDGET_WHOLE;
+	budget->edge.room_rps = RESCUE_ANY_RPS;
+	for (size_t i = 0; i < n_services; i++)
+		budget->services[i].room_rps = RESCUE_ANY_RPS;
+	*ret_budget = budget;
+	return 0;
+}
+
+void budget_free(struct budget *budget)
+{
+	free(budget);
+}
+
+static void account_set(struct account *account, struct budget_load load)
+{
+	bool is_over = load.capacity_rps && load.load_rps > load.capacity_rps;
+	uint64_t over_rps = load.load_rps - load.capacity_rps;
+
+	account->excess = is_over ? (uint32_t)(over_rps * BUDGET_WHOLE / load.load_rps) : 0;
+	if (is_over || load.is_full)
+		account->room_rps = 0;
+	else
+		account->room_rps =
+			load.capacity_rps ? load.capacity_rps - load.load_rps : RESCUE_ANY_RPS;
+}
+
+void budget_set_edge(struct budget *budget, struct budget_load load, uint32_t share)
+{
+	MUST(share > 0 && share <= BUDGET_WHOLE);
+	budget->share = share;
+	account_set(&budget->edge, load);
+}
+
+void budget_set_service(struct budget *budget, size_t service, struct budget_load load)
+{
+	account_set(&budget->services[service], load);
+}
+
+uint32_t budget_excess(const struct budget *budget, size_t service)
+{
+	uint32_t of_edge = atomic_load_explicit(&budget->edge.excess, memory_order_relaxed);
+	uint32_t own =
+		atomic_load_explicit(&budget->services[service].excess, memory_order_relaxed);
+
+	return MAX(of_edge, own);
+}
+
+static bool token_take(_Atomic int64_t *full_at_ns, uint32_t rps, uint32_t share, mono_t now)
+{
+	int64_t per_1000_s = (int64_t)rps * share;
+
+	if (rps == 0 || rps == RESCUE_ANY_RPS)
+		return rps != 0;
+	const struct limit_rate rate = { BUDGET_WHOLE * MS_PER_S * NS_PER_MS / per_1000_s,
+					 (uint32_t)(per_1000_s / BUDGET_WHOLE) };
+	int64_t before = *full_at_ns, after;
+	do {
+		after = before;
+		if (!limit_rate_take(&rate, now, &after).passes)
+			return false;
+	} while (!atomic_compare_exchange_weak(full_at_ns, &before, after));
+	return true;
+}
+
+bool budget_send(struct budget *budget, size_t service, const struct rescue_row *row, size_t i,
+		 mono_t now)
+{
+	MUST(i < row->n_targets);
+	return token_take(&budget->services[service].sent_ns[i], row->targets[i].room_rps,
+			  budget->share, now);
+}
+
+bool budget_take(struct budget *budget, size_t service, mono_t now)
+{
+	struct account *own = &budget->services[service], *edge = &budget->edge;
+
+	return token_take(&own->taken_ns, own->room_rps, BUDGET_WHOLE, now) &&
+	       token_take(&edge->taken_ns, edge->room_rps, BUDGET_WHOLE, now);
+}

@@ -1,0 +1,302 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a rescued request looks like at both ends, and who may bring one. The tests share a cluster in which
+the origins of /far are dead in eu-west, those of /farthest in us-east, too, and those of /nowhere everywhere."""
+import base64
+import gzip
+import json
+import os
+import socket
+import subprocess
+import time
+
+import pytest
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+from clients import curl
+from cluster import WWW, ZONE_NAME, Cluster
+from grpc_play import Server, install
+from h2_wire import H2
+from load import reach
+from origin import Peer, plain
+from pki import Pki
+from ports import free_port
+from program import Program, run_tool
+from rescue_site import AP, EU, US, Rescuing, marker, papers
+from wait import until
+from websocket_key import KEY, accept_for
+
+DEAD_IN = {"far": ["eu-west"], "farthest": ["eu-west", "us-east"], "nowhere": ["eu-west", "us-east", "ap-southeast"]}
+ALICE = "Basic " + base64.b64encode(b"alice:secret").decode()
+FACTS = "$client_address $scheme $version $server_address $tls_version $tls_server_name $tls_client_subject"
+
+
+def route(prefix: str, pool: str = "far", **more) -> dict:
+    return {"path": {"prefix": prefix}, "proxy": {"pool": pool}} | more
+
+
+def configure(cluster: Rescuing, edge: Program, dead: str, users: str) -> None:
+    config, region = edge.config, edge.config["node"]["region"]
+    alive = config["pools"][0]["origins"][0]["address"]
+    config["pools"] += [{"name": name, "origins": [{"address": dead if region in regions else alive}]}
+                        for name, regions in DEAD_IN.items()]
+    config["pools"].append({"name": "grpc", "protocol": "http2", "origins": [{"address": dead}]})
+    config["listeners"][1]["tls"]["client_certificate"] = {"ca": str(cluster.pki.ca), "verify": "optional"}
+    config["stores"] = [{"name": "main", "memory": "16MiB"}]
+    config["access_log"] = {"file": "access.log", "template": "$path $status $client_address $rescue"}
+    config["forwarded"] = {"client_certificate": True}
+    (edge.folder / "users").write_text(users)
+    config["guards"] = [{"name": "staff", "basic": {"users": "users", "forward": False}},
+                        {"name": "embargo", "access": [{"name": "one", "action": "deny", "clients": ["127.0.0.77"]}]}]
+    config["services"][0]["routes"] += [route(f"/{name}/", name) for name in DEAD_IN] + [
+        route("/meridian.Play/", "grpc"),
+        route("/facts", request_headers={"set": {"X-Facts": FACTS}}),
+        route("/once/", rewrite={"prefix": "/once/more/"}, compress={"codings": ["gzip"]}, mirror={"pool": "app"},
+              request_headers={"add": {"X-By": "$node"}}, response_headers={"add": {"X-By": "$node"}}),
+        route("/staff", guards=["staff"] + ["embargo"] * (region == "us-east"),
+              request_headers={"set": {"X-User": "$user"}}),
+        route("/stored", cache={"store": "main"}),
+        route("/sliced", cache={"store": "main", "slice": "64KiB"}),
+        route("/held", proxy={"pool": "farthest", "buffer_request": "1MiB"})]
+    config["services"].append({"name": "home", "hosts": [f"home.{ZONE_NAME}"], "rescue": region == "ap-southeast",
+                               "routes": [route("/")]})
+
+
+@pytest.fixture(scope="module")
+def started(tmp_path_factory):
+    cluster = Rescuing(tmp_path_factory.mktemp("rescue"), {"eu-west": 2, "us-east": 1, "ap-southeast": 1})
+    cluster.pki = Pki(cluster.folder / "pki")
+    cluster.far, cluster.farthest = cluster.origins["us-east-origin-1"], cluster.origins["ap-southeast-origin-1"]
+    dead, users = f"127.0.0.1:{free_port()}", "alice:" + cluster.pki.openssl("passwd", "-apr1", "secret")
+    for edge in cluster.edges.values():
+        configure(cluster, edge, dead, users)
+    cluster.gtms["gtm-1"].config["dns"]["zones"][0]["steer"].append({"name": f"home.{ZONE_NAME}", "service": "home"})
+    try:
+        yield cluster.start()
+        for name in (EU, US):
+            assert cluster.edges[name].stop() == 0, cluster.edges[name].log()[-4000:]
+    finally:
+        cluster.stop()
+
+
+@pytest.fixture
+def cluster(started):
+    return started.knows(EU, "us-east", "ap-southeast")
+
+
+def logs(cluster: Cluster, edge: str, line: str) -> None:
+    until(lambda: line in (cluster.edges[edge].folder / "access.log").read_text().splitlines(), f"{edge}: {line}")
+
+
+# -- what is carried -----------------------------------------------------------------------------------
+
+@pytest.mark.parametrize("version", ["1.1", "2"])
+def test_origin_and_logs_see_the_real_client(cluster, version):
+    alice = cluster.pki.issue("alice")
+    answer = curl(f"https://{WWW}/facts", "--connect-to", f"::{cluster.https(EU)}", "--cacert", cluster.authority.ca,
+                  "--interface", "127.0.0.9", f"--http{version}", "--tls-max", "1.2", "--cert", alice["certificate"],
+                  "--key", alice["key"], "-H", "X-Forwarded-For: 10.9.9.9", "-H", "X-Large: " + "x" * 15500)
+    assert answer.status == 200, answer
+    seen = cluster.far.requests("/facts")[-1]
+    assert seen.header("X-Facts") == f"127.0.0.9 https HTTP/{version} {cluster.https(EU)} TLSv1.2 {WWW} CN=alice"
+    assert [seen.all(name) for name in ("X-Forwarded-For", "X-SSL-Client-Subject", "Meridian-Rescue")] == \
+        [["127.0.0.9"], ["CN=alice"], []]
+    logs(cluster, EU, "/facts 200 127.0.0.9 no-origin:us-east")
+    logs(cluster, US, "/facts 200 127.0.0.9 from:eu-west-1")
+
+
+def test_what_a_route_does_is_done_once(cluster):
+    cluster.far.answers["/once/more/x"] = plain("text " * 1000, Content_Type="text/plain")
+    answer = cluster.ask("/once/x", Accept_Encoding="gzip")
+    assert gzip.decompress(answer.body) == b"text " * 1000
+    assert answer.headers.get_all("X-By") == [US] and len(answer.headers.get_all("Via")) == 1
+    until(lambda: cluster.origins["eu-west-origin-1"].requests("/once/more/x"), "it is mirrored where it has come")
+    [seen] = cluster.far.requests("/once/more/x")
+    assert seen.all("X-By") == [US] and seen.all("X-Forwarded-Proto") == ["http"]
+
+
+def test_each_guard_of_both_edges_is_asked_once(cluster):
+    assert cluster.served_by("/staff") == 401
+    assert cluster.served_by("/staff", Authorization=ALICE) == "us-east"
+    seen = cluster.far.requests("/staff")[-1]
+    assert (seen.header("X-User"), seen.header("Authorization")) == ("alice", None)
+    assert curl(f"http://{cluster.http(EU)}/staff", "-H", f"Host: {WWW}", "-u", "alice:secret", "--interface",
+                "127.0.0.77").status == 403
+
+
+@pytest.mark.parametrize("path", ["/stored", "/sliced"])
+def test_only_who_serves_stores(cluster, path):
+    cluster.far.answers[path] = plain("kept", Cache_Control="max-age=1000")
+    before = cluster.counted(EU, "no_origin")
+    assert [cluster.ask(path).body for _ in range(3)] == [b"kept"] * 3
+    until(lambda: cluster.counted(EU, "no_origin") >= before + 3, "each has travelled")
+    assert len(cluster.far.requests(path)) == 1 and cluster.status(EU)["stores"][0]["objects"] == 0
+
+
+def test_both_bodies_are_streamed(cluster):
+    def echo(seen, peer):
+        peer.sock.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n")
+        for _ in range(3):
+            peer.sock.sendall(peer.exactly(1))
+    cluster.far.answers["/far/echo"] = echo
+    with socket.create_connection(reach(cluster.http(EU)), 30) as sock:
+        peer = Peer(sock)
+        sock.sendall(f"POST /far/echo HTTP/1.1\r\nHost: {WWW}\r\nContent-Length: 3\r\n\r\n".encode())
+        for byte in (b"\1", b"\2", b"\3"):
+            sock.sendall(byte)
+            peer.until(byte)
+
+
+def test_a_websocket_is_carried(cluster):
+    def tunnel(seen, peer):
+        peer.sock.sendall(b"HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: " +
+                          accept_for(seen.header("Sec-WebSocket-Key").encode()) + b"\r\n\r\n")
+        while True:
+            peer.sock.sendall(peer.exactly(4).upper())
+    cluster.farthest.answers["/farthest/ws"] = tunnel
+    with socket.create_connection(reach(cluster.http(EU)), 30) as sock:
+        peer = Peer(sock)
+        sock.sendall(f"GET /farthest/ws HTTP/1.1\r\nHost: {WWW}\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"
+                     f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {KEY.decode()}\r\n\r\n".encode())
+        assert accept_for(KEY) in peer.until(b"\r\n\r\n")
+        sock.sendall(b"ping")
+        assert peer.exactly(4) == b"PING"
+        sock.shutdown(socket.SHUT_WR)
+        assert sock.recv(1) == b""
+    with H2(cluster.http(EU)) as h2:
+        stream = h2.ask("/farthest/ws", "CONNECT", (":protocol", "websocket"), end=False)
+        h2.until(lambda: h2.streams[stream].status == 200)
+        h2.data(stream, b"pong", end=True)
+        assert h2.result(stream).body == b"PONG"
+
+
+def test_grpc_is_carried(cluster):
+    def call(case: str) -> dict:
+        return json.loads(subprocess.run(["node", play, "ask", cluster.http(EU), WWW, "-", case], timeout=60,
+                                         capture_output=True, stdin=subprocess.DEVNULL).stdout)
+    play = install()
+    server = Server(play, "serve")
+    try:
+        cluster.edges[AP].config["pools"][-1]["origins"] = [{"address": server.address}]
+        cluster.reload(AP)
+        assert call("unary")["trailers"]["x-trailer"] == "at the end"
+        assert call("both_stream")["count"] == 200
+        assert call("many") == {"good": 300}
+    finally:
+        server.stop()
+
+
+@pytest.mark.parametrize("path,size,chunked", [("/farthest/up", 10, False), ("/farthest/up", 5_000_000, False),
+                                               ("/farthest/up", 2_000_000, True), ("/held", 300_000, True)])
+def test_what_one_region_declines_the_next_gets_whole(cluster, path, size, chunked):
+    body = os.urandom(size)
+    assert cluster.served_by(path, body=iter([body]) if chunked else body) == "ap-southeast"
+    assert cluster.farthest.requests(path)[-1].body == body
+
+
+def test_connections_are_kept_and_outlive_clients_who_give_up(cluster):
+    cluster.far.answers["/far/slow"] = lambda seen, peer: peer.exactly(1)
+    before = cluster.metric(US, "meridian_edge_tls_handshakes_total")
+    for turn in range(1, 7):
+        with H2(cluster.http(EU)) as h2:
+            for _ in range(90):
+                h2.ask("/far/slow")
+            until(lambda: len(cluster.far.requests("/far/slow")) == 90 * turn, "all have arrived")
+        until(lambda: cluster.metric(US, "meridian_edge_requests_open") == 0, "all are given up there, too")
+    assert cluster.metric(US, "meridian_edge_tls_handshakes_total") <= before + 2
+
+
+def test_a_drained_edge_turns_to_its_own_region_and_a_probe_sees_it_as_it_is(cluster):
+    cluster.ctl(EU, "drain", "on")
+    try:
+        until(lambda: cluster.served_by("/here") == "eu-west" and cluster.counted(EU, "drained"), "it passes them on")
+        logs(cluster, "eu-west-2", "/here 200 127.0.0.1 from:eu-west-1")
+        assert cluster.served_by("/far/x") == "us-east"
+        assert cluster.served_by("/far/x", Meridian_Probe="1") == 502
+        assert "rescued elsewhere: " in cluster.ctl(EU, "status")
+    finally:
+        cluster.ctl(EU, "drain", "off")
+
+
+# -- what is not ---------------------------------------------------------------------------------------
+
+def test_a_request_makes_one_hop_and_then_has_the_error_that_it_would_have_had(cluster):
+    cluster.knows(US, "eu-west", "ap-southeast")
+    answer = cluster.ask("/nowhere/x")
+    assert (answer.status, answer.headers["Meridian-Rescue"]) == (502, None)
+    for edge in (US, AP):
+        logs(cluster, edge, "/nowhere/x 502 127.0.0.1 from:eu-west-1")
+    assert [cluster.counted(EU, "declined"), cluster.counted(US, "missed"), cluster.counted(US, "no_origin")] == [0] * 3
+
+
+def test_a_service_may_keep_its_requests_and_take_none(cluster):
+    assert cluster.served_by("/x", Host=f"home.{ZONE_NAME}") == 502
+    cluster.edges[EU].config["services"][1]["rescue"] = True
+    cluster.reload(EU)
+    until(lambda: cluster.served_by("/x", Host=f"home.{ZONE_NAME}") == "ap-southeast", "it goes past us-east")
+
+
+def test_what_an_origin_may_have_done_is_not_done_again(cluster):
+    def die(seen, peer):
+        peer.body(seen.headers)
+        raise EOFError
+    cluster.origins["eu-west-origin-1"].answers["/pay"] = cluster.far.answers["/far/pay"] = die
+    cluster.far.answers["/far/lie"] = plain("", "503 No", Meridian_Rescue="no-origin")
+    assert [cluster.served_by(path, body=b"1") for path in ("/pay", "/far/pay", "/far/lie")] == [502, 502, 503]
+    assert not (cluster.far.requests("/pay") or cluster.farthest.requests("/far/pay") or
+                cluster.farthest.requests("/far/lie"))
+
+
+# -- who is believed -----------------------------------------------------------------------------------
+
+@pytest.mark.parametrize("edge", [EU, US])
+def test_a_clients_marker_is_worth_nothing(cluster, edge):
+    _, forged = marker(guards="staff\0")
+    assert cluster.served_by("/staff", edge, Meridian_Rescue=forged) == 401
+    assert cluster.served_by("/far/forged", edge, Meridian_Rescue=forged) == "us-east"
+    seen = cluster.far.requests("/far/forged")[-1]
+    assert (seen.all("X-Forwarded-For"), seen.all("Meridian-Rescue")) == (["127.0.0.1"], [])
+
+
+def test_nobody_but_an_edge_of_this_cluster_gets_in(cluster, tmp_path):
+    expired = cluster.admit("expired", "eu-west", "edge")
+    cluster.ends_at(expired, 1000)
+    for tls in (None, papers(None), papers(cluster.folder / "gtm-1/identity"), papers(expired),
+                papers(Cluster(tmp_path).admit("stranger", "eu-west", "edge")),
+                papers(cluster.folder / EU / "identity", Ed25519PrivateKey.generate())):
+        before = cluster.metric(US, "meridian_edge_tls_handshake_failures_total")
+        with pytest.raises((OSError, AssertionError)), H2(cluster.door(US), tls) as h2:
+            h2.get("/intruder", "GET", marker())
+        until(lambda: cluster.metric(US, "meridian_edge_tls_handshake_failures_total") > before, "it is counted")
+    assert not cluster.far.requests("/intruder")
+
+
+def test_an_edge_is_believed_with_one_marker_and_until_it_is_evicted(cluster):
+    with H2(cluster.door(US), papers(cluster.admit("thief", "eu-west", "edge"))) as h2:
+        assert h2.get("/brought", "GET", marker()).status == 200
+        assert cluster.far.requests("/brought")[0].header("X-Forwarded-For") == "203.0.113.66"
+        for said in ([], [marker(), marker()], [marker("nobody")]):
+            assert h2.get("/brought", "GET", *said).status == 403
+        assert h2.get("/brought", "GET", marker(service="other")).status == 503
+        assert h2.get("/staff", "GET", marker()).status == 401
+        cluster.ctl("gtm-1", "cluster", "evict", cluster.keys, cluster.id_of("thief"))
+        until(lambda: h2.get("/brought", "GET", marker()).status == 403, "its connection is of no more use")
+
+
+def test_a_connection_does_not_outlive_its_certificate(cluster):
+    def in_time() -> H2 | None:
+        cluster.ends_at(identity, int(time.time()) + 1)
+        h2 = H2(cluster.door(US), papers(identity))
+        return h2 if h2.get("/", "GET", marker()).status == 200 else None
+    identity = cluster.admit("brief", "eu-west", "edge")
+    with until(in_time, "it is let in") as h2:
+        until(lambda: h2.get("/", "GET", marker()).status == 403, "it has ended")
+
+
+def test_a_listener_that_cannot_be_one_for_edges_is_refused(cluster, tmp_path):
+    config = {"node": {"name": "a", "region": "b"}, "listeners": [
+        {"name": "one", "address": "unix:/run/x", "rescue": True},
+        {"name": "two", "address": "127.0.0.1:2", "rescue": True, "http": "http1"},
+        {"name": "three", "address": "127.0.0.1:3", "advertise": "192.0.2.1:3"}]}
+    said = run_tool("meridian-edge", "--check", Program("wrong", "meridian-edge", config, tmp_path).path, status=78)
+    for words in ("a section `cluster`", "an IP address and a port", "one at most", "no `tls`", "`rescue: true`"):
+        assert words in said

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * fuzz: what another edge says of a client: what is understood can be said again, and breaks no
+ * head.
+ */
+#include "core/net/crypto.h"
+#include "edge/rescue/marker.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	enum { MAX_BYTES = 4096 };
+	char text[CRYPTO_BASE64_BYTES(MAX_BYTES)];
+	struct marker marker, again;
+	struct arena arena;
+
+	arena_init(&arena, 1 << 20);
+	(void)marker_read(span_of(data, size), &arena, &marker);
+	crypto_base64(span_first(span_of(data, size), MAX_BYTES), text);
+	if (marker_read(span_str(text), &arena, &marker)) {
+		MUST(marker_read(marker_write(&marker, &arena), &arena, &again));
+		MUST(span_eq(marker.guards, again.guards));
+		MUST(span_find(marker.client.id, '\n') == marker.client.id.len);
+	}
+	arena_fini(&arena);
+	return 0;
+}
