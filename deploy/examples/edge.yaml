@@ -18,6 +18,7 @@ listeners:
   - name: https
     address: "[::]:443"
     tls: {certificates: [{certificate: api.crt, key: api.key}]}
+  - {name: rescue, address: "192.0.2.5:7947", rescue: true}   # for other edges: docs/rescue.md
 pools:
   - name: app
     origins:
