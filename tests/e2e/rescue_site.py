@@ -5,7 +5,9 @@ import datetime
 import http.client
 import pathlib
 import signal
+import socket
 import ssl
+import sys
 
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
@@ -34,6 +36,12 @@ class Rescuing(Cluster):
 
     def door(self, edge: str) -> str:
         return f"{self.address[edge]}:{self.port}"
+
+    def connected_to(self, edge: str) -> set[str]:
+        """The other ends of the connections at its door."""
+        door = f"{int.from_bytes(socket.inet_aton(self.address[edge]), sys.byteorder):08X}:{self.port:04X}"
+        rows = map(str.split, pathlib.Path("/proc/net/tcp").read_text().splitlines())
+        return {row[2] for row in rows if (row[1], row[3]) == (door, "01")}
 
     def start(self) -> "Rescuing":
         for program in self.programs:

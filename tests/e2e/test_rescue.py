@@ -195,14 +195,15 @@ def test_what_one_region_declines_the_next_gets_whole(cluster, path, size, chunk
 
 def test_connections_are_kept_and_outlive_clients_who_give_up(cluster):
     cluster.far.answers["/far/slow"] = lambda seen, peer: peer.exactly(1)
-    before = cluster.metric(US, "meridian_edge_tls_handshakes_total")
+    askers = set()
     for turn in range(1, 7):
         with H2(cluster.http(EU)) as h2:
             for _ in range(90):
                 h2.ask("/far/slow")
             until(lambda: len(cluster.far.requests("/far/slow")) == 90 * turn, "all have arrived")
+            askers |= cluster.connected_to(US)
         until(lambda: cluster.metric(US, "meridian_edge_requests_open") == 0, "all are given up there, too")
-    assert cluster.metric(US, "meridian_edge_tls_handshakes_total") <= before + 2
+    assert 1 <= len(askers) <= cluster.edges[EU].config["workers"]
 
 
 def test_a_drained_edge_turns_to_its_own_region_and_a_probe_sees_it_as_it_is(cluster):

@@ -117,7 +117,7 @@ def test_a_drained_region_tells_no_impostor_and_serves_when_nobody_else_does(clu
         threading.Thread(target=pose, daemon=True).start()
         cluster.edges[US].config["listeners"][-1]["advertise"] = "127.0.0.1:%d" % door.getsockname()[1]
         cluster.start().knows(EU, "us-east", "ap-southeast")
-        cluster.ctl(EU, "drain", "on")
+        cluster.ctl("gtm-1", "override", "eu-west", "drain", "--ramp", "0s")
         until(lambda: cluster.served_by("/x") == "ap-southeast", "it is carried past him")
         cluster.edges[AP].config["services"][0]["rescue"] = False
         cluster.reload(AP)
