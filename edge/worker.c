@@ -183,6 +183,7 @@ static void listener_conf_for_edges(struct tls_context *tls, struct listener_con
 
 	MUST(tls);
 	conf->edges = tls;
+	conf->measured = NULL;
 	conf->max_client_conns = 0;
 	http2->max_streams = MAX_STREAMS;
 	http2->window_bytes = h2_limits_usual.window_bytes;
