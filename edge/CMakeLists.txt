@@ -272,6 +272,8 @@ target_sources(edge-lib PRIVATE
 	listen/sampler.c
 	match/match.c
 	match/regex.c
+	net/outlet.c
+	net/proxy_protocol.c
 	origin/origin.c
 	origin/origin_conn.c
 	origin/origin_edits.c

@@ -114,7 +114,7 @@ static uint8_t decayed(const struct entry *entry, int32_t now_s, uint8_t count)
 {
 	int32_t n = periods(entry, now_s, HALF_LIFE_S);
 
-	return n < 8 ? (uint8_t)(count >> n) : 0;
+	return (uint8_t)(n < 8 ? count >> n : 0);
 }
 
 static void grow_older(struct entry *entry, int32_t now_s)

@@ -2,8 +2,8 @@
  *
  * door: where protobuf comes in and goes out. A door unpacks one message at a time into memory that
  * is capped and given back at once, so that a stranger's packet costs a bounded amount; whoever
- * wants to keep something copies it out. Generated types never pass beyond cluster/wire and
- * cluster/identity. One thread at a time.
+ * wants to keep something copies it out. Generated types never leave the file that packs and
+ * unpacks them. One thread at a time.
  */
 #pragma once
 

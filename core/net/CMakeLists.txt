@@ -7,10 +7,8 @@ target_sources(core PRIVATE
 	crypto.c
 	fetch.c
 	geo_db.c
-	outlet.c
 	prefix_set.c
 	prefix_tree.c
-	proxy_protocol.c
 	resolver.c
 	sock.c
 	sock_holder.c

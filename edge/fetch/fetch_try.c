@@ -4,8 +4,8 @@
  */
 #include "core/error.h"
 #include "core/log.h"
-#include "core/net/proxy_protocol.h"
 #include "edge/fetch/fetch_priv.h"
+#include "edge/net/proxy_protocol.h"
 #include "edge/report/edge_metrics.h"
 
 /* ---- states ------------------------------------------------------------------------------------

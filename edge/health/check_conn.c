@@ -7,9 +7,9 @@
 
 #include "core/error.h"
 #include "core/net/conn.h"
-#include "core/net/proxy_protocol.h"
 #include "core/obj.h"
 #include "edge/health/check_priv.h"
+#include "edge/net/proxy_protocol.h"
 
 #define CHECK_CONN_KIND OBJ_KIND('c', 'k', 'c', 'n')
 

@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "core/net/outlet.h"
 #include "edge/http/message.h"
+#include "edge/net/outlet.h"
 
 enum { H1_OUT_CHUNK_LINE = 20 }; /* 16 digits, CRLF */
 

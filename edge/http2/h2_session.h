@@ -14,12 +14,12 @@
 #include <bsd/sys/queue.h>
 
 #include "core/metrics.h"
-#include "core/net/outlet.h"
 #include "edge/http/progress.h"
 #include "edge/http2/h2_budget.h"
 #include "edge/http2/h2_decode.h"
 #include "edge/http2/h2_frame.h"
 #include "edge/http2/h2_priority.h"
+#include "edge/net/outlet.h"
 #include "edge/report/reasons.h"
 
 enum { H2_MAX_STREAMS = 256, H2_RESET_RING = 64 };

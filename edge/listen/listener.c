@@ -13,8 +13,8 @@
 
 #include "core/error.h"
 #include "core/log.h"
-#include "core/net/proxy_protocol.h"
 #include "core/obj.h"
+#include "edge/net/proxy_protocol.h"
 #include "edge/report/edge_metrics.h"
 
 enum {

@@ -8,8 +8,8 @@
 
 #include "core/error.h"
 #include "core/log.h"
-#include "core/net/proxy_protocol.h"
 #include "core/obj.h"
+#include "edge/net/proxy_protocol.h"
 #include "edge/report/edge_metrics.h"
 
 static const struct conn_events connect_events;

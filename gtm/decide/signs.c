@@ -110,7 +110,7 @@ struct seen { /* of one service */
 
 struct eye {
 	const struct steer_conf *conf;
-	uint8_t own_region;         /* an edge's word on that is no sight from outside */
+	uint8_t own_region; /* an edge's word on that is no sight from outside */
 	bool is_ours;
 	region_set looked, reached; /* for any service */
 	struct seen *seen;
@@ -137,7 +137,8 @@ static bool is_blind(const struct eye *eye, region_set region)
 {
 	int n_others = __builtin_popcountll(eye->looked & ~region);
 
-	return (n_others > 1 || eye->is_ours) && 2 * __builtin_popcountll(eye->reached & ~region) < n_others;
+	return (n_others > 1 || eye->is_ours) &&
+	       2 * __builtin_popcountll(eye->reached & ~region) < n_others;
 }
 
 static void count(const struct eye *eye, const struct seen *seen, uint64_t place,

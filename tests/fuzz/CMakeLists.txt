@@ -2,7 +2,7 @@
 meridian_fuzz_target(addr core)
 meridian_fuzz_target(conf core)
 meridian_fuzz_target(registry edge-lib)
-meridian_fuzz_target(proxy_protocol core)
+meridian_fuzz_target(proxy_protocol edge-lib)
 meridian_fuzz_target(json core)
 meridian_fuzz_target(srv core)
 meridian_fuzz_target(var core)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests of core/net/proxy_protocol.
+ * Tests of edge/net/proxy_protocol.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "core/net/proxy_protocol.h"
 #include "core/obj.h"
+#include "edge/net/proxy_protocol.h"
 
 #define V2_SIGNATURE "\r\n\r\n\0\r\nQUIT\n"
 

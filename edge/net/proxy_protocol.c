@@ -2,7 +2,7 @@
  *
  * proxy_protocol: a line of text, or sixteen bytes and what they announce.
  */
-#include "core/net/proxy_protocol.h"
+#include "edge/net/proxy_protocol.h"
 
 #include <stdio.h>
 #include <sys/un.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests of core/net/outlet.
+ * Tests of edge/net/outlet.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "core/net/outlet.h"
 #include "core/obj.h"
+#include "edge/net/outlet.h"
 
 static struct slab *slab;
 

@@ -2,7 +2,7 @@
  *
  * outlet: the text that lies behind other text in the same block lengthens its slice.
  */
-#include "core/net/outlet.h"
+#include "edge/net/outlet.h"
 
 #include "core/error.h"
 #include "core/obj.h"
