@@ -85,7 +85,7 @@ struct inside signs_inside(const struct crew *crew, const char *service_name)
 		working += signs_weight(edge);
 		inside.usage.capacity_rps += service_capacity_rps(edge, service);
 	}
-	inside.share_pct = live ? (uint8_t)(working * 100 / live) : 0;
+	inside.share_pct = (uint8_t)(live ? working * 100 / live : 0);
 	return inside;
 }
 
