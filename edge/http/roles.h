@@ -169,7 +169,7 @@ struct requester_setup {
 	struct loop *loop;
 	struct slab *slab;
 	struct conn *conn;
-	bool kept; /* the conn has served before: a close before the answer means `untouched` */
+	bool kept; /* the conn has served before: a close before the answer may be `untouched` */
 	struct arena *arena;
 	struct requester_limits limits;
 	const struct response_events *events;

@@ -142,8 +142,10 @@ static void fail(struct h1_client *client, enum close_reason reason)
 {
 	const struct response_events *events = client->setup.events;
 	void *fetch = client->setup.fetch;
-	/* A kept connection that the origin closed before it can have seen the request. */
-	bool stale = client->setup.kept && !client->got_bytes && reason == REASON_ORIGIN_CLOSED;
+	/* A kept connection that the origin closed before it can have seen the request. One who has
+	 * read it all and died looks the same: so only where twice is as once (RFC 9110 9.2.2). */
+	bool stale = client->setup.kept && !client->got_bytes && reason == REASON_ORIGIN_CLOSED &&
+		     (!client->asked || http_method_is_idempotent(client->method));
 	bool untouched = stale || client->out.outlet.n_written == 0;
 
 	conn_close(client->conn);

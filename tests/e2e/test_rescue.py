@@ -247,6 +247,18 @@ def test_what_an_origin_may_have_done_is_not_done_again(cluster):
                 cluster.farthest.requests("/far/lie"))
 
 
+@pytest.mark.parametrize("path,body", [("/farthest/kept", b""), ("/held/kept", b"1")])
+def test_nor_is_it_when_the_connection_was_a_kept_one(cluster, path, body):
+    def die(seen, peer):
+        peer.body(seen.headers)
+        raise EOFError
+    cluster.farthest.answers[path] = die
+    with H2(cluster.http(EU)) as h2:
+        assert h2.get("/farthest/x").status == 200
+        assert h2.get(path, "POST", body=body or None).status == 502
+    assert len(cluster.farthest.requests(path)) == 1
+
+
 # -- who is believed -----------------------------------------------------------------------------------
 
 @pytest.mark.parametrize("edge", [EU, US])
