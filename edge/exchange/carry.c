@@ -80,10 +80,17 @@ static bool keeps_route(const struct exchange *x)
 		route == x->route);
 }
 
-/* False: it stays, whatever happens. HTTP/2 has no request without a host. */
+/* That has no request without a host, and its upgrade is a GET: guards have judged no other. */
+static bool fits_http2(const struct exchange *x)
+{
+	return x->request->authority.len &&
+	       (!x->upgrade.len || x->request->method == HTTP_METHOD_GET);
+}
+
+/* False: it stays, whatever happens. */
 static bool begin(struct exchange *x, enum carry_cause cause)
 {
-	if (!x->carry && !x->guest && x->service->conf->rescue && x->request->authority.len &&
+	if (!x->carry && !x->guest && x->service->conf->rescue && fits_http2(x) &&
 	    !is_probe(x->request) && keeps_route(x))
 		x->carry = ARENA_NEW(x->arena, struct carry);
 	if (x->carry)

@@ -205,7 +205,9 @@ static int request_put(struct h2_client_stream *s, const struct http_head *head,
 	struct h2_client *client = client_of(s->stream.session);
 	struct buf *block = &client->clients->shared.scratch;
 
-	if (s->tunnel && !h2_session_knows_connect(client->session))
+	/* An extended CONNECT stands for a GET, and no other method may become one. */
+	if (s->tunnel &&
+	    (s->method != HTTP_METHOD_GET || !h2_session_knows_connect(client->session)))
 		return err_new(-ENOTSUP);
 	buf_empty(block);
 	h2_encode_request(block, head);

@@ -259,6 +259,12 @@ def test_nor_is_it_when_the_connection_was_a_kept_one(cluster, path, body):
     assert len(cluster.farthest.requests(path)) == 1
 
 
+def test_an_upgrade_does_not_become_a_get_behind_the_guards(cluster):
+    answer = curl(f"http://{cluster.http(EU)}/far/options", "-X", "OPTIONS", "-H", f"Host: {WWW}",
+                  "-H", "Connection: upgrade", "-H", "Upgrade: websocket")
+    assert (answer.status, cluster.far.requests("/far/options")) == (502, [])
+
+
 # -- who is believed -----------------------------------------------------------------------------------
 
 @pytest.mark.parametrize("edge", [EU, US])
