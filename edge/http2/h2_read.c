@@ -160,6 +160,13 @@ static void on_rst_stream(struct h2_session *session, struct span payload)
 		h2_session_spend(session);
 		return;
 	}
+	/* RFC 9113 8.1: the response is whole, and holds, though it may not have been taken yet. */
+	if (!session->role->is_server && stream->in_ended && h2_u32(payload.at) == H2_NO_ERROR &&
+	    stream->head.body != HTTP_BODY_TUNNEL) {
+		if (h2_session_spend(session))
+			h2_stream_hush(stream);
+		return;
+	}
 	bool refused = h2_u32(payload.at) == H2_REFUSED_STREAM;
 	stream->in_ended = true;
 	stream->out_ended = true;

@@ -144,6 +144,8 @@ bool h2_streams_window(struct h2_session *session, uint32_t window);
 /* h2_write.c */
 void h2_ready_add(struct h2_stream *stream); /* if it has something to send */
 void h2_ready_remove(struct h2_stream *stream);
+/* The other side wants no more of it: what waits, and what follows, is dropped. */
+void h2_stream_hush(struct h2_stream *stream);
 /* Bodies of those that are ready, as far as there is room. */
 void h2_pump(struct h2_session *session);
 void h2_held_remove(struct h2_stream *stream);

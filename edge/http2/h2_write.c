@@ -164,11 +164,26 @@ static void held_pump(struct h2_session *session)
 void h2_stream_send_body(struct h2_stream *stream, struct chain *body, bool end)
 {
 	MUST(stream->head_sent && !stream->out_closing && !stream->closed);
-	if (stream->out.bytes < MAX_STREAM_BYTES)
+	if (stream->out_ended) /* it was hushed */
+		chain_clear(body);
+	else if (stream->out.bytes < MAX_STREAM_BYTES)
 		chain_move(&stream->out, body, MAX_STREAM_BYTES - stream->out.bytes);
 	stream->starved = !chain_empty(body);
 	stream->out_closing = end && chain_empty(body);
 	h2_ready_add(stream);
+}
+
+void h2_stream_hush(struct h2_stream *stream)
+{
+	stream->out_ended = true;
+	stream->stall.until = MONO_NEVER;
+	h2_held_remove(stream);
+	h2_ready_remove(stream);
+	chain_clear(&stream->out);
+	if (!stream->starved)
+		return;
+	stream->starved = false;
+	stream->session->role->on_room(stream);
 }
 
 /* Header and bytes in a row. */

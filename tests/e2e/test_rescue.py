@@ -146,6 +146,17 @@ def test_both_bodies_are_streamed(cluster):
             peer.until(byte)
 
 
+def test_an_answer_that_has_not_waited_for_the_body_reaches_a_slow_client_whole(cluster):
+    body = os.urandom(120_000)
+    cluster.far.answers["/far/early"] = lambda seen, peer: peer.sock.sendall(plain(body))
+    with H2(cluster.http(EU), window=0) as h2:
+        stream = h2.ask("/far/early", "POST", end=False)
+        logs(cluster, US, "/far/early 200 127.0.0.1 from:eu-west-1")
+        h2.data(stream, b"of no use")
+        h2.say(*h2.credit(stream, len(body)))
+        assert h2.result(stream).body == body
+
+
 def test_a_websocket_is_carried(cluster):
     def tunnel(seen, peer):
         peer.sock.sendall(b"HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: " +
