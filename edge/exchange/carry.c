@@ -146,9 +146,9 @@ static void leave_home(struct exchange *x, enum close_reason reason)
 	move_on(x);
 }
 
-bool carry_if_failed(struct exchange *x, enum close_reason reason)
+bool carry_if_failed(struct exchange *x, enum close_reason reason, bool untouched)
 {
-	if (x->world->havens && may_repeat(x, reason, false))
+	if (x->world->havens && may_repeat(x, reason, untouched))
 		leave_home(x, reason);
 	return carry_is_away(x);
 }

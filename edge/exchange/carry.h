@@ -32,8 +32,8 @@ static inline bool carry_is_away(const struct exchange *x)
 /* Before the fetch, each with its cause. carry_is_away() says whether it begins with the detour. */
 void carry_if_drained(struct exchange *x);
 void carry_if_excess(struct exchange *x);
-/* The cache's fetch has failed. True: it is away. */
-bool carry_if_failed(struct exchange *x, enum close_reason reason);
+/* The cache's fetch has failed. `untouched`: it was another request's. True: it is away. */
+bool carry_if_failed(struct exchange *x, enum close_reason reason, bool untouched);
 /* As fetch_events.on_stuck. */
 bool carry_on(struct exchange *x, enum close_reason reason, bool untouched,
 	      struct fetch_detour *ret_detour);

@@ -469,7 +469,7 @@ static enum exchange_step flight_failed(struct exchange *x, enum close_reason re
 {
 	if (lookup_outlives(x))
 		return STEP_WAIT;
-	if (carry_if_failed(x, reason))
+	if (carry_if_failed(x, reason, x->lookup->outcome == LOOKUP_COLLAPSED))
 		return lookup_ask_alone(x, LOOKUP_PASS);
 	exchange_fail(x, reason);
 	return STEP_WAIT;

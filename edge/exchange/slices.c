@@ -242,7 +242,7 @@ enum exchange_step slices_step(struct exchange *x)
 	case GOT_PASSED:
 		return slices_pass(x);
 	case GOT_FAILED:
-		if (carry_if_failed(x, slices->reason)) {
+		if (carry_if_failed(x, slices->reason, slices->outcome == LOOKUP_COLLAPSED)) {
 			slices->outcome = LOOKUP_PASS;
 			return slices_pass(x);
 		}

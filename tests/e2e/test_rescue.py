@@ -7,6 +7,7 @@ import json
 import os
 import socket
 import subprocess
+import threading
 import time
 
 import pytest
@@ -41,7 +42,7 @@ def configure(cluster: Rescuing, edge: Program, dead: str, users: str) -> None:
                         for name, regions in DEAD_IN.items()]
     config["pools"].append({"name": "grpc", "protocol": "http2", "origins": [{"address": dead}]})
     config["listeners"][1]["tls"]["client_certificate"] = {"ca": str(cluster.pki.ca), "verify": "optional"}
-    config["stores"] = [{"name": "main", "memory": "16MiB"}]
+    config["stores"] = [{"name": name, "memory": "16MiB"} for name in ("main", "near")]
     config["access_log"] = {"file": "access.log", "template": "$path $status $client_address $rescue"}
     config["forwarded"] = {"client_certificate": True}
     (edge.folder / "users").write_text(users)
@@ -56,6 +57,8 @@ def configure(cluster: Rescuing, edge: Program, dead: str, users: str) -> None:
               request_headers={"set": {"X-User": "$user"}}),
         route("/stored", cache={"store": "main"}),
         route("/sliced", cache={"store": "main", "slice": "64KiB"}),
+        route("/near/stored", "app", cache={"store": "near"}),
+        route("/near/sliced", "app", cache={"store": "near", "slice": "64KiB"}),
         route("/held", proxy={"pool": "farthest", "buffer_request": "1MiB"})]
     config["services"].append({"name": "home", "hosts": [f"home.{ZONE_NAME}"], "rescue": region == "ap-southeast",
                                "routes": [route("/")]})
@@ -130,6 +133,20 @@ def test_only_who_serves_stores(cluster, path):
     assert [cluster.ask(path).body for _ in range(3)] == [b"kept"] * 3
     until(lambda: cluster.counted(EU, "no_origin") >= before + 3, "each has travelled")
     assert len(cluster.far.requests(path)) == 1 and cluster.status(EU)["stores"][0]["objects"] == 0
+
+
+@pytest.mark.parametrize("path", ["/near/stored", "/near/sliced"])
+def test_who_has_only_waited_for_a_request_that_has_failed_is_carried(cluster, path):
+    def die(seen, peer):
+        all_wait.wait(30)
+        raise EOFError
+    all_wait = threading.Event()
+    cluster.origins["eu-west-origin-1"].answers[path] = die
+    with H2(cluster.http(EU)) as h2:
+        streams = [h2.ask(path) for _ in range(4)]
+        h2.ping()
+        all_wait.set()
+        assert [h2.result(stream).status for stream in streams] == [502, 200, 200, 200]
 
 
 def test_both_bodies_are_streamed(cluster):
