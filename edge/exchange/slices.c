@@ -168,6 +168,7 @@ static enum exchange_step slice_got(struct exchange *x, struct cache_object *obj
 {
 	struct lookup *lookup = x->lookup;
 	struct slices *slices = lookup->slices;
+	bool is_in_doubt = false;
 
 	if (!slices->of) {
 		if (head_prepare(x, object) < 0) {
@@ -181,11 +182,15 @@ static enum exchange_step slice_got(struct exchange *x, struct cache_object *obj
 		}
 		if (lookup->parts)
 			(void)serve_next_part(x); /* it says what is read first */
-		if (slices->at / slices->bytes != slices->index) {
-			lookup_leave(x);
-			slices_look_for(slices, slices->at / slices->bytes);
-			return STEP_AGAIN;
-		}
+		/* A response that has begun is not rescued: what will fail is to fail now. */
+		is_in_doubt = x->world->havens && x->service->conf->rescue &&
+			      x->world->pools[x->pool].is_failing;
+	}
+	uint64_t needed = is_in_doubt ? slices_first_missing(x) : slices->at / slices->bytes;
+	if (needed != slices->index) {
+		lookup_leave(x);
+		slices_look_for(slices, needed);
+		return STEP_AGAIN;
 	}
 	if (slices_open(x, object))
 		return deliver(x);

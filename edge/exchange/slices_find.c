@@ -9,7 +9,7 @@
 #include "edge/cache/packed.h"
 #include "edge/exchange/slices_priv.h"
 
-enum { MAX_TRIES = 8, ARENA_MAX_BYTES = 256 * 1024 };
+enum { MAX_TRIES = 8, MAX_FORESEEN = 4096, ARENA_MAX_BYTES = 256 * 1024 };
 
 static int64_t now_s(const struct exchange *x)
 {
@@ -332,6 +332,34 @@ enum slices_got slices_get(struct exchange *x, struct cache_object **ret_object)
 
 /* ---- the next one ------------------------------------------------------------------------------
  */
+
+static bool needs_origin(struct exchange *x, uint64_t index)
+{
+	struct lookup *lookup = x->lookup;
+	struct cache_found found = { .pass = false };
+	struct reuse_life life;
+
+	if (slice_find(x, index, &found) < 0)
+		return true;
+	if (!found.object)
+		return !cache_load_can(slices_store(x), &lookup->key);
+	cache_object_life(found.object, &life);
+	return !serves(lookup->slices, index, found.object) ||
+	       (reuse_judge(&life, now_s(x), lookup->say) == REUSE_ASK &&
+		!reuse_after_failure(&life, now_s(x), lookup->say));
+}
+
+uint64_t slices_first_missing(struct exchange *x)
+{
+	const struct slices *slices = x->lookup->slices;
+	uint64_t next = slices->at / slices->bytes;
+
+	for (uint64_t i = next; i < next + MAX_FORESEEN && i * slices->bytes < slices->end; i++) {
+		if (i != slices->index && needs_origin(x, i))
+			return i;
+	}
+	return next;
+}
 
 /* Begins to fetch the next slice of what is read, if it is not there. */
 static void ahead_begin(struct exchange *x)

@@ -55,5 +55,8 @@ bool slices_part(const struct slices *slices, uint64_t index, const struct cache
 void slices_look_for(struct slices *slices, uint64_t index);
 /* The slice that is looked for; *ret_object is a reference, with GOT_SLICE and GOT_WHOLE alone. */
 enum slices_got slices_get(struct exchange *x, struct cache_object **ret_object);
+/* Of those that are yet to be read, but for the one that was found: the first that only an origin
+ * has. If there is none, the one that is read next. */
+uint64_t slices_first_missing(struct exchange *x);
 /* Begins to read it, and to fetch the one behind it. False: its beginning has gone. */
 bool slices_open(struct exchange *x, struct cache_object *object);

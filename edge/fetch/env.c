@@ -7,11 +7,12 @@
 #include "core/error.h"
 #include "core/obj.h"
 
-int exchange_pool_set(const struct exchange_pool *pool, const struct origin_pool_fact *facts)
+int exchange_pool_set(struct exchange_pool *pool, const struct origin_pool_fact *facts)
 {
 	CLEANUP(free_drop)
 	struct pool_member *members = calloc(facts->n_origins + 1, sizeof(*members));
 	struct origin_set *set = pool->origins;
+	bool any_is_up = false;
 
 	if (!members)
 		return err_new(-ENOMEM);
@@ -33,7 +34,9 @@ int exchange_pool_set(const struct exchange_pool *pool, const struct origin_pool
 			.origin = origin_set_at(set, i),
 			.stats = origin_own_stats(origin_set_at(set, i)),
 		};
+		any_is_up |= members[i].up;
 	}
+	pool->is_failing |= !any_is_up;
 	if (facts->stats)
 		pool_share(pool->pool, facts->stats);
 	r = pool_set(pool->pool, members, facts->n_origins);

@@ -39,10 +39,11 @@ struct exchange_pool {
 	struct latencies *latencies; /* owned; NULL: no second origin is asked beside a slow one */
 	const struct var_template *hash_key; /* of edge_vars; NULL: it hashes none */
 	struct origin_set *origins;
+	bool is_failing;  /* nobody was up, or could be asked, and none has answered since */
 	bool is_of_edges; /* they may decline a request: edge/rescue/havens.h */
 };
 /* These are its origins from now on. Errors: -ENOMEM. */
-int exchange_pool_set(const struct exchange_pool *pool, const struct origin_pool_fact *facts);
+int exchange_pool_set(struct exchange_pool *pool, const struct origin_pool_fact *facts);
 
 struct exchange_world {
 	uint32_t n_refs;

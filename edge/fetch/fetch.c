@@ -131,6 +131,7 @@ static void turn_or_fail(struct fetch *fetch)
 {
 	struct fetch_detour detour;
 
+	fetch->pool->is_failing |= retry_was_unsent(fetch->reason);
 	if (fetch->events->on_stuck && !fetch->spoken && !fetch->body.lost &&
 	    fetch->events->on_stuck(fetch->subscriber, fetch->reason, !fetch->touched, &detour))
 		fetch_turn(fetch, &detour);
@@ -179,6 +180,7 @@ static void on_head(void *arg, struct http_head *head, bool end)
 		fetch_try_declined(try);
 		return;
 	}
+	fetch->pool->is_failing = false;
 	answer_note(try, status);
 	if (fetch->pool->retry.repeats && fetch_passes_on(try, status))
 		return;

@@ -149,6 +149,28 @@ def test_who_has_only_waited_for_a_request_that_has_failed_is_carried(cluster, p
         assert [h2.result(stream).status for stream in streams] == [502, 200, 200, 200]
 
 
+def test_what_is_stored_in_part_does_not_break_off(cluster):
+    def part(seen, peer):
+        first, last = map(int, seen.header("Range").removeprefix("bytes=").split("-"))
+        peer.sock.sendall(plain(film[first:last + 1], "206 Partial Content", ETag='"1"', Cache_Control="max-age=1000",
+                                Content_Range=f"bytes {first}-{last}/{len(film)}"))
+    film, path, near = os.urandom(4 * 65536), "/near/sliced/film", cluster.origins["eu-west-origin-1"]
+    near.answers[path] = cluster.far.answers[path] = part
+    beginning = ("range", "bytes=0-99999")
+    with H2(cluster.http(EU)) as h2:
+        assert h2.get(path, "GET", beginning).body == film[:100_000]
+        near.stop()
+        try:
+            assert b"us-east" in h2.get("/x").body
+            assert h2.get(path, "GET", beginning).body == film[:100_000] and not cluster.far.requests(path)
+            assert h2.get(path).body == film
+        finally:
+            near.start()
+        until(lambda: h2.get(path).body != film or len(near.requests(path)) >= 4, "it is fetched here again")
+        assert len(near.requests(path)) >= 4
+    cluster.knows(US, "eu-west", "ap-southeast")
+
+
 def test_both_bodies_are_streamed(cluster):
     def echo(seen, peer):
         peer.sock.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n")
