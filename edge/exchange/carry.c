@@ -7,7 +7,6 @@
 
 #include "core/obj.h"
 #include "edge/exchange/admission.h"
-#include "edge/exchange/choice.h"
 #include "edge/report/edge_metrics.h"
 #include "edge/rescue/marker.h"
 
@@ -128,13 +127,14 @@ void carry_if_drained(struct exchange *x)
 		move_on(x);
 }
 
-/* Who sticks to an origin has something there that is nowhere else. */
+/* Who sticks to an origin has something there that is nowhere else; and who does not yet would get
+ * it in a region to which his next request does not go. */
 void carry_if_excess(struct exchange *x)
 {
 	uint32_t excess = havens_excess(x->world->havens, exchange_service_at(x));
 
 	if (excess && !x->carry && rng_below(&x->env->rng, BUDGET_WHOLE) < excess &&
-	    !choice_make(x, x->pool).sticky && begin(x, CARRY_EXCESS))
+	    !x->world->pools[x->pool].conf->sticky.set && begin(x, CARRY_EXCESS))
 		move_on(x);
 }
 

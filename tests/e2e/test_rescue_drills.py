@@ -92,6 +92,9 @@ def test_when_the_origins_are_killed_clients_lose_only_what_was_in_flight(cluste
 
 def test_the_excess_alone_leaves_and_no_more_than_there_is_room_for(cluster):
     cluster.edges[EU].config["services"][0]["capacity"] = {"requests_per_second": 10}
+    for config in (edge.config for edge in cluster.edges.values()):
+        config["pools"].append(config["pools"][0] | {"name": "sessions", "sticky": {"cookie": "at"}})
+        config["services"][0]["routes"].append({"path": {"prefix": "/login"}, "proxy": {"pool": "sessions"}})
     cluster.edges[US].config["node"]["capacity"] = {"requests_per_second": 10}
     cluster.start().knows(EU, "us-east", "ap-southeast")
     with steady(lambda number: cluster.served_by("/x"), 2) as results:
@@ -99,6 +102,7 @@ def test_the_excess_alone_leaves_and_no_more_than_there_is_room_for(cluster):
         start = len(results)
         until(lambda: {result for _, result in results[start:]} >= {"eu-west", "ap-southeast"}, "some stay, some go far")
         more(results, 500)
+        assert {cluster.served_by("/login") for _ in range(20)} == {"eu-west"}, "a session begins where it goes on"
     assert {result for _, result in results} <= set(cluster.regions)
     assert cluster.counted(US, "taken") + cluster.counted(US, "declined") < cluster.counted(AP, "taken")
 
