@@ -30,6 +30,7 @@ static void edge_weigh(const struct control *control, const struct edge_plan *pl
 		.load_rps = (uint32_t)control->requests_per_s,
 		.capacity_rps = plan->edge->node.capacity.requests_per_second,
 		.is_full = self && self->busy_permille >= BUDGET_WHOLE,
+		.metric_permille = (uint32_t)(control->busy.shares[BUSY_METRIC] * BUDGET_WHOLE),
 	};
 
 	_Static_assert((int)REGION_SHARE_WHOLE == (int)BUDGET_WHOLE, "thousandths");

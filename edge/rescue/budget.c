@@ -37,12 +37,19 @@ void budget_free(struct budget *budget)
 	free(budget);
 }
 
+static uint32_t excess_of(uint64_t load, uint64_t capacity)
+{
+	return capacity && load > capacity ? (uint32_t)((load - capacity) * BUDGET_WHOLE / load)
+					   : 0;
+}
+
 static void account_set(struct account *account, struct budget_load load)
 {
 	bool is_over = load.capacity_rps && load.load_rps > load.capacity_rps;
-	uint64_t over_rps = load.load_rps - load.capacity_rps;
+	uint32_t of_requests = excess_of(load.load_rps, load.capacity_rps);
+	uint32_t of_metric = excess_of(load.metric_permille, BUDGET_WHOLE);
 
-	account->excess = is_over ? (uint32_t)(over_rps * BUDGET_WHOLE / load.load_rps) : 0;
+	account->excess = MAX(of_requests, of_metric);
 	if (is_over || load.is_full)
 		account->room_rps = 0;
 	else

@@ -16,8 +16,9 @@ struct budget;
 /* Of the edge, or of a service there; of its own clients alone. */
 struct budget_load {
 	uint32_t load_rps;
-	uint32_t capacity_rps; /* 0: any */
-	bool is_full;          /* of something else than requests */
+	uint32_t capacity_rps;    /* 0: any */
+	bool is_full;             /* of something else than requests */
+	uint32_t metric_permille; /* of the limit of a metric that falls when requests leave */
 };
 
 int budget_new(size_t n_services, struct budget **ret_budget); /* Errors: -ENOMEM. */

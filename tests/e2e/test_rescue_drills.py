@@ -107,6 +107,14 @@ def test_the_excess_alone_leaves_and_no_more_than_there_is_room_for(cluster):
     assert cluster.counted(US, "taken") + cluster.counted(US, "declined") < cluster.counted(AP, "taken")
 
 
+def test_an_edge_that_is_over_its_metric_gives_some_away(cluster):
+    (cluster.folder / "db-load").write_text("20")
+    cluster.edges[EU].config["node"]["capacity"]["metric"] = {"file": str(cluster.folder / "db-load"), "limit": 10}
+    cluster.start()
+    for region in ("us-east", "eu-west"):
+        until(lambda: cluster.served_by("/x") == region, f"some are served in {region}", 90)
+
+
 def test_a_drained_region_tells_no_impostor_and_serves_when_nobody_else_does(cluster):
     """At the address of us-east-1 there is another edge of the cluster."""
     def pose() -> None:

@@ -51,13 +51,14 @@ static void it_takes_what_its_own_clients_leave_and_gives_away_the_excess(void *
 
 	(void)state;
 	assert_int_equal(budget_new(2, &budget), 0);
-	budget_set_edge(budget, (struct budget_load){ 900, 1000, false }, BUDGET_WHOLE);
-	budget_set_service(budget, 1, (struct budget_load){ 400, 300, false });
+	budget_set_edge(budget, (struct budget_load){ 900, 1000, false, 0 }, BUDGET_WHOLE);
+	budget_set_service(budget, 1, (struct budget_load){ 400, 300, false, 0 });
 	assert_in_range(n_passing(budget, NULL, 0), 1000, 1101);
 	assert_int_equal(n_passing(budget, NULL, 1), 0);
 	assert_int_equal(budget_excess(budget, 0), 0);
 	assert_int_equal(budget_excess(budget, 1), 250);
-	budget_set_edge(budget, (struct budget_load){ 0, 0, true }, BUDGET_WHOLE);
+	budget_set_edge(budget, (struct budget_load){ 0, 0, true, 1250 }, BUDGET_WHOLE);
+	assert_int_equal(budget_excess(budget, 0), 200);
 	assert_int_equal(n_passing(budget, NULL, 0), 0);
 	budget_free(budget);
 }
