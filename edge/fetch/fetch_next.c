@@ -196,6 +196,7 @@ static bool replace(struct fetch_try *try, enum retry_cause cause, unsigned stat
 	}
 	fetch_try_drop(try, cause == RETRY_TIMEOUT ? POOL_BROKEN : POOL_LEFT);
 	fetch_goto(fetch, FETCH_IDLE);
+	fetch_body_hold(fetch); /* as after a try that has failed */
 	fetch_go_on(next, POOL_PICKED);
 	return true;
 }

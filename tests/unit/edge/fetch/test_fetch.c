@@ -156,6 +156,36 @@ static void request_whose_body_was_begun_is_not_repeated(void **state)
 	stage_close(&stage);
 }
 
+/* It is too long to be held, and its first bytes come while the second origin is connected to. */
+static void body_that_comes_between_two_origins_is_not_lost(void **state)
+{
+	struct stage stage;
+	struct chain body = { .n = 0 };
+
+	(void)state;
+	stage_open(&stage);
+	stage.head.method = HTTP_METHOD_PUT;
+	stage.head.body = HTTP_BODY_LENGTH;
+	stage.head.has_length = true;
+	stage.head.body_length = 1000;
+	stage.pool.retry.causes |= 1u << RETRY_STATUS;
+	status_set_add(&stage.pool.retry.statuses, (struct status_range){ 503, 503 });
+	stage.pool.retry.repeats = true;
+	stage.pool.retry.max_body_bytes = 100;
+	stage.pool.retry.budget_floor = 10;
+	stage_begin(&stage);
+	EDGE_LOOP_UNTIL(stage.loop, stage.client.n_wants == 1);
+	stage_answer(&stage, 503, true);
+	chain_push(&body, (struct slice){ (const uint8_t *)"one", 3, NULL });
+	stage.events->on_body(stage.exchange, &body, false);
+	EDGE_LOOP_UNTIL(stage.loop, stage.client.n_wants == 2);
+	assert_int_equal(stage.origin.body_len, 3);
+	stage_answer(&stage, 200, true);
+	stage_done(&stage);
+	stage_sent(&stage);
+	stage_close(&stage);
+}
+
 /* A PUT whose first origin breaks off after some of the body: the number of origins asked. */
 static unsigned put_and_break(struct stage *stage)
 {
@@ -261,6 +291,7 @@ int main(void)
 			kept_connection_that_was_closed_gets_a_second_chance_at_the_same_origin),
 		cmocka_unit_test(request_that_may_have_been_acted_on_is_not_repeated),
 		cmocka_unit_test(request_whose_body_was_begun_is_not_repeated),
+		cmocka_unit_test(body_that_comes_between_two_origins_is_not_lost),
 		cmocka_unit_test(body_that_is_held_goes_to_the_next_origin_and_goes_on),
 		cmocka_unit_test(body_is_not_held_when_blocks_are_short),
 		cmocka_unit_test(retries_have_a_limit),
