@@ -300,6 +300,8 @@ static bool place(struct rtt_table *table, struct digest_row *row, int32_t now_s
 		return false;
 	bool has_room = table->nets[slot] == comer.net || table->nets[slot] == 0;
 
+	if (!has_room && !table->entries[slot].told_samples)
+		retell(&table->entries[slot]); /* it has come a moment ago, with an age */
 	if (!has_room)
 		*row = row_of(table, slot, now_s);
 	take(touch(table, slot, comer.net, at_s), &comer, at_s);

@@ -154,6 +154,21 @@ static void a_reader_misses_nothing_that_changes_behind_him(void **state)
 	assert_int_equal(rtt_table_read(table, &mark, at(9), 8, rows), 0);
 }
 
+/* As a speaker merges the rows of one answer: news is looked for behind the last. */
+static void who_has_to_go_before_he_was_told_of_leaves_his_own_time(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 200000; i++) {
+		const struct digest_row row = {
+			.net = net(i), .rtt_us = 50000, .n_samples = 1, .age_s = 600
+		};
+
+		rtt_table_merge(table, &row, at(1000));
+	}
+	while (rtt_table_next_news(table, at(1000), &last))
+		assert_in_range(last.rtt_us, 47000, 53000);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -164,6 +179,8 @@ int main(void)
 			tear_down),
 		cmocka_unit_test_setup_teardown(
 			another_path_shows_within_a_minute_and_a_burst_does_not, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			who_has_to_go_before_he_was_told_of_leaves_his_own_time, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(yesterdays_samples_count_little, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			it_holds_a_hundred_thousand_also_in_a_flood_of_light_ones, set_up,
