@@ -411,6 +411,11 @@ int h2_client_new(struct h2_clients *clients, struct conn *conn,
 	return 0;
 }
 
+void h2_client_set_keeper(struct h2_client *client, struct h2_keeper keeper)
+{
+	h2_session_set_keeper(client->session, keeper);
+}
+
 bool h2_client_has_room(const struct h2_client *client)
 {
 	return h2_session_has_room(client->session);

@@ -28,6 +28,7 @@ void h2_clients_fini(struct h2_clients *clients); /* all connections must have e
 int h2_client_new(struct h2_clients *clients, struct conn *conn,
 		  void (*on_closed)(struct h2_client *client, void *arg), void *arg,
 		  struct h2_client **ret_client);
+void h2_client_set_keeper(struct h2_client *client, struct h2_keeper keeper);
 /* Is there room for one more request? */
 bool h2_client_has_room(const struct h2_client *client);
 /* As requester_begin_fn; setup->conn, keep and kept mean nothing here. Errors: -ENOMEM. */

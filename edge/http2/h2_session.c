@@ -181,6 +181,24 @@ void h2_session_end(struct h2_session *session, enum close_reason reason)
 	session_free(session);
 }
 
+void h2_session_set_keeper(struct h2_session *session, struct h2_keeper keeper)
+{
+	session->keeper = keeper;
+}
+
+/* Both take a copy, which outlives the session. */
+static void keeper_hold(const struct h2_keeper *keeper)
+{
+	if (keeper->hold)
+		keeper->hold(keeper->arg);
+}
+
+static void keeper_let_go(const struct h2_keeper *keeper)
+{
+	if (keeper->hold)
+		keeper->let_go(keeper->arg);
+}
+
 static void end_lingering(struct h2_session *session)
 {
 	if (session->eof)
@@ -309,7 +327,9 @@ static void interest_update(struct h2_session *session)
 static void run(void *arg)
 {
 	struct h2_session *session = OBJ_CAST(struct h2_session, arg, H2_SESSION_KIND);
+	CLEANUP(keeper_let_go) struct h2_keeper keeper = session->keeper;
 
+	keeper_hold(&keeper);
 	h2_streams_run_due(session);
 	if (output_flush(session) && after_flush(session))
 		interest_update(session);
@@ -414,8 +434,10 @@ static bool on_input_end(struct h2_session *session, int r)
 static void on_readable(struct conn *conn, void *arg)
 {
 	struct h2_session *session = OBJ_CAST(struct h2_session, arg, H2_SESSION_KIND);
+	CLEANUP(keeper_let_go) struct h2_keeper keeper = session->keeper;
 	bool more = true;
 
+	keeper_hold(&keeper);
 	MUST(session->conn == conn);
 	for (int i = 0; i < MAX_READS && more && reads_now(session); i++) {
 		int r = input_read(session, &more);
@@ -506,8 +528,10 @@ static void drain_finish(struct h2_session *session)
 static void on_deadline(struct conn *conn, void *arg)
 {
 	struct h2_session *session = OBJ_CAST(struct h2_session, arg, H2_SESSION_KIND);
+	CLEANUP(keeper_let_go) struct h2_keeper keeper = session->keeper;
 	bool pressed = slab_ran_short(session->shared->slab);
 
+	keeper_hold(&keeper);
 	MUST(session->conn == conn);
 	if (session->state == H2_SESSION_CLOSING && is_due(session, session->write.until)) {
 		h2_session_end(session, session->reason);

@@ -48,6 +48,14 @@ extern const struct h2_limits h2_limits_usual;
 struct h2_session;
 struct h2_stream;
 
+/* Whose end is the session's. It is held while the session is at work, for what a stream tells may
+ * be the end of all others who hold it. */
+struct h2_keeper {
+	void (*hold)(void *arg); /* NULL: there is none */
+	void (*let_go)(void *arg);
+	void *arg;
+};
+
 struct h2_role {
 	bool is_server;
 	enum close_reason malformed, gone, abuse, idle, write_timeout; /* what we call it */
@@ -128,6 +136,7 @@ int h2_session_new(const struct h2_role *role, struct h2_shared *shared, void *o
 		   struct conn *conn, struct h2_session **ret_session);
 /* `first` came on the conn already. */
 void h2_session_start(struct h2_session *session, struct span first);
+void h2_session_set_keeper(struct h2_session *session, struct h2_keeper keeper);
 /* Ends at once; streams get on_reset(reason), then on_closed follows. */
 void h2_session_end(struct h2_session *session, enum close_reason reason);
 /* What is due, and output, at the end of this turn. */

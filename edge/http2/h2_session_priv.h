@@ -56,6 +56,7 @@ struct h2_session {
 	const struct h2_role *role;
 	struct h2_shared *shared;
 	void *owner;
+	struct h2_keeper keeper;
 	struct conn *conn; /* owned */
 	struct loop_task task;
 	/* In. */

@@ -43,6 +43,16 @@ struct h2_client *origin_http2(struct origin *origin)
 	return NULL;
 }
 
+static void hold(void *origin)
+{
+	origin_ref(origin);
+}
+
+static void let_go(void *origin)
+{
+	origin_unref(origin);
+}
+
 int origin_http2_add(struct origin *origin, struct conn *conn, struct h2_client **ret_client)
 {
 	struct origin_client *own = calloc(1, sizeof(*own));
@@ -57,6 +67,7 @@ int origin_http2_add(struct origin *origin, struct conn *conn, struct h2_client 
 		free(own);
 		return err_pass(r);
 	}
+	h2_client_set_keeper(own->client, (struct h2_keeper){ hold, let_go, origin });
 	LIST_INSERT_HEAD(&origin->clients, own, link);
 	*ret_client = own->client;
 	return 0;

@@ -256,6 +256,22 @@ def test_connections_are_kept_and_outlive_clients_who_give_up(cluster):
     assert 1 <= len(askers) <= cluster.edges[EU].config["workers"]
 
 
+def test_the_last_response_from_before_a_reload_may_break_off(cluster):
+    def half(seen, peer):
+        peer.sock.sendall(plain("ab")[:-1])
+        reloaded.wait(30)
+        raise EOFError
+    reloaded = threading.Event()
+    cluster.far.answers["/far/half"] = half
+    with H2(cluster.http(EU)) as h2:
+        stream = h2.ask("/far/half")
+        h2.until(lambda: h2.streams[stream].body)
+        cluster.reload(EU)
+        h2.ping()
+        reloaded.set()
+        assert h2.result(stream).reset and h2.get("/far/x").status == 200
+
+
 def test_a_drained_edge_turns_to_its_own_region_and_a_probe_sees_it_as_it_is(cluster):
     cluster.ctl(EU, "drain", "on")
     try:
