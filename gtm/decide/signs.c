@@ -58,9 +58,36 @@ static double service_capacity_rps(const struct view_member *edge,
 		       : rps;
 }
 
+struct capacities {
+	double limited_rps, limited_weight; /* of the edges that have a limit */
+	double other_load_rps, other_weight;
+};
+
+static void add_capacity(struct capacities *sum, const struct view_member *edge, struct usage its)
+{
+	if (its.capacity_rps < NO_LIMIT_RPS) {
+		sum->limited_rps += its.capacity_rps;
+		sum->limited_weight += signs_weight(edge);
+	} else {
+		sum->other_load_rps += its.load_rps;
+		sum->other_weight += signs_weight(edge);
+	}
+}
+
+/* Clients are dealt out by weight, so an edge without a limit cannot relieve those that have one:
+ * it counts as they do, but never as busy. */
+static double total_rps(const struct capacities *sum)
+{
+	if (sum->limited_weight <= 0)
+		return sum->other_weight > 0 ? NO_LIMIT_RPS : 0;
+	return sum->limited_rps + fmax(sum->limited_rps * sum->other_weight / sum->limited_weight,
+				       sum->other_load_rps * 1000 / TELLING_PERMILLE);
+}
+
 struct inside signs_inside(const struct crew *crew, const char *service_name)
 {
 	struct inside inside = { .known = false };
+	struct capacities sum = { 0 };
 	uint64_t live = 0, working = 0;
 
 	for (size_t i = 0; i < crew->n; i++) {
@@ -83,23 +110,30 @@ struct inside signs_inside(const struct crew *crew, const char *service_name)
 			continue;
 		inside.n_works++;
 		working += signs_weight(edge);
-		inside.usage.capacity_rps += service_capacity_rps(edge, service);
+		add_capacity(
+			&sum, edge,
+			(struct usage){ service->load_rps, service_capacity_rps(edge, service) });
 	}
 	inside.share_pct = (uint8_t)(live ? working * 100 / live : 0);
+	inside.usage.capacity_rps = total_rps(&sum);
 	return inside;
 }
 
 struct usage signs_usage(const struct crew *crew)
 {
-	struct usage usage = { 0 };
+	struct capacities sum = { 0 };
+	double load_rps = 0;
 
 	for (size_t i = 0; i < crew->n; i++) {
-		if (member_is_live(crew->edges[i]->state))
-			usage.load_rps += crew->edges[i]->load_rps + unasked_rps(crew->edges[i]);
-		usage.capacity_rps +=
-			takes_clients(crew->edges[i]) ? capacity_rps(crew->edges[i]) : 0;
+		const struct view_member *edge = crew->edges[i];
+
+		if (member_is_live(edge->state))
+			load_rps += edge->load_rps + unasked_rps(edge);
+		if (takes_clients(edge))
+			add_capacity(&sum, edge,
+				     (struct usage){ edge->load_rps, capacity_rps(edge) });
 	}
-	return usage;
+	return (struct usage){ load_rps, total_rps(&sum) };
 }
 
 /* ---- outside -------------------------------------------------------------------------------- */

@@ -18,15 +18,16 @@ static void tell_edge(const struct bridge_edge *edge, size_t number, struct view
 	buf_init(&note, NOTE_MAX_BYTES);
 	*member = (struct view_member){
 		.id.bytes = { (uint8_t)(number + 1) },
-		.name = regions[number],
-		.region = regions[number],
+		.name = regions[number % N_REGIONS],
+		.region = regions[number % N_REGIONS],
 		.roles = ROLE_EDGE,
 		.state = edge->state,
 		.was_refused = edge->was_refused,
 		.addresses = { addr_from_ip(span_of((uint8_t[]){ 10, 0, 0, (uint8_t)number }, 4),
 					    0) },
 		.n_addresses = 1,
-		.capacity_rps = 1000,
+		.capacity_rps = edge->says_no_capacity ? 0 : 1000,
+		.busy_permille = edge->busy_permille,
 		.load_rps = edge->load_rps[API] + edge->load_rps[WEB],
 		.services = view_services(view, N_SERVICES),
 		.n_services = N_SERVICES,
@@ -43,16 +44,17 @@ static void tell_edge(const struct bridge_edge *edge, size_t number, struct view
 
 static void step(struct bridge *bridge)
 {
-	struct view *view = view_new(N_REGIONS + 1);
+	size_t n_edges = N_REGIONS + (size_t)bridge->has_second;
+	struct view *view = view_new(n_edges + 1);
 
 	MUST(view);
-	for (size_t i = 0; i < N_REGIONS; i++)
+	for (size_t i = 0; i < n_edges; i++)
 		tell_edge(&bridge->edges[i], i, view);
 	view->is_deaf = bridge->is_deaf;
-	view->members[N_REGIONS] =
+	view->members[n_edges] =
 		(struct view_member){ { { 9 } }, "peer", "control", .roles = ROLE_GTM };
 	for (enum note note = 0; bridge->peer && note < N_NOTES; note++)
-		view->members[N_REGIONS].notes[note] =
+		view->members[n_edges].notes[note] =
 			view_bytes(view, pilot_note(bridge->peer->pilot, note));
 	MUST(pilot_step(bridge->pilot, view, bridge->moment) >= 0);
 	view_unref(view);
@@ -115,7 +117,7 @@ struct bridge *bridge_new(const char *top, const char *www)
 
 	MUST(bridge);
 	bridge->moment = (struct moment){ mono_add_ms(MONO_ZERO, 1), INT64_C(1798761600000) };
-	for (size_t i = 0; i < N_REGIONS; i++)
+	for (size_t i = 0; i <= SECOND; i++)
 		bridge->edges[i].health[API] = bridge->edges[i].health[WEB] = HEALTH_UP;
 	bridge_reload(bridge, top, www);
 	return bridge;

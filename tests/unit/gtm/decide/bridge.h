@@ -9,6 +9,7 @@
 #include "gtm/gtm_steering.h"
 
 enum { DUBLIN, PARIS, VIRGINIA, SINGAPORE, N_REGIONS };
+enum { SECOND = N_REGIONS }; /* another edge in Dublin, with `has_second` */
 enum { API, WEB, N_SERVICES };
 #define IRISH   0xc1010000u /* 193.1.0.0/16 */
 #define NOWHERE 0x0a000000u /* 10.0.0.0/8: they have the regions in the order above */
@@ -19,9 +20,12 @@ struct bridge {
 		bool was_refused;
 		enum health_state health[N_SERVICES];
 		uint32_t load_rps[N_SERVICES]; /* of 1,000 together */
+		bool says_no_capacity;
+		uint32_t busy_permille;
 		bool looks;
 		uint32_t n_failed[N_REGIONS]; /* as it sees "web" there */
-	} edges[N_REGIONS];
+	} edges[N_REGIONS + 1];
+	bool has_second;
 	bool is_deaf;
 	const struct bridge *peer; /* another GTM that it hears; or NULL */
 	struct moment moment;

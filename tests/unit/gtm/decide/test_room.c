@@ -95,6 +95,17 @@ static void when_all_are_full_everybody_gets_the_nearest(void **state)
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
 }
 
+static void one_edge_without_a_limit_does_not_lift_that_of_its_region(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->has_second = b->edges[SECOND].says_no_capacity = true;
+	b->edges[DUBLIN].load_rps[WEB] = 1640;
+	bridge_pass(b, 10);
+	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 48, 55);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -103,6 +114,7 @@ int main(void)
 		cmocka_unit_test(a_lost_region_fills_its_neighbour_no_further_than_is_good),
 		cmocka_unit_test(who_has_moved_stays_until_there_is_room_and_a_pin_never_moves),
 		cmocka_unit_test(when_all_are_full_everybody_gets_the_nearest),
+		cmocka_unit_test(one_edge_without_a_limit_does_not_lift_that_of_its_region),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
