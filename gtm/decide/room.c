@@ -9,7 +9,7 @@
 
 #include "core/obj.h"
 
-enum { MAX_ROUNDS = 24, MOST_REGRETS = 5, REGRET_HOLDS = 4 };
+enum { MAX_ROUNDS = 24, MOST_REGRETS = 5, REGRET_HOLDS = 4, LEAST_STEP = 5 };
 #define SLACK      0.01 /* of a capacity: not worth moving anybody for */
 #define CAUTION    0.1
 #define MOST_LEVEL 100.0
@@ -190,7 +190,8 @@ static void open_wide(struct sketch *sketch)
 	}
 }
 
-/* A step is small in load and in width: the model knows least of those who are not here. */
+/* A step is small in load and in width: the model knows least of those who are not here. But there
+ * is one, or what it believes of them would never be put right. */
 static void open_gates(struct sketch *sketch, const struct room_conf *conf, mono_t now)
 {
 	for (size_t i = 0; i < sketch->room->n_sites; i++) {
@@ -200,7 +201,8 @@ static void open_gates(struct sketch *sketch, const struct room_conf *conf, mono
 		if (!site->closed || !is_steered(site) || sketch->closed[i] != site->closed ||
 		    mono_before(now, site->opens_at) || is_over(sketch, i, sketch->low))
 			continue;
-		fit_gate(sketch, i, MAX(0, site->closed - (int)(step * GATE_SHUT)), site->closed,
+		fit_gate(sketch, i, MAX(0, site->closed - (int)(step * GATE_SHUT)),
+			 MAX(0, site->closed - LEAST_STEP),
 			 fmin(allowed_rps(sketch, i, sketch->target),
 			      sketch->loads_rps[i] + step * site->usage.capacity_rps));
 	}

@@ -16,6 +16,9 @@ enum {
 };
 #define STRETCHING_SHARE 0.05
 #define TELLING_SHARE    0.25 /* of its own clients: with fewer, its load says little of them */
+#define LEAST_SHARE      0.01
+#define FAR_TOO_MUCH     4.0
+#define FADING           0.95 /* in each pass */
 
 struct admits room_admits(const struct room_site *site)
 {
@@ -112,7 +115,8 @@ static double unmodelled_rps(const struct room *room, const double *shares, size
 	return rps;
 }
 
-/* Of a region that is down, or has sent most of its own away, it stays what it was. */
+/* Of a region that is down it stays what it was; of one that has sent most of its own away, too,
+ * unless that is nothing or far too much. */
 static void learn_demand(struct room *room, const double *shares)
 {
 	for (size_t i = 0; i < N_PASSES * room->n_sites; i++) {
@@ -123,8 +127,11 @@ static void learn_demand(struct room *room, const double *shares)
 		if (!site->is_measured || !site->ceiling_permille)
 			continue;
 		double more_rps = unmodelled_rps(room, shares, region);
-		if (at_home >= TELLING_SHARE)
+		if (at_home >= TELLING_SHARE || (at_home >= LEAST_SHARE && site->demand_rps <= 0))
 			site->demand_rps = fmax(0, site->demand_rps + more_rps / at_home);
+		else if (site->closed &&
+			 site->demand_rps * at_home > FAR_TOO_MUCH * site->usage.load_rps)
+			site->demand_rps *= FADING;
 	}
 }
 

@@ -106,6 +106,52 @@ static void one_edge_without_a_limit_does_not_lift_that_of_its_region(void **sta
 	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 48, 55);
 }
 
+static void a_flood_that_is_over_keeps_no_gate_shut(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[PARIS].says_no_capacity = true;
+	b->edges[DUBLIN].load_rps[WEB] = 100000;
+	bridge_pass(b, 60);
+	for (int i = 0; i < 90; i++) {
+		b->edges[DUBLIN].load_rps[WEB] =
+			bridge_standing(b, DUBLIN)->admits.own_permille / 2;
+		bridge_pass(b, 10);
+	}
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+}
+
+static void nor_does_a_metric_that_idles_at_half(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[DUBLIN].load_rps[WEB] = 500;
+	bridge_pass(b, 20);
+	for (int i = 0; i < 150; i++) {
+		b->edges[DUBLIN].busy_permille = i < 30 ? 2000 : 500;
+		b->edges[DUBLIN].load_rps[WEB] =
+			bridge_standing(b, DUBLIN)->admits.own_permille / 2;
+		bridge_pass(b, 10);
+	}
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+}
+
+static void a_narrow_gate_closes_further_after_a_restart(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[PARIS].says_no_capacity = true;
+	b->edges[DUBLIN].load_rps[WEB] = 4400;
+	bridge_pass(b, 10);
+	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 18, 22);
+	b->edges[DUBLIN].load_rps[WEB] = 1700;
+	bridge_restart(b, 1);
+	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 6, 12);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -115,6 +161,9 @@ int main(void)
 		cmocka_unit_test(who_has_moved_stays_until_there_is_room_and_a_pin_never_moves),
 		cmocka_unit_test(when_all_are_full_everybody_gets_the_nearest),
 		cmocka_unit_test(one_edge_without_a_limit_does_not_lift_that_of_its_region),
+		cmocka_unit_test(a_flood_that_is_over_keeps_no_gate_shut),
+		cmocka_unit_test(nor_does_a_metric_that_idles_at_half),
+		cmocka_unit_test(a_narrow_gate_closes_further_after_a_restart),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
