@@ -13,6 +13,16 @@ struct said {
 	uint32_t closed[STEER_MAX_REGIONS];
 };
 
+/* Gates from the disk have no round. */
+static bool is_worth_saying(const struct room *room)
+{
+	bool any_closed = false;
+
+	for (size_t i = 0; i < room->n_sites; i++)
+		any_closed |= room->sites[i].closed > 0;
+	return room->round || any_closed;
+}
+
 int pilot_pack_gates(const struct pilot *pilot, struct buf *out)
 {
 	const struct steer_conf *conf = pilot->conf;
@@ -33,7 +43,7 @@ int pilot_pack_gates(const struct pilot *pilot, struct buf *out)
 	EACH_SERVICE (pilot, service) {
 		struct said *said = &all[note.n_services];
 
-		if (!service->room.round)
+		if (!is_worth_saying(&service->room))
 			continue;
 		meridian__service_gates__init(&said->row);
 		said->row.service = door_lend(span_str(service->conf->name));

@@ -152,6 +152,22 @@ static void a_narrow_gate_closes_further_after_a_restart(void **state)
 	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 6, 12);
 }
 
+static void gates_outlast_a_second_restart_and_are_told_after_one(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+	BRIDGE other = bridge_new("", "");
+
+	b->edges[DUBLIN].load_rps[WEB] = 1640;
+	bridge_pass(b, 10);
+	b->edges[DUBLIN].load_rps[WEB] = 800;
+	bridge_restart(b, 1);
+	bridge_restart(b, 1);
+	other->peer = b;
+	bridge_pass(other, 1);
+	assert_in_range(bridge_share_pct(other, WEB, DUBLIN), 48, 55);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -164,6 +180,7 @@ int main(void)
 		cmocka_unit_test(a_flood_that_is_over_keeps_no_gate_shut),
 		cmocka_unit_test(nor_does_a_metric_that_idles_at_half),
 		cmocka_unit_test(a_narrow_gate_closes_further_after_a_restart),
+		cmocka_unit_test(gates_outlast_a_second_restart_and_are_told_after_one),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
