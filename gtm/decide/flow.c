@@ -62,6 +62,7 @@ static void add_kind(struct flow *flow, region_set regions, struct span first, s
 	struct flow_kind *kind = &flow->kinds[flow->n_kinds++];
 
 	kind->share = weight;
+	kind->n_ranked = (size_t)__builtin_popcountll(regions);
 	(void)rank(rank(kind->order, &regions, first), &regions, then);
 }
 
@@ -87,20 +88,22 @@ static void add_expected(struct flow *flow, const struct steer_conf *conf,
 	}
 }
 
-void flow_init(struct flow *flow, const struct steer_conf *conf, const struct steer_name_conf *name,
-	       region_set known, const struct clientele *clientele)
+void flow_init(struct flow *flow, const struct steer_conf *conf,
+	       const struct steer_service_conf *service, region_set known,
+	       const struct clientele *clientele)
 {
+	const struct steer_name_conf *name = service->lead;
 	double of_home[STEER_MAX_REGIONS] = { 0 };
-	region_set regions = 0;
+	region_set regions = known & steer_name_regions(name);
 
-	for (size_t i = 0; i < name->n_regions; i++)
-		regions |= known & region_bit(name->regions[i]);
 	flow->n_kinds = 0;
 	flow->n_regions = conf->n_regions;
-	flow->n_ranked = (size_t)__builtin_popcountll(regions);
 	for (size_t home = 0; home < conf->n_regions; home++) {
-		if (regions & region_bit(home))
-			add_expected(flow, conf, name, regions, (uint8_t)home);
+		const struct steer_name_conf *its = service->leads[home];
+
+		if (its && (known & region_bit(home)))
+			add_expected(flow, conf, its, known & steer_name_regions(its),
+				     (uint8_t)home);
 	}
 	for (size_t i = 0; regions && steer_is_by_distance(name) && i < clientele->n; i++)
 		add_kind(flow, regions, span_of(clientele->kinds[i].order, conf->n_regions),
@@ -111,7 +114,7 @@ void flow_init(struct flow *flow, const struct steer_conf *conf, const struct st
 		flow->kinds[i].share /= of_home[flow->kinds[i].order[0]];
 }
 
-const uint8_t *flow_order_of(const struct flow *flow, uint8_t home)
+struct span flow_order_of(const struct flow *flow, uint8_t home)
 {
 	const struct flow_kind *most = NULL;
 
@@ -120,17 +123,17 @@ const uint8_t *flow_order_of(const struct flow *flow, uint8_t home)
 		if (kind->order[0] == home && (!most || kind->share > most->share))
 			most = kind;
 	}
-	return most ? most->order : NULL;
+	return most ? span_of(most->order, most->n_ranked) : SPAN_NONE;
 }
 
 /* ---- where they go -------------------------------------------------------------------------- */
 
-static void pour(const struct flow *flow, const struct flow_kind *kind, const struct admits *admits,
-		 double amount, double *into)
+static void pour(const struct flow_kind *kind, const struct admits *admits, double amount,
+		 double *into)
 {
 	uint8_t takes_rest = kind->order[0];
 
-	for (size_t i = 0; amount > 0 && i < flow->n_ranked; i++) {
+	for (size_t i = 0; amount > 0 && i < kind->n_ranked; i++) {
 		const struct admits *its = &admits[kind->order[i]];
 		double stays = amount * ((i ? its->guests_permille : its->own_permille) /
 					 (double)ALL_PERMILLE);
@@ -146,8 +149,7 @@ void flow_add_shares(const struct flow *flow, const struct admits *admits, doubl
 		     double *shares)
 {
 	for (const struct flow_kind *kind = flow->kinds; kind < flow->kinds + flow->n_kinds; kind++)
-		pour(flow, kind, admits, weight * kind->share,
-		     shares + kind->order[0] * flow->n_regions);
+		pour(kind, admits, weight * kind->share, shares + kind->order[0] * flow->n_regions);
 }
 
 void flow_loads(const struct flow *flow, const struct admits *admits, const double *demand_rps,
@@ -155,5 +157,5 @@ void flow_loads(const struct flow *flow, const struct admits *admits, const doub
 {
 	memset(ret_loads_rps, 0, flow->n_regions * sizeof(*ret_loads_rps));
 	for (const struct flow_kind *kind = flow->kinds; kind < flow->kinds + flow->n_kinds; kind++)
-		pour(flow, kind, admits, demand_rps[kind->order[0]] * kind->share, ret_loads_rps);
+		pour(kind, admits, demand_rps[kind->order[0]] * kind->share, ret_loads_rps);
 }

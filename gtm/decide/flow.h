@@ -33,14 +33,16 @@ struct flow {
 	struct flow_kind {
 		double share; /* of the clients of its home */
 		uint8_t order[STEER_MAX_REGIONS];
-	} kinds[(STEER_MAX_REGIONS + 1) * STEER_MAX_REGIONS];
-	size_t n_kinds, n_regions, n_ranked;
+		size_t n_ranked;
+	} kinds[2 * STEER_MAX_REGIONS * STEER_MAX_REGIONS]; /* expected, and measured */
+	size_t n_kinds, n_regions;
 };
-/* For a name, in those of its regions that are in `known`. */
-void flow_init(struct flow *flow, const struct steer_conf *conf, const struct steer_name_conf *name,
-	       region_set known, const struct clientele *clientele);
-/* How most clients of a region rank all; NULL: it is not one of the flow's. */
-const uint8_t *flow_order_of(const struct flow *flow, uint8_t home);
+/* For a service that has a name, in those of its regions that are in `known`. */
+void flow_init(struct flow *flow, const struct steer_conf *conf,
+	       const struct steer_service_conf *service, region_set known,
+	       const struct clientele *clientele);
+/* How most clients of a region rank theirs; empty: it is not one of the flow's. */
+struct span flow_order_of(const struct flow *flow, uint8_t home);
 
 /* Adds `weight` times the share of each home's clients that comes to each region:
  * shares[home * n_regions + region]. */

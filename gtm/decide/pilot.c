@@ -305,7 +305,7 @@ static int judge_all(struct pilot *pilot, const struct view *view, mono_t now)
 bool pilot_model(struct pilot *pilot, const struct pilot_service *service)
 {
 	if (service->conf->lead)
-		flow_init(&pilot->flow, pilot->conf, service->conf->lead, service->known,
+		flow_init(&pilot->flow, pilot->conf, service->conf, service->known,
 			  &pilot->clientele);
 	return service->conf->lead;
 }

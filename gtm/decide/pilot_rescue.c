@@ -35,21 +35,21 @@ static bool can_help(const struct pilot *pilot, const struct pilot_service *serv
 }
 
 /* `order`: of its clients, itself first. */
-static void choose(const struct pilot *pilot, const uint8_t *order, struct asker *asker,
+static void choose(const struct pilot *pilot, struct span order, struct asker *asker,
 		   struct rescue_row *row)
 {
 	const struct pilot_service *service = asker->service;
-	const struct room_site *site = &service->room.sites[order[0]];
+	const struct room_site *site = &service->room.sites[order.at[0]];
 
 	asker->weight = site->usage.load_rps + 1;
 	asker->is_in_need = site->is_measured &&
-			    (!site->ceiling_permille || free_rps(pilot, service, order[0]) < 0);
+			    (!site->ceiling_permille || free_rps(pilot, service, order.at[0]) < 0);
 	row->service = service->conf->name;
-	row->region = pilot->conf->regions[order[0]].name;
-	row->is_drained = !service->sites[order[0]].ordered.permille;
-	for (size_t i = 1; i < pilot->flow.n_ranked && row->n_targets < RESCUE_MAX_TARGETS; i++) {
-		if (can_help(pilot, service, order[i]))
-			asker->targets[row->n_targets++] = order[i];
+	row->region = pilot->conf->regions[order.at[0]].name;
+	row->is_drained = !service->sites[order.at[0]].ordered.permille;
+	for (size_t i = 1; i < order.len && row->n_targets < RESCUE_MAX_TARGETS; i++) {
+		if (can_help(pilot, service, order.at[i]))
+			asker->targets[row->n_targets++] = order.at[i];
 	}
 }
 
@@ -98,9 +98,9 @@ int pilot_pack_rescue(struct pilot *pilot, struct buf *out)
 		size_t n_regions = pilot_model(pilot, service) ? pilot->conf->n_regions : 0;
 
 		for (size_t i = 0; i < n_regions; i++) {
-			const uint8_t *order = flow_order_of(&pilot->flow, (uint8_t)i);
+			struct span order = flow_order_of(&pilot->flow, (uint8_t)i);
 
-			if (!order || !service->sites[i].signs.inside.known)
+			if (!order.len || !service->sites[i].signs.inside.known)
 				continue;
 			askers[n].service = service;
 			choose(pilot, order, &askers[n], &rows[n]);

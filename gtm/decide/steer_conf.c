@@ -123,6 +123,17 @@ static struct steer_service_conf *add_service(struct steer_conf *steer,
 	return &services[at];
 }
 
+/* The one whose clients gates can send to more regions. `first` may be NULL. */
+static const struct steer_name_conf *wider(const struct steer_name_conf *first,
+					   const struct steer_name_conf *next)
+{
+	if (!first)
+		return next;
+	if ((first->policy == STEER_ALL) != (next->policy == STEER_ALL))
+		return first->policy == STEER_ALL ? next : first;
+	return next->n_regions > first->n_regions ? next : first;
+}
+
 int steer_conf_gather_services(struct conf *conf, struct steer_conf *steer)
 {
 	size_t most = steer->n_names + 1;
@@ -138,10 +149,13 @@ int steer_conf_gather_services(struct conf *conf, struct steer_conf *steer)
 	     name < steer->names + steer->n_names; name++) {
 		struct steer_service_conf *service = add_service(steer, services, name->service);
 
-		if (!service->lead || service->lead->policy == STEER_ALL)
-			service->lead = name;
-		for (size_t i = 0; i < name->n_regions; i++)
-			service->regions |= region_bit(name->regions[i]);
+		service->lead = wider(service->lead, name);
+		for (size_t i = 0; i < name->n_regions; i++) {
+			uint8_t region = name->regions[i];
+
+			service->regions |= region_bit(region);
+			service->leads[region] = wider(service->leads[region], name);
+		}
 		for (size_t i = 0; i < name->n_needs; i++)
 			(void)add_service(steer, services, name->needs[i]);
 	}

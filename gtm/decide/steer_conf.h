@@ -56,6 +56,14 @@ static inline bool steer_is_by_distance(const struct steer_name_conf *name)
 {
 	return name->policy == STEER_NEAREST || name->policy == STEER_LATENCY;
 }
+static inline region_set steer_name_regions(const struct steer_name_conf *name)
+{
+	region_set regions = 0;
+
+	for (size_t i = 0; i < name->n_regions; i++)
+		regions |= region_bit(name->regions[i]);
+	return regions;
+}
 /* While one of its regions is down, clients shall not keep for long what they were told. */
 static inline uint32_t steer_name_ttl_s(const struct steer_name_conf *name, bool any_down)
 {
@@ -65,8 +73,9 @@ static inline uint32_t steer_name_ttl_s(const struct steer_name_conf *name, bool
 /* Health and room are a service's, whatever names it has. */
 struct steer_service_conf {
 	const char *name;
-	const struct steer_name_conf *lead; /* the first of its names; NULL: it is only needed */
-	region_set regions;                 /* of all its names */
+	const struct steer_name_conf *lead; /* its widest name; NULL: it is only needed */
+	const struct steer_name_conf *leads[STEER_MAX_REGIONS]; /* of those with that region */
+	region_set regions;                                     /* of all its names */
 };
 
 /* The section `steering`; its tables have what each means. */

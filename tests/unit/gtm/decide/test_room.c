@@ -168,6 +168,19 @@ static void gates_outlast_a_second_restart_and_are_told_after_one(void **state)
 	assert_in_range(bridge_share_pct(other, WEB, DUBLIN), 48, 55);
 }
 
+static void a_name_with_few_regions_takes_no_gate_from_the_others(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "regions: [dublin]}, "
+				  "{name: eu.test, service: web, regions: [dublin, paris]}, "
+				  "{name: far.test, service: web, regions: [virginia, singapore]");
+
+	b->edges[DUBLIN].load_rps[WEB] = b->edges[VIRGINIA].load_rps[WEB] = 1200;
+	bridge_pass(b, 10);
+	assert_in_range(bridge_share_pct(b, WEB + 1, DUBLIN), 66, 75);
+	assert_in_range(bridge_share_pct(b, WEB + 2, VIRGINIA), 66, 75);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -181,6 +194,7 @@ int main(void)
 		cmocka_unit_test(nor_does_a_metric_that_idles_at_half),
 		cmocka_unit_test(a_narrow_gate_closes_further_after_a_restart),
 		cmocka_unit_test(gates_outlast_a_second_restart_and_are_told_after_one),
+		cmocka_unit_test(a_name_with_few_regions_takes_no_gate_from_the_others),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
