@@ -242,26 +242,42 @@ static bool pass_on_needs(struct pilot *pilot)
 	return has_spread;
 }
 
+/* A name of one region fails open to it anyway, and shall not hurry it for the others. */
+static void find_needed(struct pilot *pilot)
+{
+	const struct steer_conf *conf = pilot->conf;
+
+	EACH_SERVICE (pilot, service)
+		service->known = service->needed = 0;
+	for (const struct steer_name_conf *name = conf->names; name < conf->names + conf->n_names;
+	     name++) {
+		struct pilot_service *service =
+			&pilot->services[steer_conf_service(conf, name->service)];
+		region_set known = 0;
+		int n_up = 0;
+
+		for (size_t i = 0; i < name->n_regions; i++) {
+			const struct pilot_site *site = &service->sites[name->regions[i]];
+
+			known |=
+				site->finding == FINDING_UNKNOWN ? 0 : region_bit(name->regions[i]);
+			n_up += site->verdict.is_up && works(site);
+		}
+		service->known |= known;
+		if (2 * n_up < __builtin_popcountll(known) &&
+		    (name->n_regions > 1 || name == service->conf->leads[name->regions[0]]))
+			service->needed |= known;
+	}
+}
+
 static void judge(struct pilot *pilot, struct pilot_service *service, mono_t now)
 {
-	size_t n_up = 0, n_known = 0;
-
-	service->known = 0;
-	for (size_t i = 0; i < pilot->conf->n_regions; i++) {
-		const struct pilot_site *site = &service->sites[i];
-
-		if (site->finding == FINDING_UNKNOWN || !(service->conf->regions & region_bit(i)))
-			continue;
-		service->known |= region_bit(i);
-		n_known++;
-		n_up += site->verdict.is_up && works(site);
-	}
 	for (size_t i = 0; i < pilot->conf->n_regions; i++) {
 		struct pilot_site *site = &service->sites[i];
 		struct room_site *room = &service->room.sites[i];
 
 		verdict_follow(&site->verdict, &pilot->conf->rules->health, site->finding,
-			       2 * n_up < n_known, now);
+			       service->needed & region_bit(i), now);
 		uint16_t permille =
 			site->ordered.is_forced_up ? ALL_PERMILLE : site->verdict.permille;
 		room->ceiling_permille =
@@ -295,6 +311,7 @@ static int judge_all(struct pilot *pilot, const struct view *view, mono_t now)
 		find(pilot, &pilot->services[i], outsides + i * conf->n_regions, now);
 	while (pass_on_needs(pilot))
 		continue;
+	find_needed(pilot);
 	EACH_SERVICE (pilot, service)
 		judge(pilot, service, now);
 	return 0;

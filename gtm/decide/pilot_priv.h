@@ -22,6 +22,7 @@ struct pilot_service {
 	struct pilot_site *sites; /* owned, as room.sites are; one a region */
 	struct room room;
 	region_set known;
+	region_set needed;   /* by a name, most of whose regions are down */
 	uint64_t calm_round; /* with calm_closed: the gates before any edge fell silent */
 };
 

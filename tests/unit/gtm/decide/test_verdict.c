@@ -108,6 +108,18 @@ static void silence_is_outweighed_from_outside_and_a_refusal_is_not(void **state
 	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
 }
 
+static void nor_does_the_last_of_a_name(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "regions: [dublin, paris]}, {name: all.test, service: web");
+
+	b->edges[DUBLIN].health[WEB] = b->edges[PARIS].health[WEB] = HEALTH_DOWN;
+	bridge_pass(b, 1);
+	b->edges[PARIS].health[WEB] = HEALTH_UP;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_share_pct(b, WEB, PARIS), 100);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -117,6 +129,7 @@ int main(void)
 		cmocka_unit_test(a_service_is_down_where_what_it_needs_is),
 		cmocka_unit_test(it_takes_most_eyes_three_times),
 		cmocka_unit_test(silence_is_outweighed_from_outside_and_a_refusal_is_not),
+		cmocka_unit_test(nor_does_the_last_of_a_name),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
