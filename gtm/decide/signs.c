@@ -181,8 +181,12 @@ static void count(const struct eye *eye, const struct seen *seen, uint64_t place
 	for (size_t i = 0; seen->looked && i < eye->conf->n_regions; i++) {
 		bool fails = seen->failing[0] & region_bit(i);
 
-		if (!(seen->looked & region_bit(i)) || (fails && is_blind(eye, region_bit(i))))
+		if (!(seen->looked & region_bit(i)))
 			continue;
+		if (fails && is_blind(eye, region_bit(i))) {
+			regions[i].n_blind++;
+			continue;
+		}
 		regions[i].n_eyes++;
 		regions[i].places |= place;
 		regions[i].failing_places |= fails ? place : 0;

@@ -36,6 +36,7 @@ static inline uint32_t signs_weight(const struct view_member *edge)
 bool signs_serves(const struct view_member *edge, const struct view_service *service);
 
 struct outside {
+	uint16_t n_blind; /* who fail here as they do at most others: not among the … */
 	uint16_t n_eyes;
 	uint16_t n_failing[SIGHT_MOST_FAILED]; /* [i]: of them, those who have failed i + 1 times */
 	uint64_t places, failing_places;       /* a bit for each region that they stand in */

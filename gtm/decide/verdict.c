@@ -37,6 +37,16 @@ const char *finding_text(enum finding finding)
 
 /* ---- at one moment -------------------------------------------------------------------------- */
 
+/* The blind take no region out; but none comes back because those who fail at it go blind. */
+static bool is_unreachable(const struct verdict *verdict, const struct outside *outside,
+			   unsigned least_eyes)
+{
+	if (verdict->finding == FINDING_UNREACHABLE && outside->n_blind &&
+	    outside->n_failing[0] == outside->n_eyes)
+		return true;
+	return outside->n_eyes >= least_eyes && outside_fails(outside, 3);
+}
+
 static enum finding find_heard(const struct verdict *verdict, const struct signs *signs, mono_t now)
 {
 	int64_t weak_ms = mono_diff_ms(now, verdict->sound_at);
@@ -48,8 +58,7 @@ static enum finding find_heard(const struct verdict *verdict, const struct signs
 	if (mono_before(verdict->sound_at, now) && !is_borne_with)
 		return FINDING_FAILS;
 	/* One eye does not outweigh a region's own word. */
-	return signs->outside.n_eyes > 1 && outside_fails(&signs->outside, 3) ? FINDING_UNREACHABLE
-									      : FINDING_WORKS;
+	return is_unreachable(verdict, &signs->outside, 2) ? FINDING_UNREACHABLE : FINDING_WORKS;
 }
 
 static enum finding find_unheard(const struct verdict *verdict, const struct signs *signs,
@@ -84,7 +93,8 @@ enum finding verdict_find(struct verdict *verdict, const struct verdict_conf *co
 				  ? find_heard(verdict, signs, now)
 				  : find_unheard(verdict, signs, now);
 	if (signs->has_static && !finding_works(finding))
-		return outside_fails(&signs->outside, 3) ? FINDING_UNREACHABLE : FINDING_STATIC;
+		return is_unreachable(verdict, &signs->outside, 1) ? FINDING_UNREACHABLE
+								   : FINDING_STATIC;
 	return finding;
 }
 

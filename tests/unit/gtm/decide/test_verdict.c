@@ -120,6 +120,25 @@ static void nor_does_the_last_of_a_name(void **state)
 	assert_int_equal(bridge_share_pct(b, WEB, PARIS), 100);
 }
 
+static void what_is_unreachable_does_not_return_because_more_are(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	for (int i = 0; i < N_REGIONS; i++)
+		b->edges[i].looks = true;
+	for (int lost = DUBLIN; lost <= VIRGINIA; lost++) {
+		for (int i = 0; i < N_REGIONS; i++)
+			b->edges[i].n_failed[lost] = 3;
+		b->edges[lost].looks = lost == VIRGINIA;
+		bridge_pass(b, 200);
+		assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
+	}
+	b->edges[VIRGINIA].n_failed[DUBLIN] = b->edges[SINGAPORE].n_failed[DUBLIN] = 0;
+	bridge_pass(b, 200);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -130,6 +149,7 @@ int main(void)
 		cmocka_unit_test(it_takes_most_eyes_three_times),
 		cmocka_unit_test(silence_is_outweighed_from_outside_and_a_refusal_is_not),
 		cmocka_unit_test(nor_does_the_last_of_a_name),
+		cmocka_unit_test(what_is_unreachable_does_not_return_because_more_are),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
