@@ -11,6 +11,7 @@
 enum {
 	WEAK_MS = 5000, /* too few edges are borne with so long, while it answers from outside */
 	SIGHTS_FOLLOW_MS = 15000, /* so long after its edges' end, "it answers" may be old */
+	NEW_MS = 120000,          /* who first works later than this was down, not starting */
 };
 #define FLAPPING_FROM  2.5
 #define FLAPPING_UNTIL 1.0
@@ -123,13 +124,14 @@ static void try_to_rise(struct verdict *verdict, const struct verdict_conf *conf
 			mono_t now)
 {
 	bool was_wronged = verdict->fell_by_silence && verdict->finding == FINDING_HELD;
+	bool is_new = !verdict->was_ever_up && mono_diff_ms(now, verdict->known_since) < NEW_MS;
 	double wait_ms = (double)conf->return_after_ms * fmax(1, penalty(verdict, conf, now));
 
-	if (was_wronged || !verdict->was_ever_up) {
+	if (was_wronged || is_new) {
 		verdict->penalty = fmax(0, verdict->penalty - 1);
 		verdict->is_up = verdict->was_ever_up = true;
 	} else if (is_needed || (double)mono_diff_ms(now, verdict->works_since) >= wait_ms) {
-		verdict->is_up = true;
+		verdict->is_up = verdict->was_ever_up = true;
 		verdict->starts_until = mono_add_ms(now, is_needed ? 0 : conf->slow_start_ms);
 	}
 }
@@ -150,6 +152,8 @@ static uint16_t permille_of(const struct verdict *verdict, const struct verdict_
 void verdict_follow(struct verdict *verdict, const struct verdict_conf *conf, enum finding finding,
 		    bool is_needed, mono_t now)
 {
+	if (verdict->finding == FINDING_UNKNOWN)
+		verdict->known_since = now;
 	if (!finding_works(verdict->finding))
 		verdict->works_since = now;
 	verdict->finding = finding;

@@ -28,7 +28,7 @@ struct verdict { /* begins as zeros */
 	enum finding finding;
 	bool is_up, was_ever_up, is_flapping;
 	uint16_t permille; /* of its clients that it may be given */
-	mono_t works_since, starts_until, sound_at;
+	mono_t known_since, works_since, starts_until, sound_at;
 	double penalty; /* 1 for each fall, as it was at penalty_at */
 	mono_t penalty_at;
 	bool fell_by_silence;

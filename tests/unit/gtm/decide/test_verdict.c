@@ -139,6 +139,18 @@ static void what_is_unreachable_does_not_return_because_more_are(void **state)
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
 }
 
+static void a_gtm_that_has_started_during_an_outage_ends_it_slowly_too(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
+	bridge_restart(b, 1);
+	fail_for(b, 300);
+	bridge_pass(b, 40);
+	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 8, 12);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -150,6 +162,7 @@ int main(void)
 		cmocka_unit_test(silence_is_outweighed_from_outside_and_a_refusal_is_not),
 		cmocka_unit_test(nor_does_the_last_of_a_name),
 		cmocka_unit_test(what_is_unreachable_does_not_return_because_more_are),
+		cmocka_unit_test(a_gtm_that_has_started_during_an_outage_ends_it_slowly_too),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
