@@ -152,16 +152,21 @@ int contact_look(struct contact *contact, const struct ground *ground, struct vi
 		 mono_t now)
 {
 	size_t n_lost = 0, n_heard = 0;
+	bool is_deaf = view && view->is_deaf, may_be_us = is_deaf || contact->is_cut_off;
 	int r = muster(contact, ground, view);
 
 	if (r < 0)
 		return err_pass(r);
 	for (size_t i = 0; i < ground->n_regions; i++) {
-		listen_to(&contact->regions[i], view && view->is_deaf, now);
+		bool was_silent = contact->regions[i].hearing == HEARING_SILENT;
+
+		listen_to(&contact->regions[i], is_deaf, now);
+		may_be_us |= !was_silent && contact->regions[i].hearing == HEARING_SILENT;
 		n_lost += is_lost(&contact->regions[i], now);
 		n_heard += contact->regions[i].hearing == HEARING_WELL;
 	}
-	contact->is_cut_off = n_lost > n_heard;
+	/* It begins with a silence: not with a goodbye, which we have heard. */
+	contact->is_cut_off = may_be_us && n_lost > n_heard;
 	if (contact->is_cut_off)
 		contact->cut_off_at = now;
 	for (size_t i = 0; i < ground->n_regions; i++) {

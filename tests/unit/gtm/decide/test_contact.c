@@ -56,12 +56,25 @@ static void processes_that_have_ended_are_no_partition(void **state)
 	assert_int_equal(bridge_region(b, NOWHERE), SINGAPORE);
 }
 
+static void a_region_that_says_goodbye_brings_no_silent_one_back(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[DUBLIN].state = b->edges[PARIS].state = MEMBER_DEAD;
+	bridge_pass(b, 60);
+	b->edges[VIRGINIA].state = MEMBER_LEFT;
+	bridge_pass(b, 600);
+	assert_int_equal(bridge_share_pct(b, WEB, SINGAPORE), 100);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(who_loses_most_one_by_one_goes_back_to_what_he_knew),
 		cmocka_unit_test(who_hears_nobody_takes_nothing_out_and_nothing_in),
 		cmocka_unit_test(processes_that_have_ended_are_no_partition),
+		cmocka_unit_test(a_region_that_says_goodbye_brings_no_silent_one_back),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
