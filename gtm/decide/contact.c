@@ -10,7 +10,6 @@
 #include "core/obj.h"
 
 enum {
-	AT_ONCE_MS = 5 * 60 * 1000,
 	HEAL_MS = 15000, /* from hearing most again to hearing all who live */
 };
 
@@ -134,8 +133,8 @@ static void listen_to(struct contact_with *region, bool is_deaf, mono_t now)
 	region->is_held = hearing == HEARING_SILENT && (region->is_held || roll.n_remembered);
 	region->shaken_at = roll.n_silent ? mono_min(region->shaken_at, now) : MONO_NEVER;
 
-	bool is_over_it =
-		hearing == HEARING_WELL && mono_diff_ms(now, region->shaken_at) > AT_ONCE_MS;
+	bool is_over_it = hearing == HEARING_WELL &&
+			  mono_diff_ms(now, region->shaken_at) > CONTACT_AT_ONCE_MS;
 	if (roll.n_heard + roll.n_remembered > 0 && (!roll.n_silent || is_over_it))
 		set_crew(&region->whole, region->now);
 }
@@ -145,7 +144,7 @@ static void listen_to(struct contact_with *region, bool is_deaf, mono_t now)
 static bool is_lost(const struct contact_with *region, mono_t now)
 {
 	return region->is_held || (region->hearing == HEARING_SILENT &&
-				   mono_diff_ms(now, region->since) <= AT_ONCE_MS);
+				   mono_diff_ms(now, region->since) <= CONTACT_AT_ONCE_MS);
 }
 
 int contact_look(struct contact *contact, const struct ground *ground, struct view *view,
@@ -186,7 +185,7 @@ bool contact_is_calm(const struct contact *contact, size_t n_regions, mono_t now
 	for (size_t i = 0; i < n_regions; i++) {
 		int64_t shaken_ms = mono_diff_ms(now, contact->regions[i].shaken_at);
 
-		if (shaken_ms >= 0 && shaken_ms <= AT_ONCE_MS)
+		if (shaken_ms >= 0 && shaken_ms <= CONTACT_AT_ONCE_MS)
 			return false;
 	}
 	return true;

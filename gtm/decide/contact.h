@@ -20,6 +20,8 @@ struct crew {
 struct crew *crew_ref(struct crew *crew); /* NULL is fine for both */
 void crew_unref(struct crew *crew);
 
+enum { CONTACT_AT_ONCE_MS = 5 * 60 * 1000 }; /* losses within this count together */
+
 enum hearing {
 	HEARING_NEVER,
 	HEARING_WELL,   /* an edge of it lives */

@@ -38,7 +38,7 @@ static void inherit_service(struct pilot_service *service, const struct pilot_se
 	room.sites = service->room.sites;
 	room.n_sites = service->room.n_sites;
 	service->room = room;
-	service->calm_round = before->calm_round;
+	memcpy(service->kept_rounds, before->kept_rounds, sizeof(service->kept_rounds));
 	for (size_t i = 0; i < room.n_sites; i++) {
 		if (was[i] == NO_REGION)
 			continue;
@@ -52,6 +52,7 @@ static void inherit(struct pilot *pilot, const struct pilot *before)
 	uint8_t was[STEER_MAX_REGIONS] = { 0 };
 
 	pilot->orders = before->orders;
+	pilot->kept_at = before->kept_at;
 	pilot->contact.is_cut_off = before->contact.is_cut_off;
 	pilot->contact.cut_off_at = before->contact.cut_off_at;
 	for (size_t i = 0; i < pilot->conf->n_regions; i++) {
@@ -369,23 +370,48 @@ static void make_room(struct pilot *pilot, mono_t now)
 	(void)record(pilot, now);
 }
 
-/* Until we knew that we are cut off, we took regions for lost and made room for their clients. */
+static void keep_gates(struct pilot *pilot, enum kept as)
+{
+	EACH_SERVICE (pilot, service) {
+		service->kept_rounds[as] = service->room.round;
+		for (size_t i = 0; i < pilot->conf->n_regions; i++)
+			service->sites[i].kept_closed[as] = service->room.sites[i].closed;
+	}
+}
+
+static void age_gates(struct pilot *pilot)
+{
+	EACH_SERVICE (pilot, service) {
+		service->kept_rounds[KEPT_CALM] = service->kept_rounds[KEPT_NEXT];
+		for (struct pilot_site *site = service->sites;
+		     site < service->sites + pilot->conf->n_regions; site++)
+			site->kept_closed[KEPT_CALM] = site->kept_closed[KEPT_NEXT];
+	}
+}
+
+static void go_back(struct pilot *pilot)
+{
+	EACH_SERVICE (pilot, service) {
+		service->room.round = service->kept_rounds[KEPT_CALM];
+		for (size_t i = 0; i < pilot->conf->n_regions; i++)
+			service->room.sites[i].closed = service->sites[i].kept_closed[KEPT_CALM];
+	}
+}
+
+/* Until we knew that we are cut off, we took regions for lost and made room for their clients.
+ * Among many edges it is never calm: then gates will do that are older than such losses. */
 static void mind_the_calm(struct pilot *pilot, bool was_cut_off, mono_t now)
 {
-	bool goes_back = pilot->contact.is_cut_off && !was_cut_off;
-
-	if (!goes_back && !contact_is_calm(&pilot->contact, pilot->conf->n_regions, now))
+	if (pilot->contact.is_cut_off && !was_cut_off)
+		go_back(pilot);
+	else if (contact_is_calm(&pilot->contact, pilot->conf->n_regions, now))
+		keep_gates(pilot, KEPT_CALM);
+	else if (mono_diff_ms(now, pilot->kept_at) > CONTACT_AT_ONCE_MS)
+		age_gates(pilot);
+	else
 		return;
-	EACH_SERVICE (pilot, service) {
-		service->room.round = service->calm_round =
-			goes_back ? service->calm_round : service->room.round;
-		for (size_t i = 0; i < pilot->conf->n_regions; i++) {
-			uint16_t *closed = &service->room.sites[i].closed,
-				 *calm = &service->sites[i].calm_closed;
-
-			*closed = *calm = goes_back ? *calm : *closed;
-		}
-	}
+	keep_gates(pilot, KEPT_NEXT);
+	pilot->kept_at = now;
 }
 
 /* ---- distance ------------------------------------------------------------------------------- */

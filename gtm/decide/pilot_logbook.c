@@ -135,7 +135,7 @@ static void recall_gates(struct pilot *pilot, struct span note, mono_t now)
 	EACH_SERVICE (pilot, service) {
 		service->room.round = 0;
 		for (size_t i = 0; i < pilot->conf->n_regions; i++)
-			service->sites[i].calm_closed = service->room.sites[i].closed;
+			service->sites[i].kept_closed[KEPT_CALM] = service->room.sites[i].closed;
 	}
 }
 

@@ -9,12 +9,15 @@
 #include "gtm/decide/pilot.h"
 #include "gtm/decide/room.h"
 
+/* Gates as they were: before any edge fell silent, and those that will take their place. */
+enum kept { KEPT_CALM, KEPT_NEXT, N_KEPT };
+
 struct pilot_site { /* one service in one region */
 	struct signs signs;
 	enum finding finding; /* of this step */
 	struct verdict verdict;
 	struct ordered ordered;
-	uint16_t calm_closed;
+	uint16_t kept_closed[N_KEPT];
 };
 
 struct pilot_service {
@@ -22,8 +25,8 @@ struct pilot_service {
 	struct pilot_site *sites; /* owned, as room.sites are; one a region */
 	struct room room;
 	region_set known;
-	region_set needed;   /* by a name, most of whose regions are down */
-	uint64_t calm_round; /* with calm_closed: the gates before any edge fell silent */
+	region_set needed; /* by a name, most of whose regions are down */
+	uint64_t kept_rounds[N_KEPT];
 };
 
 struct pilot {
@@ -37,6 +40,7 @@ struct pilot {
 	struct course *course; /* a reference */
 	struct buf notes[N_NOTES];
 	mono_t period_at, clientele_at; /* the next */
+	mono_t kept_at;                 /* KEPT_NEXT */
 	int64_t turn;                   /* of trials, at the last review */
 	uint64_t orders_said;           /* their revision */
 	struct clientele clientele;

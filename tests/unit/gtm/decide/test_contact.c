@@ -68,6 +68,24 @@ static void a_region_that_says_goodbye_brings_no_silent_one_back(void **state)
 	assert_int_equal(bridge_share_pct(b, WEB, SINGAPORE), 100);
 }
 
+static void where_some_edge_is_always_lost_he_does_not_go_back_for_hours(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("steering: {room: {lag: 0}}", "");
+
+	b->has_second = true;
+	bridge_pass(b, 1);
+	for (int i = 0; i < 10; i++) {
+		b->edges[SECOND].state = i % 2 ? MEMBER_ALIVE : MEMBER_DEAD;
+		b->edges[SINGAPORE].state = i % 2 ? MEMBER_DEAD : MEMBER_ALIVE;
+		b->edges[PARIS].load_rps[WEB] = i ? 800 : 1640;
+		bridge_pass(b, i ? 100 : 10);
+	}
+	b->is_deaf = true;
+	bridge_pass(b, 1);
+	assert_in_range(bridge_standing(b, PARIS)->admits.own_permille, 480, 550);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -75,6 +93,7 @@ int main(void)
 		cmocka_unit_test(who_hears_nobody_takes_nothing_out_and_nothing_in),
 		cmocka_unit_test(processes_that_have_ended_are_no_partition),
 		cmocka_unit_test(a_region_that_says_goodbye_brings_no_silent_one_back),
+		cmocka_unit_test(where_some_edge_is_always_lost_he_does_not_go_back_for_hours),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
