@@ -31,12 +31,28 @@ enum muster {
 	MUSTER_ALL,
 };
 
-static bool is_usable(const struct view_member *member, const struct view_service *service,
-		      enum muster muster)
+enum fitness { FIT_NOT, FIT_DEAD, FIT_LIVES, FIT_SERVES };
+
+static enum fitness fitness_of(const struct view_member *member, const char *service_name,
+			       enum muster muster)
 {
-	if (muster == MUSTER_SERVING)
-		return signs_serves(member, service);
-	return member->state != MEMBER_LEFT && (muster == MUSTER_ALL || !member->draining);
+	const struct view_service *service = view_service_by_name(member, service_name);
+
+	if (!service || member->state == MEMBER_LEFT || (member->draining && muster != MUSTER_ALL))
+		return FIT_NOT;
+	if (signs_serves(member, service))
+		return FIT_SERVES;
+	return member_is_live(member->state) ? FIT_LIVES : FIT_DEAD;
+}
+
+/* Where health is not asked. The dead stay in views for days: they count only if none lives. */
+static enum fitness least_fitness(const struct crew *crew, const char *service, enum muster muster)
+{
+	for (size_t i = 0; i < crew->n; i++) {
+		if (fitness_of(crew->edges[i], service, muster) >= FIT_LIVES)
+			return FIT_LIVES;
+	}
+	return FIT_DEAD;
 }
 
 /* ---- one site ------------------------------------------------------------------------------ */
@@ -114,13 +130,11 @@ static int fill(struct steer_table *table, size_t name, uint8_t region, enum mus
 				     : muster == MUSTER_WILLING && standing->is_out)
 		return 0;
 	site->n_refused = conf->policy == STEER_ALL ? site->n_refused : 0;
+	enum fitness least = muster == MUSTER_SERVING && !standing->is_forced
+				     ? FIT_SERVES
+				     : least_fitness(crew, conf->service, muster);
 	for (size_t i = 0; i < crew->n; i++) {
-		const struct view_service *service =
-			view_service_by_name(crew->edges[i], conf->service);
-
-		if (!service ||
-		    !is_usable(crew->edges[i], service,
-			       standing->is_forced ? MAX(muster, MUSTER_WILLING) : muster))
+		if (fitness_of(crew->edges[i], conf->service, muster) < least)
 			continue;
 		int r = add_member(site, &table->conf->regions[region], crew->edges[i], row->ttl_s);
 		if (r < 0)

@@ -76,6 +76,26 @@ static void as_many_as_there_may_be_fit_a_note(void **state)
 	assert_int_equal(orders_pack(&orders, MONO_NEVER, &note), 0);
 }
 
+static void up_and_failing_open_answer_no_dead_edge_beside_a_live_one(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->has_second = true;
+	b->edges[SECOND].state = MEMBER_DEAD;
+	for (int i = 0; i < N_REGIONS; i++)
+		b->edges[i].health[WEB] = HEALTH_DOWN;
+	for (enum order_kind kind = ORDER_CLEAR; kind <= ORDER_UP; kind++) {
+		bridge_order(b, (struct order){ "dublin", .kind = kind, .to_permille = 1000 });
+		for (uint8_t i = 0; i < 50; i++) {
+			const struct rr_image *record =
+				bridge_ask(b, WEB, span_of((uint8_t[]){ 10, 0, i }, 3)).images[0];
+
+			assert_int_equal(record->bytes[record->len - 1], DUBLIN);
+		}
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -83,6 +103,7 @@ int main(void)
 		cmocka_unit_test(the_later_order_holds_whatever_the_clocks_say),
 		cmocka_unit_test(up_is_up_and_what_was_taken_out_stays_out_when_all_fail),
 		cmocka_unit_test(as_many_as_there_may_be_fit_a_note),
+		cmocka_unit_test(up_and_failing_open_answer_no_dead_edge_beside_a_live_one),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
