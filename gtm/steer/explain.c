@@ -172,8 +172,9 @@ static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *nam
 	for (size_t i = 0; i < name->n_fallback; i++)
 		json_array_append_new(addresses,
 				      json_string(addr_ip_text(&name->fallback[i], text)));
-	add_step(steps, "fallback", "no edge has named the service '%s' yet: %s", name->service,
-		 name->n_fallback ? "the configured fallback" : "SERVFAIL");
+	add_step(steps, "fallback",
+		 "no edge has named the service '%s' yet, or none is left with an address: %s",
+		 name->service, name->n_fallback ? "the configured fallback" : "SERVFAIL");
 	return json_pack("{s:n, s:o, s:i, s:i}", "region", "addresses", addresses, "ttl_s",
 			 (int)name->ttl_s, "scope", 0);
 }

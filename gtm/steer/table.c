@@ -276,6 +276,10 @@ static int fill_sites(struct steer_table *table, size_t name, const struct steer
 		for (size_t i = 0; r == 0 && i < conf->n_regions; i++)
 			r = fill(table, name, conf->regions[i], muster);
 	}
+	if (is_empty(table, row)) { /* resolvers would keep "it has no address" for long */
+		row->known = 0;
+		row->fail_open = false;
+	}
 	row->is_spilled &= !row->fail_open;
 	for (size_t i = 0; r == 0 && i < (table->conf->n_regions + 1) * STEER_N_FAMILIES; i++) {
 		size_t site = i / STEER_N_FAMILIES, family = i % STEER_N_FAMILIES;

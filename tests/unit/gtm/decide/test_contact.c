@@ -86,6 +86,17 @@ static void where_some_edge_is_always_lost_he_does_not_go_back_for_hours(void **
 	assert_in_range(bridge_standing(b, PARIS)->admits.own_permille, 480, 550);
 }
 
+static void when_all_edges_have_left_the_answer_is_the_fallback(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("fallback: {www.test: [192.0.2.1]}", "");
+
+	for (int i = 0; i < N_REGIONS; i++)
+		b->edges[i].state = MEMBER_LEFT;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), -1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -94,6 +105,7 @@ int main(void)
 		cmocka_unit_test(processes_that_have_ended_are_no_partition),
 		cmocka_unit_test(a_region_that_says_goodbye_brings_no_silent_one_back),
 		cmocka_unit_test(where_some_edge_is_always_lost_he_does_not_go_back_for_hours),
+		cmocka_unit_test(when_all_edges_have_left_the_answer_is_the_fallback),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
