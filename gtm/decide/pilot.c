@@ -459,7 +459,7 @@ static void write_notes(struct pilot *pilot, mono_t now)
 	};
 	static const char *const thens[] = { "other GTMs do not hear of overrides",
 					     "GTMs may hand over different clients",
-					     "edges have no new targets for rescue" };
+					     "edges have no targets for rescue" };
 
 	pilot->orders_said = pilot->orders.revision;
 	for (size_t i = 0; i < ARRAY_LEN(results); i++) {

@@ -10,7 +10,10 @@
 
 #include "cluster/notes/rescue.h"
 
+enum { FULL_ROW_BYTES = 4 + 3 * RESCUE_MAX_TARGETS };
+
 struct asker {
+	const struct rescue_row *row;
 	const struct pilot_service *service;
 	uint8_t targets[RESCUE_MAX_TARGETS];
 	double weight;
@@ -41,6 +44,7 @@ static void choose(const struct pilot *pilot, struct span order, struct asker *a
 	const struct pilot_service *service = asker->service;
 	const struct room_site *site = &service->room.sites[order.at[0]];
 
+	asker->row = row;
 	asker->weight = site->usage.load_rps + 1;
 	asker->is_in_need = site->is_measured &&
 			    (!site->ceiling_permille || free_rps(pilot, service, order.at[0]) < 0);
@@ -86,6 +90,35 @@ static void share_out(const struct pilot *pilot, const struct asker *askers,
 	}
 }
 
+/* Rows that tie keep their order. */
+static int by_urgency(const void *left, const void *right)
+{
+	const struct asker *a = left, *b = right;
+
+	if (a->is_in_need != b->is_in_need)
+		return a->is_in_need ? -1 : 1;
+	if (ilogb(a->weight) != ilogb(b->weight))
+		return ilogb(b->weight) - ilogb(a->weight);
+	return (a->row > b->row) - (a->row < b->row);
+}
+
+/* As many as a note has room for: those in need, then the busiest. */
+static int pack_urgent(struct asker *askers, size_t n, struct buf *out)
+{
+	CLEANUP(free_drop) struct rescue_row *rows = calloc(n, sizeof(*rows));
+	int r;
+
+	if (!rows)
+		return err_new(-ENOMEM);
+	qsort(askers, n, sizeof(*askers), by_urgency);
+	for (size_t i = 0; i < n; i++)
+		rows[i] = *askers[i].row;
+	n = MIN(n, (size_t)NOTE_MAX_BYTES / FULL_ROW_BYTES);
+	while ((r = rescue_pack(rows, n, out)) == -EMSGSIZE)
+		n -= 1 + n / 8;
+	return err_pass(r);
+}
+
 int pilot_pack_rescue(struct pilot *pilot, struct buf *out)
 {
 	size_t most = pilot->conf->n_services * pilot->conf->n_regions + 1, n = 0;
@@ -108,5 +141,6 @@ int pilot_pack_rescue(struct pilot *pilot, struct buf *out)
 		}
 	}
 	share_out(pilot, askers, rows, n);
-	return n ? err_pass(rescue_pack(rows, n, out)) : 0;
+	int r = n ? rescue_pack(rows, n, out) : 0;
+	return err_pass(r == -EMSGSIZE ? pack_urgent(askers, n, out) : r);
 }

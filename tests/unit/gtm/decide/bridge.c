@@ -9,8 +9,9 @@
 static const char *const regions[N_REGIONS] = { "dublin", "paris", "virginia", "singapore" };
 static const char *const services[N_SERVICES] = { "api", "web" };
 
-static void tell_edge(const struct bridge_edge *edge, size_t number, struct view *view)
+static void tell_edge(const struct bridge *bridge, size_t number, struct view *view)
 {
+	const struct bridge_edge *edge = &bridge->edges[number];
 	struct view_member *member = &view->members[number];
 	struct sight sights[N_REGIONS];
 	CLEANUP(buf_fini) struct buf note;
@@ -29,13 +30,20 @@ static void tell_edge(const struct bridge_edge *edge, size_t number, struct view
 		.capacity_rps = edge->says_no_capacity ? 0 : 1000,
 		.busy_permille = edge->busy_permille,
 		.load_rps = edge->load_rps[API] + edge->load_rps[WEB],
-		.services = view_services(view, N_SERVICES),
-		.n_services = N_SERVICES,
+		.services = view_services(view, N_SERVICES + bridge->n_more),
+		.n_services = N_SERVICES + bridge->n_more,
 	};
 	MUST(member->services);
 	for (size_t i = 0; i < N_SERVICES; i++)
 		member->services[i] = (struct view_service){ services[i], edge->health[i], 100,
 							     .load_rps = edge->load_rps[i] };
+	for (size_t i = 0; i < bridge->n_more; i++) {
+		char name[32];
+
+		snprintf(name, sizeof(name), "x%03zu", i);
+		member->services[N_SERVICES + i] =
+			(struct view_service){ view_str(view, name), HEALTH_UP, .share_pct = 100 };
+	}
 	for (size_t i = 0; i < N_REGIONS; i++)
 		sights[i] = (struct sight){ "web", regions[i], edge->n_failed[i] };
 	MUST(sights_pack(sights, edge->looks ? N_REGIONS : 0, &note) == 0);
@@ -49,7 +57,7 @@ static void step(struct bridge *bridge)
 
 	MUST(view);
 	for (size_t i = 0; i < n_edges; i++)
-		tell_edge(&bridge->edges[i], i, view);
+		tell_edge(bridge, i, view);
 	view->is_deaf = bridge->is_deaf;
 	view->members[n_edges] =
 		(struct view_member){ { { 9 } }, "peer", "control", .roles = ROLE_GTM };
@@ -85,7 +93,7 @@ static void retire(struct bridge *bridge)
 void bridge_reload(struct bridge *bridge, const char *top, const char *www)
 {
 	struct bridge before = *bridge;
-	char text[2048];
+	char text[32 * 1024];
 	void *root;
 
 	snprintf(

@@ -26,6 +26,7 @@ struct bridge {
 		uint32_t n_failed[N_REGIONS]; /* as it sees "web" there */
 	} edges[N_REGIONS + 1];
 	bool has_second;
+	size_t n_more; /* idle services that edges have besides: "x000" … */
 	bool is_deaf;
 	const struct bridge *peer; /* another GTM that it hears; or NULL */
 	struct moment moment;
