@@ -123,6 +123,7 @@ static void explain_order(json_t *steps, const struct steer_table *table, const 
 		 text.len ? (const char *)text.at : "");
 }
 
+/* `client` NULL: no gate holds for it. */
 static void explain_standing(json_t *steps, const struct steer_region_conf *region,
 			     const struct standing *standing, const struct client_net *client)
 {
@@ -140,7 +141,7 @@ static void explain_standing(json_t *steps, const struct steer_region_conf *regi
 		add_step(steps, "room",
 			 "%s is %u%% full; %u%% was last expected for when resolvers have followed",
 			 region->name, standing->full_pct, standing->expected_pct);
-	if (standing->why_fewer)
+	if (standing->why_fewer && client)
 		add_step(steps, "room",
 			 "%s admits %.1f%% of its own clients and %.1f%% of others (%s); this one "
 			 "has drawn %.1f",
@@ -150,14 +151,15 @@ static void explain_standing(json_t *steps, const struct steer_region_conf *regi
 }
 
 static void explain_sites(json_t *steps, const struct steer_table *table, size_t name,
-			  const struct client_net *client)
+			  const struct client_net *client, enum steer_by by)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	const struct steer_row *row = &table->rows[name];
+	bool draws = row->is_spilled && by == STEER_BY_POLICY && conf->policy != STEER_ALL;
 
 	for (size_t i = 0; i < conf->n_regions; i++)
 		explain_standing(steps, &table->conf->regions[conf->regions[i]],
-				 &row->standings[conf->regions[i]], client);
+				 &row->standings[conf->regions[i]], draws ? client : NULL);
 	if (table->course->is_cut_off)
 		add_step(steps, "fail-static", "most regions are not heard: as they last were");
 	if (row->fail_open)
@@ -233,7 +235,7 @@ json_t *steer_explain(const struct steer_table *table, size_t name, const struct
 		explain_order(steps, table,
 			      why_so(&route, conf->policy, network, origin.place.known),
 			      route.order, &origin);
-		explain_sites(steps, table, name, client);
+		explain_sites(steps, table, name, client, route.by);
 		answer = explain_answer(steps, table, name, client, &route);
 	} else {
 		answer = explain_fallback(steps, conf);

@@ -96,6 +96,23 @@ static void up_and_failing_open_answer_no_dead_edge_beside_a_live_one(void **sta
 	}
 }
 
+static void explain_tells_of_no_lot_where_none_is_drawn(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "policy: all");
+	const struct client_net client =
+		client_net_of_ecs(1, 8, span_of((uint8_t[]){ 10 }, 1), NULL);
+
+	bridge_order(b, (struct order){ "dublin", .kind = ORDER_DRAIN, .to_permille = 500 });
+	for (size_t name = API; name <= WEB; name++) {
+		CLEANUP(json_drop)
+		json_t *told = steer_explain(b->table, name, &client, NULL, b->moment.now);
+		CLEANUP(free_drop) char *text = json_dumps(told, 0);
+
+		assert_int_equal(strstr(text, "has drawn") != NULL, name == API);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -104,6 +121,7 @@ int main(void)
 		cmocka_unit_test(up_is_up_and_what_was_taken_out_stays_out_when_all_fail),
 		cmocka_unit_test(as_many_as_there_may_be_fit_a_note),
 		cmocka_unit_test(up_and_failing_open_answer_no_dead_edge_beside_a_live_one),
+		cmocka_unit_test(explain_tells_of_no_lot_where_none_is_drawn),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
