@@ -70,7 +70,7 @@ static enum finding find_unheard(const struct verdict *verdict, const struct sig
 	bool is_seen = outside_works(&signs->outside) &&
 		       (is_silent || mono_diff_ms(now, contact->since) > SIGHTS_FOLLOW_MS);
 
-	if (is_seen && signs->inside.n_works)
+	if (is_seen && !mono_before(verdict->sound_at, now))
 		return FINDING_UNHEARD;
 	if (!contact->is_held)
 		return is_silent ? FINDING_SILENT : FINDING_GONE;

@@ -151,6 +151,19 @@ static void a_gtm_that_has_started_during_an_outage_ends_it_slowly_too(void **st
 	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 8, 12);
 }
 
+static void silence_makes_no_region_better_than_it_was(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("steering: {health: {min_share: 60}}", "");
+
+	b->has_second = b->edges[VIRGINIA].looks = b->edges[SINGAPORE].looks = true;
+	b->edges[SECOND].health[WEB] = HEALTH_DOWN;
+	bridge_pass(b, 10);
+	b->edges[DUBLIN].state = b->edges[SECOND].state = MEMBER_DEAD;
+	bridge_pass(b, 200);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -163,6 +176,7 @@ int main(void)
 		cmocka_unit_test(nor_does_the_last_of_a_name),
 		cmocka_unit_test(what_is_unreachable_does_not_return_because_more_are),
 		cmocka_unit_test(a_gtm_that_has_started_during_an_outage_ends_it_slowly_too),
+		cmocka_unit_test(silence_makes_no_region_better_than_it_was),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
