@@ -130,7 +130,7 @@ static void on_end(void *arg)
 	drive_stop(OBJ_CAST(struct cluster, arg, CLUSTER_KIND));
 }
 
-static int start_thread(struct cluster *cluster)
+static int start_thread(struct cluster *cluster, struct view **ret_view)
 {
 	int r = cluster_metrics_init(&cluster->metrics);
 
@@ -138,6 +138,8 @@ static int start_thread(struct cluster *cluster)
 		r = loop_thread_init(&cluster->thread, "cluster", on_end, cluster);
 	if (r == 0)
 		r = drive_start(cluster);
+	if (r == 0 && ret_view)
+		*ret_view = cluster->view ? view_ref(cluster->view) : NULL;
 	if (r == 0)
 		r = loop_thread_start(&cluster->thread);
 	return r < 0 ? err_pass(r) : 0;
@@ -164,7 +166,7 @@ int cluster_start(const struct cluster_start *start, struct cluster **ret_cluste
 	if (r == 0)
 		r = open_sockets(cluster, start->socks);
 	if (r == 0)
-		r = start_thread(cluster);
+		r = start_thread(cluster, start->ret_view);
 	if (r < 0) {
 		cluster_free(cluster);
 		return err_pass(r);

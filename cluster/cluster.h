@@ -123,6 +123,9 @@ struct cluster_start {
 	const struct cluster_doer *doer;         /* NULL: nothing is for us to do */
 	const struct cluster_keeper *keeper;     /* NULL: nothing is for us to keep */
 	const struct cluster_surveyor *surveyor; /* NULL: none */
+	/* Gets a reference to the first view, of what the disk remembers, or NULL; also if the
+	 * start fails after that. May be NULL. */
+	struct view **ret_view;
 };
 
 /* Checks identity, certificate and keyring, binds, and starts the thread. Errors are logged with

@@ -210,11 +210,14 @@ static int join_cluster(struct control *control)
 		.socks = control->socks,
 		.keeper = &keeper,
 		.surveyor = &surveyor,
+		.ret_view = &control->view,
 	};
 
 	if (!gtm->cluster.set)
 		return 0;
 	int r = cluster_start(&start, &control->cluster);
+	if (r == 0) /* before a worker takes a query, which a predecessor could have answered */
+		control_steer(control);
 	if (r == 0)
 		r = cluster_subscribe(control->cluster, &control->mailbox, control_on_view,
 				      control);
@@ -296,6 +299,7 @@ int control_new(const struct control_setup *setup, struct control **ret_control,
 		if (r == -EADDRINUSE)
 			*ret_exit = PROCESS_EXIT_BUSY;
 		LOG_ERROR("gtm.start", kv_err(r));
+		view_unref(TAKE(control->view)); /* so no logbook is written */
 		control_free(control);
 		return err_pass(r);
 	}

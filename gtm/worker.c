@@ -98,6 +98,8 @@ static void on_world(struct snapshot *snapshot, void *arg)
 int worker_set_world(struct worker *worker, struct gtm_world *world)
 {
 	snapshot_ref(&world->snapshot);
+	if (!worker->thread.started) /* a query might come before the mail */
+		return err_pass(take_world(worker, world));
 	return err_pass(snapshot_post(&worker->thread.mailbox, &world->snapshot, on_world, worker));
 }
 

@@ -99,6 +99,15 @@ def test_a_gtm_is_succeeded_without_a_lost_answer(one_region):
     assert not lost and all(asked)
 
 
+def test_a_gtm_has_steered_by_its_disk_before_it_takes_a_query(one_region):
+    gtm = one_region.gtms["gtm-1"]
+    assert gtm.stop() == 0
+    before = len(gtm.log())
+    gtm.start()
+    until(lambda: "gtm.serving" in gtm.log()[before:], "it serves")
+    assert "steer.region_up" in gtm.log()[before:].split("gtm.serving")[0]
+
+
 def test_reload_takes_a_good_configuration_and_refuses_a_bad_one(one_region):
     cluster = one_region
     edge = cluster.edges["eu-west-1"]
