@@ -3,10 +3,11 @@
  * control_logbook: the pilot's logbook on the disk. An order is there before its giver has an
  * answer; the rest is written now and then, on another thread, and at the end.
  */
+#include "core/hash.h"
 #include "core/small_file.h"
 #include "gtm/control_priv.h"
 
-enum { WRITE_MS = 5 * 60 * 1000, FILE_MODE = 0600 };
+enum { WRITE_MS = 5 * 60 * 1000, GATES_MS = 5000, FILE_MODE = 0600 };
 
 struct entry {
 	struct errand errand;
@@ -17,7 +18,8 @@ struct entry {
 /* False: there is no place for it, or nothing to steer. */
 static bool find_path(const struct control *control, enum logbook_part part, char *ret_path)
 {
-	static const char *const names[N_LOGBOOK_PARTS] = { "steering.orders", "steering.latency" };
+	static const char *const names[N_LOGBOOK_PARTS] = { "steering.orders", "steering.gates",
+							    "steering.latency" };
 	const struct gtm_conf *gtm = control->first->gtm;
 	const char *folder = gtm->state_folder ? gtm->state_folder : gtm->cluster.conf.identity;
 
@@ -42,6 +44,7 @@ void control_read_logbook(struct control *control)
 				 kv_str("then", "it is learned again from the other members"));
 	}
 	control->orders_saved = pilot_orders(control->pilot)->revision;
+	control->gates_at = mono_add_ms(loop_now(control->loop), GATES_MS);
 	control->logbook_at = mono_add_ms(loop_now(control->loop), WRITE_MS);
 }
 
@@ -85,6 +88,19 @@ static void write_part(struct control *control, enum logbook_part part, struct e
 	free_entry(&entry->errand.mail, false);
 }
 
+/* Soon after they have moved: a successor reads them before we know of him. */
+static void keep_gates(struct control *control, bool is_time)
+{
+	if (!is_time && mono_before(loop_now(control->loop), control->gates_at))
+		return;
+	uint64_t hash = hash_fixed(pilot_note(control->pilot, NOTE_GATES), 0);
+
+	if (is_time || hash != control->gates_saved)
+		write_part(control, LOGBOOK_GATES, control->toil);
+	control->gates_saved = hash;
+	control->gates_at = mono_add_ms(loop_now(control->loop), GATES_MS);
+}
+
 void control_keep_logbook(struct control *control)
 {
 	uint64_t revision = pilot_orders(control->pilot)->revision;
@@ -93,6 +109,7 @@ void control_keep_logbook(struct control *control)
 	if (is_time || revision != control->orders_saved)
 		write_part(control, LOGBOOK_ORDERS, NULL);
 	control->orders_saved = revision;
+	keep_gates(control, is_time);
 	if (!is_time)
 		return;
 	control->logbook_at = mono_add_ms(loop_now(control->loop), WRITE_MS);

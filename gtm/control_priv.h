@@ -57,6 +57,8 @@ struct control {
 	struct loop_timer steer_timer; /* and each second */
 	bool lacks_table;              /* of its course */
 	uint64_t orders_saved;         /* their revision */
+	uint64_t gates_saved;          /* their hash */
+	mono_t gates_at;               /* when that is compared next */
 	mono_t logbook_at;             /* when it is written next */
 	bool has_successor;            /* whose the logbook is */
 	/* Owned: what takes long with zones, one after the other on a thread of its own: reading a

@@ -37,11 +37,12 @@ struct course *pilot_course(const struct pilot *pilot);
 struct span pilot_note(const struct pilot *pilot, enum note note);
 static const enum note pilot_notes[] = { NOTE_ORDERS, NOTE_GATES, NOTE_RESCUE };
 
-/* What a next life needs, in two parts: the first is small, and may not be lost. */
-enum logbook_part { LOGBOOK_ORDERS, LOGBOOK_LATENCY, N_LOGBOOK_PARTS };
+/* What a next life needs, in parts: the first may not be lost, the second changes often, the third
+ * is large. */
+enum logbook_part { LOGBOOK_ORDERS, LOGBOOK_GATES, LOGBOOK_LATENCY, N_LOGBOOK_PARTS };
 enum { LOGBOOK_MAX_BYTES = 1024 * 1024 * 1024 };
 /* Behind what `out` holds. Errors: -ENOMEM. */
 int pilot_write(const struct pilot *pilot, enum logbook_part part, struct moment moment,
 		struct buf *out);
-/* Either part, before the first step. False: it is none. */
+/* Any part, before the first step. False: it is none. */
 bool pilot_recall(struct pilot *pilot, struct span bytes, struct moment moment);

@@ -33,10 +33,17 @@ static int write_orders(const struct pilot *pilot, struct moment moment, struct 
 	buf_init(&orders, NOTE_MAX_BYTES);
 	int r = orders_pack(&pilot->orders, moment.now, &orders);
 	logbook.orders = door_lend(buf_span(&orders));
-	logbook.gates = door_lend(pilot_note(pilot, NOTE_GATES));
 	logbook.has_orders = logbook.orders.len > 0;
-	logbook.has_gates = logbook.gates.len > 0;
 	return err_pass(r < 0 ? r : add(&logbook, moment, out));
+}
+
+static int write_gates(const struct pilot *pilot, struct moment moment, struct buf *out)
+{
+	Meridian__Logbook logbook = MERIDIAN__LOGBOOK__INIT;
+
+	logbook.gates = door_lend(pilot_note(pilot, NOTE_GATES));
+	logbook.has_gates = logbook.gates.len > 0;
+	return err_pass(add(&logbook, moment, out));
 }
 
 struct writer {
@@ -107,6 +114,8 @@ static int write_latency(const struct pilot *pilot, struct moment moment, struct
 int pilot_write(const struct pilot *pilot, enum logbook_part part, struct moment moment,
 		struct buf *out)
 {
+	if (part == LOGBOOK_GATES)
+		return err_pass(write_gates(pilot, moment, out));
 	return err_pass(part == LOGBOOK_ORDERS ? write_orders(pilot, moment, out)
 					       : write_latency(pilot, moment, out));
 }
