@@ -123,13 +123,16 @@ static void learn_demand(struct room *room, const double *shares)
 		size_t region = i % room->n_sites;
 		struct room_site *site = &room->sites[region];
 		double at_home = shares[region * room->n_sites + region];
+		bool is_by_gate =
+			site->closed > GATE_TO_GUESTS && site->ceiling_permille == ALL_PERMILLE;
 
 		if (!site->is_measured || !site->ceiling_permille)
 			continue;
 		double more_rps = unmodelled_rps(room, shares, region);
-		if (at_home >= TELLING_SHARE || (at_home >= LEAST_SHARE && site->demand_rps <= 0))
+		if (at_home >= TELLING_SHARE ||
+		    (is_by_gate && at_home >= LEAST_SHARE && site->demand_rps <= 0))
 			site->demand_rps = fmax(0, site->demand_rps + more_rps / at_home);
-		else if (site->closed &&
+		else if (is_by_gate &&
 			 site->demand_rps * at_home > FAR_TOO_MUCH * site->usage.load_rps)
 			site->demand_rps *= FADING;
 	}
