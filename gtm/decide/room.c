@@ -10,6 +10,7 @@
 #include "core/obj.h"
 
 enum { MAX_ROUNDS = 24, MOST_REGRETS = 5, REGRET_HOLDS = 4, LEAST_STEP = 5 };
+enum { NEARLY_SHUT = GATE_SHUT - 50 };
 #define SLACK      0.01 /* of a capacity: not worth moving anybody for */
 #define CAUTION    0.1
 #define MOST_LEVEL 100.0
@@ -77,6 +78,10 @@ static bool fits_at(const struct sketch *sketch, double level)
 		const struct room_site *site = &sketch->room->sites[i];
 		double its_rps = allowed_rps(sketch, i, level) - site->expected_rps;
 
+		/* What stays behind a shut gate does not follow DNS, or is a lie: nobody has to
+		 * take it. */
+		if (site->closed >= NEARLY_SHUT)
+			its_rps = fmax(0, its_rps);
 		if (site->ceiling_permille)
 			free_rps +=
 				site->ceiling_permille < ALL_PERMILLE ? fmin(0, its_rps) : its_rps;

@@ -181,6 +181,22 @@ static void a_name_with_few_regions_takes_no_gate_from_the_others(void **state)
 	assert_in_range(bridge_share_pct(b, WEB + 2, VIRGINIA), 66, 75);
 }
 
+static void load_that_stays_behind_a_shut_gate_is_no_reason_to_overfill_others(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[SINGAPORE].load_rps[WEB] = 20000;
+	for (int i = 0; i < 120; i++) {
+		for (int region = DUBLIN; region <= VIRGINIA; region++)
+			b->edges[region].load_rps[WEB] =
+				15 * (uint32_t)bridge_share_pct(b, WEB, region);
+		bridge_pass(b, 10);
+	}
+	for (int region = DUBLIN; region <= VIRGINIA; region++)
+		assert_in_range(b->edges[region].load_rps[WEB], 0, 900);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -195,6 +211,8 @@ int main(void)
 		cmocka_unit_test(a_narrow_gate_closes_further_after_a_restart),
 		cmocka_unit_test(gates_outlast_a_second_restart_and_are_told_after_one),
 		cmocka_unit_test(a_name_with_few_regions_takes_no_gate_from_the_others),
+		cmocka_unit_test(
+			load_that_stays_behind_a_shut_gate_is_no_reason_to_overfill_others),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
