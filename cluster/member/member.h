@@ -42,6 +42,7 @@ struct member {
 	mono_t heard_at;        /* it has said something to us */
 	mono_t missed_at;       /* it did not answer when we asked for another */
 	mono_t no_credit_until; /* its accusations do not count till then */
+	mono_t away_until;      /* … or may stem from when it was cut off */
 	mono_t alive_at;        /* when we heard `alive` */
 	mono_t answer_at;       /* answer what is stale about it from then on */
 	struct spread_item item;

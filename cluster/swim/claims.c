@@ -29,6 +29,23 @@ static void take_credit(struct swim *swim, const struct member *member)
 	}
 }
 
+/* It answers an accusation, so it may have been cut off. What it has come to think meanwhile goes
+ * round until it is old news, or, if it was not away long enough to die, for about a suspicion. */
+static void note_return(struct swim *swim, struct member *member)
+{
+	const struct swim_conf *conf = swim->conf;
+	uint32_t ms = member->state == MEMBER_DEAD
+			      ? conf->old_news_ms
+			      : conf->suspicion_min_ms * conf->suspicion_max_factor;
+
+	member->away_until = mono_max(member->away_until, mono_add_ms(swim->now, ms));
+}
+
+static bool is_accused(const struct member *member)
+{
+	return member->state == MEMBER_SUSPECT || member->state == MEMBER_DEAD;
+}
+
 /* It has verified, and is later than what we had. `key` is moved. */
 static void take_alive(struct swim *swim, struct member *member, const struct swim_claim *claim,
 		       void *key)
@@ -41,6 +58,8 @@ static void take_alive(struct swim *swim, struct member *member, const struct sw
 		member->revived_at = swim->now;
 		member->past_generation = is_refutation ? 0 : member->facts.generation;
 	}
+	if (is_accused(member))
+		note_return(swim, member);
 	if (is_refutation)
 		take_credit(swim, member);
 	if (member->key && member->key != key)
@@ -173,6 +192,11 @@ static void declare_dead(struct swim *swim, struct member *member, bool at_once)
 	queue_change(swim, member);
 	if (at_once)
 		gossip_urgent(swim, member);
+}
+
+void claims_bury(struct swim *swim, struct member *member)
+{
+	declare_dead(swim, member, true);
 }
 
 static uint32_t least_suspicion_ms(const struct swim *swim, const struct member *member)
@@ -314,6 +338,30 @@ static bool death_is_believed(const struct swim *swim, const struct swim_claim *
 	return !old_news && witness_beside(member, &claim->signer);
 }
 
+static bool was_away(const struct swim *swim, const struct member_id *id)
+{
+	const struct member *member = members_find(&swim->members, id);
+
+	return !member || is_accused(member) || !due(swim, member->away_until);
+}
+
+/* To whoever is cut off all others seem dead, and two who were are each other's witness. So it
+ * takes two who were not missed here. Those who were back before anybody missed them bring
+ * suspicion and death at one time; of a true death we hear the suspicion well before. */
+static bool death_is_in_doubt(const struct swim *swim, const struct swim_claim *claim,
+			      struct member *member)
+{
+	if (member->met_in_step == swim->n_steps || n_refused(member) > 0 ||
+	    accusation_by(member, &swim->me->id))
+		return false;
+	size_t n_present =
+		!accusation_by(member, &claim->signer) && !was_away(swim, &claim->signer);
+	for (size_t i = 0; i < member->n_against; i++)
+		n_present += !was_away(swim, &member->against[i].signer);
+	return n_present < 2 ||
+	       mono_diff_ms(swim->now, member->since) < swim->conf->suspicion_min_ms / 4;
+}
+
 static void apply_dead(struct swim *swim, const struct swim_claim *claim, struct member *member,
 		       const struct member *signer)
 {
@@ -324,6 +372,10 @@ static void apply_dead(struct swim *swim, const struct swim_claim *claim, struct
 		return;
 	}
 	if (death_is_believed(swim, claim, member)) {
+		if (death_is_in_doubt(swim, claim, member)) {
+			probe_last(swim, member);
+			return;
+		}
 		count(swim, SWIM_N_CLAIMS_USED);
 		set_death(member, claim);
 		roster_goto(swim, member, MEMBER_DEAD,
@@ -430,7 +482,12 @@ static void judge(struct swim *swim, struct member *member)
 		declare_dead(swim, member, true);
 		return;
 	}
-	probe_start(swim, member, false, false);
+	/* No room for our voice, and the verdict of the others would be old news by now. */
+	if (member->n_against == MEMBER_MAX_ACCUSERS && silent_ms >= least_ms &&
+	    mono_diff_ms(swim->now, member->since) >= swim->conf->old_news_ms)
+		probe_last(swim, member);
+	else
+		probe_start(swim, member, false, false);
 	member->suspect_until = mono_add_ms(swim->now, least_ms);
 }
 

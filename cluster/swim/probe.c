@@ -109,6 +109,22 @@ void probe_start(struct swim *swim, struct member *member, bool in_turn, bool by
 	send_ping(swim, member, probe->seq, SWIM_UDP);
 }
 
+void probe_last(struct swim *swim, struct member *member)
+{
+	struct probe *probe = probe_of(swim, &member->id);
+
+	if (probe && probe->is_last)
+		return;
+	if (probe) /* it may have been sent while there was no way */
+		probe->stage = PROBE_FREE;
+	probe_start(swim, member, false, false);
+	probe = probe_of(swim, &member->id);
+	if (!probe)
+		return;
+	probe->is_last = true;
+	probe->indirect_at = mono_add_ms(swim->now, timeout_ms(swim, member));
+}
+
 /* Few say much at the beginning, when we hope for the best; later it changes slowly. */
 static void note_missed(struct swim *swim, double missed)
 {
@@ -125,7 +141,9 @@ static void go_indirect(struct swim *swim, struct probe *probe, const struct mem
 	probe->stage = PROBE_INDIRECT;
 	probe->n_helpers = pick_live(swim, member, swim->conf->n_helpers, helpers);
 	int64_t more_ms = long_way_ms(swim, member, helpers, probe->n_helpers);
-	probe->until = mono_add_ms(swim->now, more_ms * (1 + swim->awareness) + leeway_ms(swim));
+	if (!probe->is_last)
+		more_ms *= 1 + swim->awareness;
+	probe->until = mono_add_ms(swim->now, more_ms + leeway_ms(swim));
 	if (probe->in_turn)
 		note_missed(swim, 1);
 	count(swim, SWIM_N_PROBES_INDIRECT);
@@ -154,6 +172,12 @@ static void probe_failed(struct swim *swim, struct probe *probe, struct member *
 {
 	probe->stage = PROBE_FREE;
 	count(swim, SWIM_N_PROBES_FAILED);
+	if (probe->is_last) {
+		/* Unless it has refuted meanwhile. */
+		if (member->state == MEMBER_SUSPECT && !mono_before(probe->sent_at, member->since))
+			claims_bury(swim, member);
+		return;
+	}
 	if (member->state == MEMBER_ALIVE)
 		ail_by(swim, probe);
 	claims_accuse(swim, member, false);

@@ -38,6 +38,7 @@ enum probe_stage { PROBE_FREE, PROBE_DIRECT, PROBE_INDIRECT };
 struct probe {
 	enum probe_stage stage;
 	bool in_turn; /* the period's own; else a confirmation */
+	bool is_last; /* see probe_last() */
 	struct member_id target;
 	uint32_t seq;
 	mono_t sent_at, indirect_at, until;
@@ -172,6 +173,7 @@ void claims_apply(struct swim *swim, const struct swim_event *event,
 		  const struct swim_claim *claim);
 /* Says it ourselves, if we have not yet. */
 void claims_accuse(struct swim *swim, struct member *member, bool refused);
+void claims_bury(struct swim *swim, struct member *member); /* its last probe has failed */
 mono_t claims_run(struct swim *swim);
 
 /* own.c: what we say of ourselves. */
@@ -191,6 +193,9 @@ bool facts_verify(struct swim *swim, const struct member *owner, const struct sw
 
 /* probe.c: are they there? */
 void probe_start(struct swim *swim, struct member *member, bool in_turn, bool by_tcp);
+/* Others have judged a suspect, and we want to see for ourselves: no answer, and it is dead. Our
+ * own ill health does not prolong that. */
+void probe_last(struct swim *swim, struct member *member);
 void probe_on_ping(struct swim *swim, const struct swim_event *event);
 void probe_on_ping_req(struct swim *swim, const struct swim_event *event);
 void probe_on_ack(struct swim *swim, const struct swim_event *event);

@@ -58,6 +58,10 @@ meridian_sim_test(found.graves graves --seeds 20)
 meridian_sim_test(found.accuser_gone any --seed 248)   # … or who had said so had gone himself since
 meridian_sim_test(found.farewell any --seed 259)       # who leaves answered probes, and did not say so
 meridian_sim_test(found.old_roster any --seed 358)     # a speaker came back, and his dead wards with him
+# Those who had been cut off were each other's witness against the healthy.
+meridian_sim_test(found.strays strays --members 32 --first 2 --seeds 3)
+meridian_sim_test(found.island island --members 32 --net world --seeds 3)
+meridian_sim_test(found.island_unmissed island --members 32 --net world --lasts 2 --seed 2)
 
 # tests/run --long (ctest -C long): other seeds than those that the parameters were chosen on.
 add_test(NAME sim.long.any CONFIGURATIONS long COMMAND meridian-sim any --seeds 20000 --first 100000)

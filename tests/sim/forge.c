@@ -191,6 +191,7 @@ static struct swim_claim true_accusation(struct world *world, enum swim_claim_ki
 	uint8_t bytes[SWIM_SIGNED_CLAIM_MAX];
 	struct swim_claim claim = {
 		.kind = kind,
+		.refused = kind == SWIM_SUSPECT, /* else the accused would be asked */
 		.subject = world->hosts[accused].id,
 		.incarnation = world->hosts[accused].top_incarnation,
 		.signer = world->hosts[from].id,

@@ -236,6 +236,40 @@ static void run_flap(struct world *world, struct samples *samples)
 	series_add(&samples->ms, check_until_agreed(world, HEAL_BOUND_MS, NOT_HEALED));
 }
 
+/* Up to a quarter is cut off, and brings back the deaths of the others, to whom nothing has
+ * happened. A true death right after that must be known all the same. */
+static void cut_off_some(struct world *world, struct samples *samples, bool together)
+{
+	size_t first = any_host(world), n = 2 + rng_below(&world->rng, 5);
+	int64_t lasts_ms = 500 + (int64_t)rng_below(&world->rng, 30000);
+
+	n = MIN(n, world->n_hosts / 4);
+	scenario_form(world);
+	world_run(world, 40000);
+	for (size_t i = 0; i < n; i++)
+		world_move(world, (first + i) % world->n_hosts, together ? 1 : 1 + (int)i);
+	world_run(world, world->lasts_ms ? world->lasts_ms : lasts_ms);
+	for (size_t i = 0; i < n; i++)
+		world_move(world, (first + i) % world->n_hosts, 0);
+	series_add(&samples->ms, check_until_agreed(world, HEAL_BOUND_MS, NOT_HEALED));
+	if (world->violated != KEPT)
+		return;
+	size_t gone = any_host(world);
+	world_unplug(world, gone);
+	watch_gone(world, gone, LOSSY_BOUND_MS, samples);
+	world_run(world, 20000);
+}
+
+static void run_strays(struct world *world, struct samples *samples)
+{
+	cut_off_some(world, samples, false);
+}
+
+static void run_island(struct world *world, struct samples *samples)
+{
+	cut_off_some(world, samples, true);
+}
+
 /* Nothing happens: what does that cost, and who is declared dead all the same? */
 static void run_peace(struct world *world, struct samples *samples)
 {
@@ -468,5 +502,8 @@ const struct scenario scenarios[] = {
 	  FITS_REGIONS },
 	{ "survey", "kill, silent, news and peace at each loss, in one large world", run_survey,
 	  FITS_BY_NAME },
+	{ "strays", "some are cut off, each alone, and return at once; ms until all agree",
+	  run_strays, FITS_BY_NAME },
+	{ "island", "the same, and they hear each other meanwhile", run_island, FITS_BY_NAME },
 };
 const size_t n_scenarios = ARRAY_LEN(scenarios);

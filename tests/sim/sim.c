@@ -144,6 +144,7 @@ static bool read_options(struct options *options, int argc, char **argv)
 /* The scenario `any`: the seed draws one of the others, the group's size, its net and its loss. */
 static void draw(struct options *options, uint64_t seed)
 {
+	enum { N_DRAWN = 24 }; /* the first so many: with more, each kept seed is another run */
 	struct rng rng;
 
 	rng_seed(&rng, ~seed);
@@ -155,7 +156,7 @@ static void draw(struct options *options, uint64_t seed)
 	}
 	enum scenario_fit fits = options->n_regions ? FITS_REGIONS : FITS_FLAT;
 	do
-		options->scenario = &scenarios[rng_below(&rng, n_scenarios)];
+		options->scenario = &scenarios[rng_below(&rng, N_DRAWN)];
 	while (options->scenario->fits != FITS_ALL && options->scenario->fits != fits);
 	options->net = (enum net_kind)rng_below(&rng, 3);
 	options->rtt_ms = 1 + rng_below(&rng, 300);

@@ -196,6 +196,8 @@ void world_stop(struct world *world, size_t host);
 void world_continue(struct world *world, size_t host);
 void world_split(struct world *world); /* every host on a side of its own choice, two of them */
 void world_jump(struct world *world, size_t host, int64_t ms); /* its clock leaps forward */
+/* To a side of a split, which troubles it alone. All begin on side 0. */
+void world_move(struct world *world, size_t host, int side);
 void world_heal(struct world *world);
 void world_publish(struct world *world, size_t host, uint32_t key);
 void world_report_load(struct world *world, size_t host);

@@ -360,6 +360,13 @@ void world_split(struct world *world)
 	world->hosts[1].side = 1;
 }
 
+void world_move(struct world *world, size_t i, int side)
+{
+	world->cut = true;
+	world->hosts[i].side = side;
+	world->hosts[i].troubled_at = world->now;
+}
+
 void world_heal(struct world *world)
 {
 	world->cut = false;

@@ -107,7 +107,53 @@ static void one_voice_declares_nobody_dead(void **state)
 	core_hear(&core, 2, core_accuse(SWIM_DEAD, 2, 1, 1));
 	assert_int_equal(core_state(&core, 1), MEMBER_SUSPECT);
 	assert_non_null(core_claim_in(core_sent(&core, SWIM_GOSSIP, 1), SWIM_DEAD, 1));
+	core_run(&core, 100, 0);
 	core_hear(&core, 3, core_accuse(SWIM_DEAD, 3, 1, 1));
+	assert_int_equal(core_state(&core, 1), MEMBER_DEAD);
+	core_free(&core);
+}
+
+static void two_who_were_away_only_make_us_ask(void **state)
+{
+	(void)state;
+	struct core core = core_in_group(6);
+
+	for (unsigned away = 2; away <= 3; away++) {
+		core_hear(&core, 4, core_accuse(SWIM_SUSPECT, 4, away, 1));
+		core_hear(&core, away, core_alive(away, 2));
+	}
+	core_hear(&core, 2, core_accuse(SWIM_DEAD, 2, 1, 1));
+	core_run(&core, 100, 0);
+	core_hear(&core, 3, core_accuse(SWIM_DEAD, 3, 1, 1));
+	assert_int_equal(core_state(&core, 1), MEMBER_SUSPECT);
+	assert_non_null(core_sent(&core, SWIM_PING, 1));
+	core_hear(&core, 4, core_alive(1, 2));
+	core_run(&core, 900, 0);
+	assert_int_equal(core_state(&core, 1), MEMBER_ALIVE);
+	core_free(&core);
+}
+
+static void sudden_death_holds_after_one_probe(void **state)
+{
+	(void)state;
+	struct core core = core_in_group(6);
+
+	core_hear(&core, 2, core_accuse(SWIM_SUSPECT, 2, 1, 1));
+	core_hear(&core, 3, core_accuse(SWIM_DEAD, 3, 1, 1));
+	assert_int_equal(core_state(&core, 1), MEMBER_SUSPECT);
+	core_run(&core, 900, 0);
+	assert_int_equal(core_state(&core, 1), MEMBER_DEAD);
+	core_free(&core);
+}
+
+static void suspect_whose_verdict_we_missed_dies_all_the_same(void **state)
+{
+	(void)state;
+	struct core core = core_in_group(6);
+
+	for (unsigned i = 0; i < MEMBER_MAX_ACCUSERS; i++)
+		core_hear(&core, 2, core_accuse(SWIM_SUSPECT, 2 + i, 1, 1));
+	core_run(&core, 30000, 0);
 	assert_int_equal(core_state(&core, 1), MEMBER_DEAD);
 	core_free(&core);
 }
@@ -240,6 +286,9 @@ int main(void)
 		cmocka_unit_test(two_refused_observers_mean_death_at_once),
 		cmocka_unit_test(one_observer_refused_twice_is_still_one),
 		cmocka_unit_test(one_voice_declares_nobody_dead),
+		cmocka_unit_test(two_who_were_away_only_make_us_ask),
+		cmocka_unit_test(sudden_death_holds_after_one_probe),
+		cmocka_unit_test(suspect_whose_verdict_we_missed_dies_all_the_same),
 		cmocka_unit_test(old_news_is_told_to_the_accused_and_not_believed),
 		cmocka_unit_test(tombstone_of_a_stranger_is_taken_over_with_its_age),
 		cmocka_unit_test(confirmations_bring_death_sooner),
