@@ -15,6 +15,7 @@ struct standing {
 	bool is_out;       /* by an operator's word */
 	bool is_forced;    /* up by an operator's word alone: its sick edges are answered */
 	bool is_as_it_was; /* its edges are those of `whole` */
+	bool has_ended;    /* its edges have, for certain */
 	bool is_roomy;     /* enough so for trials */
 	enum finding finding;
 	const char *why;                     /* it is up or down; static text */

@@ -279,6 +279,8 @@ static void judge(struct pilot *pilot, struct pilot_service *service, mono_t now
 
 		verdict_follow(&site->verdict, &pilot->conf->rules->health, site->finding,
 			       service->needed & region_bit(i), now);
+		if (!site->ordered.permille) /* that is what it was taken out for */
+			site->verdict.penalty = 0;
 		uint16_t permille =
 			site->ordered.is_forced_up ? ALL_PERMILLE : site->verdict.permille;
 		room->ceiling_permille =

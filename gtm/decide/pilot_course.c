@@ -63,6 +63,7 @@ static void describe(const struct pilot *pilot, const struct pilot_service *serv
 	standing->is_up = room->ceiling_permille > 0;
 	standing->is_out = !site->ordered.permille;
 	standing->is_as_it_was = site->finding == FINDING_HELD || site->finding == FINDING_UNHEARD;
+	standing->has_ended = site->signs.contact->hearing == HEARING_GONE;
 	standing->finding = site->finding;
 	standing->why = why_of(site);
 	standing->why_fewer = why_fewer(site, standing->admits);

@@ -8,6 +8,8 @@
 
 #include "proto/steering.pb-c.h"
 
+enum { OTHERS_TTLS = 2 };
+
 struct said {
 	Meridian__ServiceGates row;
 	uint32_t closed[STEER_MAX_REGIONS];
@@ -73,6 +75,12 @@ static void merge(struct pilot *pilot, const Meridian__ServiceGates *row, const 
 		if (regions[i] == NO_REGION || row->closed[i] > GATE_SHUT)
 			continue;
 		struct room_site *site = &room->sites[regions[i]];
+		/* He was first, so our loads may be older than his: by them his move would seem too
+		 * small. */
+		if (row->round > room->round &&
+		    row->closed[i] > MAX(site->closed, (uint32_t)GATE_TO_GUESTS) && room->n_past)
+			site->others_until = mono_add_ms(
+				now, OTHERS_TTLS * MS_PER_S * room->epochs[room->n_past - 1].ttl_s);
 		if (row->round > room->round || row->closed[i] > site->closed)
 			room_move_gate(site, &pilot->conf->rules->room, (uint16_t)row->closed[i],
 				       now);

@@ -10,10 +10,9 @@
 #include "core/obj.h"
 
 enum { MAX_ROUNDS = 24, MOST_REGRETS = 5, REGRET_HOLDS = 4, LEAST_STEP = 5 };
-enum { NEARLY_SHUT = GATE_SHUT - 50 };
 #define SLACK      0.01 /* of a capacity: not worth moving anybody for */
 #define CAUTION    0.1
-#define MOST_LEVEL 100.0
+#define MOST_LEVEL 0.97
 
 struct sketch { /* gates as they might be */
 	const struct room *room;
@@ -78,10 +77,6 @@ static bool fits_at(const struct sketch *sketch, double level)
 		const struct room_site *site = &sketch->room->sites[i];
 		double its_rps = allowed_rps(sketch, i, level) - site->expected_rps;
 
-		/* What stays behind a shut gate does not follow DNS, or is a lie: nobody has to
-		 * take it. */
-		if (site->closed >= NEARLY_SHUT)
-			its_rps = fmax(0, its_rps);
 		if (site->ceiling_permille)
 			free_rps +=
 				site->ceiling_permille < ALL_PERMILLE ? fmin(0, its_rps) : its_rps;
@@ -89,7 +84,8 @@ static bool fits_at(const struct sketch *sketch, double level)
 	return free_rps >= 0;
 }
 
-/* Where all together are fuller than the target, each is to be as full as the others. */
+/* Where all together are fuller than the target, each is to be as full as the others. But none is
+ * overfilled for another's sake: a flood at one region would sink all. */
 static void find_levels(struct sketch *sketch, const struct room_conf *conf)
 {
 	double level = conf->target_pct / 100.0;
@@ -99,8 +95,7 @@ static void find_levels(struct sketch *sketch, const struct room_conf *conf)
 	sketch->target = level;
 	sketch->low = level * conf->low_pct / conf->target_pct;
 	sketch->high = level * conf->high_pct / conf->target_pct;
-	if (level < 1)
-		sketch->high = fmin(sketch->high, fmax(conf->high_pct / 100.0, (level + 1) / 2));
+	sketch->high = fmin(sketch->high, fmax(conf->high_pct / 100.0, (level + 1) / 2));
 }
 
 /* ---- closing and opening -------------------------------------------------------------------- */
@@ -142,7 +137,7 @@ static bool close_gate(struct sketch *sketch, size_t region)
 	return sketch->closed[region] != closed;
 }
 
-static void close_gates(struct sketch *sketch)
+static void close_gates(struct sketch *sketch, mono_t now)
 {
 	bool has_moved = true;
 
@@ -155,6 +150,8 @@ static void close_gates(struct sketch *sketch)
 				sketch->loads_rps[i] >
 					sketch->room->sites[i].expected_rps * (1 + 3 * SLACK);
 
+			if (!is_moving && mono_before(now, sketch->room->sites[i].others_until))
+				continue;
 			if (is_over(sketch, i,
 				    is_moving ? fmin(aim_of(sketch, i) + SLACK, sketch->high)
 					      : sketch->high))
@@ -247,7 +244,7 @@ void room_settle(struct room *room, const struct room_conf *conf, const struct f
 	find_levels(&sketch, conf);
 	if (is_pressing(&sketch))
 		open_wide(&sketch);
-	close_gates(&sketch);
+	close_gates(&sketch, now);
 	open_gates(&sketch, conf, now);
 	for (size_t i = 0; i < room->n_sites; i++) {
 		struct room_site *site = &room->sites[i];

@@ -23,6 +23,7 @@ struct room_site { /* begins as zeros */
 	uint16_t closed;   /* the gate: 0 to GATE_SHUT */
 	uint8_t n_regrets; /* openings in a row that had to be taken back */
 	mono_t opened_at, opens_at;
+	mono_t others_until;   /* another GTM has closed it, and sees that through */
 	double demand_rps;     /* of the clients whose home it is, wherever they are */
 	double unmodelled_rps; /* what is measured, less what the model has there */
 	double expected_rps;

@@ -27,9 +27,18 @@ static bool is_allowed(const struct steer_region_conf *region, const struct addr
 /* Whose addresses are answered: each is tried when the one before has left nobody. */
 enum muster {
 	MUSTER_SERVING,
+	MUSTER_PRESENT, /* as the next, without regions whose edges are known to have ended */
 	MUSTER_WILLING, /* all that were not taken out by an operator */
 	MUSTER_ALL,
 };
+
+static bool is_called(const struct standing *region, enum muster muster)
+{
+	if (muster == MUSTER_SERVING)
+		return region->is_up;
+	return muster == MUSTER_ALL ||
+	       (!region->is_out && (muster == MUSTER_WILLING || !region->has_ended));
+}
 
 enum fitness { FIT_NOT, FIT_DEAD, FIT_LIVES, FIT_SERVES };
 
@@ -126,8 +135,7 @@ static int fill(struct steer_table *table, size_t name, uint8_t region, enum mus
 	const struct course_crews *crews = &table->course->crews[region];
 	const struct crew *crew = standing->is_as_it_was ? crews->whole : crews->now;
 
-	if (muster == MUSTER_SERVING ? !standing->is_up
-				     : muster == MUSTER_WILLING && standing->is_out)
+	if (!is_called(standing, muster))
 		return 0;
 	site->n_refused = conf->policy == STEER_ALL ? site->n_refused : 0;
 	enum fitness least = muster == MUSTER_SERVING && !standing->is_forced

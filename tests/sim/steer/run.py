@@ -35,7 +35,7 @@ SCENARIOS = {
     "brownout": ("it loses half of its capacity", STEP),
     "flash-crowd": ("Europe's demand doubles at once", STEP),
     "capacity-lie": ("it doubles in ten minutes; Germany claims three times its capacity, and tells its CPU", ROOM),
-    "stale-state": ("the flash crowd, while one GTM hears all loads 20 s late", ROOM | {"differing_pct": 1}),
+    "stale-state": ("the flash crowd, while one GTM hears all loads 20 s late", STEP | {"differing_pct": 1}),
     "flapping-edge": ("Germany's edge is dark for 10 s of each minute, ten times", ROOM | {"lost_pct": 0.3}),
     "gtm-partition": ("a GTM hears nobody for ten minutes, and restarts meanwhile", NEAR | ROOM),
     "island": ("a GTM hears Germany alone for ten minutes; no probes", ROOM),

@@ -60,6 +60,10 @@ static void the_last_region_does_not_wait(void **state)
 		b->edges[i].health[WEB] = HEALTH_DOWN;
 	bridge_pass(b, 1);
 	assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
+	b->edges[DUBLIN].state = MEMBER_DEAD;
+	b->edges[DUBLIN].was_refused = true;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), PARIS); /* who has a cache, at least */
 	b->edges[SINGAPORE].health[WEB] = HEALTH_UP;
 	bridge_pass(b, 1);
 	assert_int_equal(bridge_share_pct(b, WEB, SINGAPORE), 100);
@@ -164,11 +168,26 @@ static void silence_makes_no_region_better_than_it_was(void **state)
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
 }
 
+static void falls_during_maintenance_are_not_held_against_it(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	bridge_order(b, (struct order){ "dublin", .kind = ORDER_DOWN, .lasts_s = 700 });
+	for (int i = 0; i < 6; i++) {
+		fail_for(b, 1);
+		bridge_pass(b, 110);
+	}
+	bridge_pass(b, 100);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(down_is_at_once_and_up_is_by_steps),
 		cmocka_unit_test(who_falls_often_waits_longer_and_gets_half),
+		cmocka_unit_test(falls_during_maintenance_are_not_held_against_it),
 		cmocka_unit_test(the_last_region_does_not_wait),
 		cmocka_unit_test(a_service_is_down_where_what_it_needs_is),
 		cmocka_unit_test(it_takes_most_eyes_three_times),
