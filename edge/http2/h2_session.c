@@ -23,6 +23,11 @@ enum {
 	UNTOLD_STREAMS = 100,
 	/* Without a block nothing is read, for so long. */
 	SCARCE_MS = 50,
+	/* Silence is counted in looks, so that a time in which we stood still is only one. After so
+	 * many: a PING; no new streams; the end. */
+	LOOKS_PING = 2,
+	LOOKS_DOUBT = 4,
+	LOOKS_GONE = 10,
 };
 
 const struct h2_limits h2_limits_usual = {
@@ -410,6 +415,7 @@ static int input_read(struct h2_session *session, bool *ret_more)
 	if (r != CONN_OK)
 		return r;
 	session->block->len += (uint32_t)n;
+	session->n_looks = 0;
 	*ret_more = n == room;
 	return CONN_OK;
 }
@@ -421,7 +427,8 @@ static bool on_input_end(struct h2_session *session, int r)
 
 	if (r == CONN_BLOCKED)
 		return true;
-	if (r < 0) { /* under the deadlines that there are */
+	if (r < 0) {                  /* under the deadlines that there are */
+		session->n_looks = 0; /* it is we who do not listen */
 		session->read_at = h2_in_ms(session, SCARCE_MS);
 		h2_session_wake(session, session->read_at);
 		return true;
@@ -497,6 +504,36 @@ static void streams_wake(struct h2_session *session, bool pressed)
 	}
 }
 
+static void ping(struct h2_session *session)
+{
+	h2_put_ping(&session->out, (const uint8_t[8]){ 0 }, false);
+	h2_session_run_later(session);
+}
+
+static void silence_watch(struct h2_session *session)
+{
+	int64_t silence_ms = session->shared->limits.silence_ms;
+
+	if (!silence_ms || session->look_at.ns != MONO_NEVER.ns)
+		return;
+	session->look_at = h2_in_ms(session, silence_ms / LOOKS_GONE);
+	h2_session_wake(session, session->look_at);
+}
+
+/* A silence that has begun is followed to its end, also when nobody waits any more. */
+static void silence_look(struct h2_session *session)
+{
+	session->look_at = MONO_NEVER;
+	if (session->state == H2_SESSION_CLOSING || (!session->n_streams && !session->n_looks))
+		return;
+	if (++session->n_looks == LOOKS_PING)
+		ping(session);
+	if (session->n_looks == LOOKS_GONE)
+		h2_session_fail(session, H2_NO_ERROR, session->role->gone);
+	else
+		silence_watch(session);
+}
+
 static void wake_again(struct h2_session *session)
 {
 	mono_t at = mono_min(mono_min(session->head_at, session->idle_at),
@@ -512,7 +549,7 @@ static void wake_again(struct h2_session *session)
 	}
 	session->wake_at = MONO_NEVER;
 	conn_set_deadline(session->conn, MONO_NEVER);
-	h2_session_wake(session, at);
+	h2_session_wake(session, mono_min(at, session->look_at));
 	if (wait.ns != MONO_NEVER.ns)
 		h2_session_wait(session, wait);
 }
@@ -541,6 +578,8 @@ static void on_deadline(struct conn *conn, void *arg)
 		session->read_at = MONO_NEVER;
 		h2_session_run_later(session);
 	}
+	if (is_due(session, session->look_at))
+		silence_look(session);
 	if (is_due(session, session->drain_at))
 		drain_finish(session);
 	if (is_due(session, session->head_at))
@@ -581,8 +620,7 @@ static bool on_nudge(struct conn *conn, void *arg)
 	MUST(session->conn == conn);
 	if (session->state != H2_SESSION_OPEN || !outlet_empty(&session->out))
 		return false;
-	h2_put_ping(&session->out, (const uint8_t[8]){ 0 }, false);
-	h2_session_run_later(session);
+	ping(session);
 	return true;
 }
 
@@ -666,7 +704,7 @@ static void session_init(struct h2_session *session, const struct h2_role *role,
 	session->next_id = role->is_server ? 2 : 1;
 	session->goaway_id = H2_STREAM_MAX;
 	session->idle_at = session->write.until = session->window.until = MONO_NEVER;
-	session->drain_at = session->wake_at = session->read_at = MONO_NEVER;
+	session->drain_at = session->wake_at = session->read_at = session->look_at = MONO_NEVER;
 	session->head_at = h2_in_ms(session, shared->limits.head_timeout_ms);
 	for (size_t i = 0; i < H2_URGENCIES; i++)
 		TAILQ_INIT(&session->ready[i]);
@@ -732,6 +770,7 @@ void h2_session_drain(struct h2_session *session)
 bool h2_session_has_room(const struct h2_session *session)
 {
 	return !h2_session_is_draining(session) && session->next_id < H2_STREAM_MAX &&
+	       session->n_looks < LOOKS_DOUBT &&
 	       h2_session_n_streams(session) <
 		       MIN(session->peer_max_streams, (uint32_t)H2_MAX_STREAMS);
 }
@@ -754,6 +793,7 @@ int h2_session_open(struct h2_session *session, struct h2_stream *stream)
 	if (r < 0)
 		return err_pass(r);
 	session->next_id += 2;
+	silence_watch(session);
 	session->idle_at = MONO_NEVER;
 	return 0;
 }

@@ -38,6 +38,9 @@ struct h2_limits {
 	int64_t drain_grace_ms;         /* between the two GOAWAYs of a drain */
 	struct h2_budget_conf resets;   /* streams that end before their time, by its doing */
 	struct h2_budget_conf controls; /* frames that carry nothing */
+	/* The client's side: while streams are open, one who says nothing is sent a PING, and after
+	 * so long he is gone. 0: never. */
+	int64_t silence_ms;
 };
 
 /* 100 streams, 128 KiB, heads of 16 KiB and 100 fields; 10 s, 30 s, 75 s, 30 s (2 s), 2 s, 1 s;

@@ -99,6 +99,8 @@ struct h2_session {
 	mono_t read_at; /* there was no block to read into: then it is tried again */
 	mono_t head_at, idle_at, drain_at, wake_at;
 	struct progress write, window;
+	mono_t look_at;   /* whether the other side has fallen silent */
+	unsigned n_looks; /* since it was last heard */
 };
 #define H2_SESSION_KIND OBJ_KIND('h', '2', 's', 'e')
 #define H2_STREAM_KIND  OBJ_KIND('h', '2', 's', 't')

@@ -123,6 +123,7 @@ static void http2_init(struct origin_shared *shared)
 	limits.head.max_bytes = setup->limits.max_head_bytes;
 	limits.head_timeout_ms = setup->connect_timeout_ms;
 	limits.idle_timeout_ms = setup->idle_timeout_ms;
+	limits.silence_ms = setup->silence_ms;
 	limits.write.timeout_ms = setup->limits.send_timeout_ms;
 	h2_clients_init(&shared->http2, setup->loop, setup->slab, setup->metrics, &limits);
 }

@@ -28,7 +28,8 @@ struct origin_setup {
 	int64_t connect_timeout_ms;
 	uint32_t max_idle;
 	int64_t idle_timeout_ms;
-	int max_fd; /* a higher descriptor is for others; 0: any will do */
+	int64_t silence_ms; /* of HTTP/2: as in struct h2_limits */
+	int max_fd;         /* a higher descriptor is for others; 0: any will do */
 };
 
 int origin_set_new(const struct origin_setup *setup, struct origin_set **ret_set);

@@ -13,6 +13,7 @@
 enum {
 	MAX_HAVENS = 256,
 	CONNECT_MS = 2000, /* TCP and TLS half around the world, with one packet lost */
+	SILENCE_MS = 5000, /* a PING likewise, lost three times */
 	SHUN_MS = 5000,
 	/* An edge that declines has read nothing of the body, so no more of it has left us than a
 	 * stream's window and queue take. */
@@ -108,6 +109,7 @@ static int haven_add(struct havens *havens, const char *region)
 		.limits = havens->limits,
 		.connect_timeout_ms = CONNECT_MS,
 		.idle_timeout_ms = HAVEN_IDLE_MS,
+		.silence_ms = SILENCE_MS,
 		.max_fd = env->origin_max_fd,
 	};
 	struct haven *haven = havens->n < MAX_HAVENS ? calloc(1, sizeof(*haven)) : NULL;
