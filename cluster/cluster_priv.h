@@ -79,6 +79,8 @@ struct cluster {
 	struct swim_env past_env;
 	size_t n_recalls;
 	mono_t past_until, saved_at;
+	uint64_t saved_stamp;
+	bool is_saving;
 	struct errands *errands;
 	struct udp *udp;
 	struct links *links;

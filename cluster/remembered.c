@@ -10,12 +10,15 @@
 #include "cluster/cluster_priv.h"
 #include "core/errands.h"
 #include "core/error.h"
+#include "core/hash.h"
 #include "core/log.h"
 #include "core/obj.h"
 #include "core/small_file.h"
 
 enum {
 	SAVE_MS = 30000,
+	SOON_MS = 2000, /* between two savings of news, and for each member: */
+	SOON_MEMBER_MS = 10,
 	TELL_MS = 10000, /* the living need so long, at most, to tell us of all others */
 	MAX_FILE_BYTES = 64 * 1024 * 1024,
 	FILE_MODE = 0600,
@@ -25,6 +28,7 @@ enum {
 
 struct saving {
 	struct errand errand;
+	struct cluster *cluster;
 	char path[SMALL_FILE_PATH_MAX];
 	struct buf bytes;
 };
@@ -101,8 +105,11 @@ static void write_file(struct errand *errand)
 
 static void on_written(struct mail *mail, bool dropped)
 {
-	(void)dropped;
-	saving_free(CONTAINER_OF(mail, struct saving, errand.mail));
+	struct saving *saving = CONTAINER_OF(mail, struct saving, errand.mail);
+
+	if (!dropped)
+		saving->cluster->is_saving = false;
+	saving_free(saving);
 }
 
 static bool knows_an_edge(const struct view *view)
@@ -121,6 +128,26 @@ static bool knows_more(const struct cluster *cluster)
 	       !cluster->view->is_deaf;
 }
 
+/* Of what a successor would send clients to the wrong place without. */
+static uint64_t news_stamp(const struct view *view)
+{
+	uint64_t stamp = 0;
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if (!member_is_live(member->state))
+			continue;
+		stamp = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES),
+				   stamp + member->draining);
+		stamp = hash_fixed(member->notes[NOTE_RESCUE], stamp);
+		for (size_t k = 0; k < member->n_services; k++)
+			stamp = hash_fixed(span_str(member->services[k].name),
+					   stamp + member->services[k].health);
+	}
+	return stamp;
+}
+
 static void save(struct cluster *cluster)
 {
 	struct saving *saving = saving_new(cluster);
@@ -129,7 +156,9 @@ static void save(struct cluster *cluster)
 		return;
 	saving->errand.run = write_file;
 	saving->errand.mail.fn = on_written;
-	if (errands_send(cluster->errands, &saving->errand) < 0)
+	saving->cluster = cluster;
+	cluster->is_saving = errands_send(cluster->errands, &saving->errand) == 0;
+	if (!cluster->is_saving)
 		saving_free(saving);
 }
 
@@ -225,8 +254,14 @@ void remembered_second(struct cluster *cluster)
 	} else if (cluster->past && !mono_before(now, cluster->past_until)) {
 		forget(cluster);
 	}
-	if (mono_diff_ms(now, cluster->saved_at) < SAVE_MS || !knows_more(cluster))
+	int64_t age_ms = mono_diff_ms(now, cluster->saved_at);
+	if (cluster->is_saving || !knows_more(cluster) ||
+	    age_ms < SOON_MS + SOON_MEMBER_MS * (int64_t)cluster->view->n_members)
 		return;
+	uint64_t stamp = news_stamp(cluster->view);
+	if (stamp == cluster->saved_stamp && age_ms < SAVE_MS)
+		return;
+	cluster->saved_stamp = stamp;
 	cluster->saved_at = now;
 	save(cluster);
 }

@@ -248,6 +248,12 @@ static int compare_words(const void *a, const void *b)
 	return x_rank < y_rank ? -1 : x_rank > y_rank;
 }
 
+/* That he lives is heard before what he serves: until then, what he served stands. */
+static bool stands_in(const struct word *word, const struct word *best)
+{
+	return best->standing == ARRIVES_FAR && word->remembered && word->standing == LIVES_FAR;
+}
+
 static size_t keep_best(struct word *words, size_t n_words)
 {
 	size_t n = 0;
@@ -257,6 +263,8 @@ static size_t keep_best(struct word *words, size_t n_words)
 	for (size_t i = 0; i < n_words; i++) {
 		if (n == 0 || compare_subjects(&words[n - 1], &words[i]) != 0)
 			words[n++] = words[i];
+		else if (stands_in(&words[i], &words[n - 1]))
+			words[n - 1] = words[i];
 	}
 	return n;
 }
