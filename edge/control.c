@@ -212,8 +212,10 @@ static int serve(struct control *control, enum process_exit *ret_exit)
 	int r = control_cluster_start(control, ret_exit);
 	if (r == 0)
 		r = control_rescue_equip(control, control->plan);
-	if (r == 0)
+	if (r == 0) {
+		control_rescue_renew(control); /* by what is remembered, for the first request */
 		r = workers_start(control);
+	}
 	if (r == 0)
 		r = offer_open(control);
 	if (r < 0)

@@ -229,6 +229,7 @@ int control_cluster_start(struct control *control, enum process_exit *ret_exit)
 		.socks = control->socks,
 		.doer = &doer,
 		.keeper = &keeper,
+		.ret_view = &control->view,
 	};
 
 	if (!edge->cluster.set)

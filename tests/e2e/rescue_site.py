@@ -33,6 +33,7 @@ class Rescuing(Cluster):
             edge.config["listeners"].append({"name": "rescue", "address": self.door(name), "rescue": True})
             edge.config["node"]["capacity"]["requests_per_second"] = 100_000
             edge.config["pools"][0]["health_check"]["timeout"] = "10s"
+            edge.write_config()
 
     def door(self, edge: str) -> str:
         return f"{self.address[edge]}:{self.port}"

@@ -1,17 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clients whose resolvers never ask again, while their region loses its origins, is drained, or is full."""
 import contextlib
+import select
 import socket
 import ssl
 import subprocess
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from clients import curl
 from cluster import CLIENTS
+from origin import plain
 from ports import free_port
-from program import BIN
+from program import BIN, Program
 from rescue_site import AP, EU, US, Rescuing, papers
 from wait import until
 
@@ -137,6 +140,73 @@ def test_a_drained_region_tells_no_impostor_and_serves_when_nobody_else_does(clu
         assert cluster.served_by("/up", body=b"x" * 2_000_000) == "eu-west"
         assert cluster.origins["eu-west-origin-1"].requests("/up")[0].body == b"x" * 2_000_000
         assert set(until(lambda: heard, "he was tried")) == {b""}
+
+
+class Link:
+    """Passes connections on to an address. Once it is cut nothing comes back, and nobody is told."""
+
+    def __init__(self, to: tuple[str, int]):
+        self.to, self.is_cut, self.n_back = to, False, 0
+        self.door = socket.create_server(("127.0.0.1", 0))
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self) -> None:
+        with contextlib.suppress(OSError):
+            while near := self.door.accept()[0]:
+                threading.Thread(target=self.carry, args=(near,), daemon=True).start()
+
+    def carry(self, near: socket.socket) -> None:
+        with contextlib.suppress(OSError), near, socket.create_connection(self.to) as far:
+            while data := (sock := select.select([near, far], [], [])[0][0]).recv(65536):
+                if sock is near:
+                    far.sendall(data)
+                elif not self.is_cut:
+                    near.sendall(data)
+                    self.n_back += 1
+
+
+def test_an_edge_that_falls_silent_is_given_up_and_one_with_a_slow_origin_is_not(cluster):
+    def slow(_seen, peer) -> None:
+        before = link.n_back
+        until(lambda: link.n_back > before + 6, "more PINGs are answered than a silent one has seconds", 25)
+        peer.sock.sendall(plain("at last"))
+    link = Link((cluster.address[US], cluster.port))
+    cluster.origins["us-east-origin-1"].answers["/slow"] = slow
+    cluster.origins["eu-west-origin-1"].stop()
+    cluster.edges[US].config["listeners"][-1]["advertise"] = "127.0.0.1:%d" % link.door.getsockname()[1]
+    cluster.edges[EU].config["workers"] = 1
+    cluster.edges[EU].config["pools"][0] |= {"first_byte_timeout": "10m", "retry": {"on": ["reset"]}}
+    with link.door, ThreadPoolExecutor() as clients:
+        cluster.start().knows(EU, "us-east", "ap-southeast")
+        until(lambda: cluster.served_by("/x") == "us-east", "the connection stands")
+        assert cluster.ask("/slow").body == b"at last"
+        link.is_cut = True
+        get = clients.submit(cluster.served_by, "/x")
+        assert cluster.served_by("/pay", body=b"once") == 502
+        assert get.result() == cluster.served_by("/new", body=b"x") == "ap-southeast"
+        assert [len(origin.requests("/pay")) for origin in cluster.origins.values()] == [0, 1, 0]
+
+
+def test_a_successor_rescues_from_its_first_request(cluster):
+    """Its target has joined after the edge first saved what it knows."""
+    cluster.origins["eu-west-origin-1"].stop()
+    cluster.gtms["gtm-1"].start()
+    old, file = cluster.edges[EU].start(), cluster.folder / EU / "identity/remembered"
+    until(file.exists, "it has saved")
+    cluster.edges[US].start()
+    cluster.knows(EU, "us-east")
+    until(lambda: b"us-east\0" in file.read_bytes(), "the GTM's word is saved, long before half a minute is over", 20)
+    with steady(lambda number: cluster.served_by("/x")) as results:
+        for _ in range(3):
+            more(results)
+            cluster.edges[f"old-{old.pid}"] = old
+            cluster.edges[EU] = Program(EU, "meridian-edge", old.config, cluster.folder).start()
+            assert old.wait() == 0
+            old = cluster.edges[EU]
+            until(lambda: not any(member.get("remembered") for member in cluster.status(EU)["view"]["members"]),
+                  "it has heard the cluster", 60)
+        more(results)
+    assert {result for _, result in results} == {"us-east"}
 
 
 @pytest.mark.parametrize("cluster", [6], indirect=True, scope="function")
