@@ -81,9 +81,10 @@ def test_gtms_know_each_others_cookies(region):
 
 
 def test_a_limit_of_the_region_is_divided_among_its_edges(region):
-    held = threading.Event()
+    arrived, held = threading.Event(), threading.Event()
 
     def slow(seen, peer) -> None:
+        arrived.set()
         held.wait(60)
         peer.sock.sendall(plain("slow"))
     for origin in region.origins.values():
@@ -100,6 +101,7 @@ def test_a_limit_of_the_region_is_divided_among_its_edges(region):
     waiting = threading.Thread(target=ask, args=["/slow"])
     waiting.start()
     try:
+        assert arrived.wait(30), "or it might be the one that is refused"
         until(lambda: ask("/") == 429, "the other edge has a part of the two")
         region.edges[OTHER].kill()
         until(lambda: ask("/") == 200, "who is left has all of it")
