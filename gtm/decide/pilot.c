@@ -290,7 +290,9 @@ static void judge(struct pilot *pilot, struct pilot_service *service, mono_t now
 			site->signs.contact->hearing == HEARING_WELL || site->signs.has_static;
 		if (site->signs.has_static)
 			room->usage.capacity_rps = NO_LIMIT_RPS;
-		else if (!site->signs.inside.n_works) /* for when it is forced up */
+		else if (!site->signs.inside.n_works ||
+			 site->finding ==
+				 FINDING_STARTING) /* if it is up, all edges are answered */
 			room->usage.capacity_rps = pilot->usages[i].capacity_rps;
 	}
 }

@@ -82,7 +82,8 @@ static void describe(const struct pilot *pilot, const struct pilot_service *serv
 			    pct_of(pilot->wholes[region].expected_rps, whole->capacity_rps));
 	}
 	standing->is_forced =
-		standing->is_up && !standing->n_works && !finding_works(site->finding);
+		site->finding == FINDING_STARTING ||
+		(standing->is_up && !standing->n_works && !finding_works(site->finding));
 	standing->is_roomy = is_heard && standing->admits.guests_permille == ALL_PERMILLE &&
 			     standing->expected_pct < pilot->conf->rules->room.target_pct;
 }

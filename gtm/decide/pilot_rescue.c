@@ -133,7 +133,8 @@ int pilot_pack_rescue(struct pilot *pilot, struct buf *out)
 		for (size_t i = 0; i < n_regions; i++) {
 			struct span order = flow_order_of(&pilot->flow, (uint8_t)i);
 
-			if (!order.len || !service->sites[i].signs.inside.known)
+			if (!order.len || !(service->sites[i].signs.inside.known ||
+					    service->sites[i].signs.inside.any_starts))
 				continue;
 			askers[n].service = service;
 			choose(pilot, order, &askers[n], &rows[n]);

@@ -94,6 +94,11 @@ struct inside signs_inside(const struct crew *crew, const char *service_name)
 		const struct view_member *edge = crew->edges[i];
 		const struct view_service *service = view_service_by_name(edge, service_name);
 
+		if (takes_clients(edge)) {
+			inside.any_starts |=
+				service ? service->health == HEALTH_UNKNOWN : !edge->n_services;
+			inside.any_fails |= service && service->health == HEALTH_DOWN;
+		}
 		if (!service)
 			continue;
 		inside.known = true;

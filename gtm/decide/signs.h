@@ -17,11 +17,12 @@ struct usage {
 };
 
 struct inside {
-	bool known;         /* some edge there has named the service */
-	uint16_t n_live;    /* edges alive, not draining, that have it */
-	uint16_t n_works;   /* of them, those for whom it works */
-	uint16_t n_resting; /* edges alive and draining */
-	uint8_t share_pct;  /* of the live capacity that works */
+	bool known;                 /* some edge there has named the service */
+	uint16_t n_live;            /* edges alive, not draining, that have it */
+	uint16_t n_works;           /* of them, those for whom it works */
+	uint16_t n_resting;         /* edges alive and draining */
+	bool any_starts, any_fails; /* a live edge does not know yet; says that it is down */
+	uint8_t share_pct;          /* of the live capacity that works */
 	struct usage usage;
 };
 struct inside signs_inside(const struct crew *crew, const char *service);

@@ -11,6 +11,7 @@
 enum {
 	WEAK_MS = 5000, /* too few edges are borne with so long, while it answers from outside */
 	SIGHTS_FOLLOW_MS = 15000, /* so long after its edges' end, "it answers" may be old */
+	STARTING_MS = 15000,      /* a successor's first health checks may take so long */
 	NEW_MS = 120000,          /* who first works later than this was down, not starting */
 };
 #define FLAPPING_FROM  2.5
@@ -80,6 +81,15 @@ static enum finding find_unheard(const struct verdict *verdict, const struct sig
 	return finding_works(last) ? FINDING_HELD : last;
 }
 
+/* An upgrade is no fall. */
+static bool is_starting(const struct verdict *verdict, const struct signs *signs, mono_t now)
+{
+	return verdict->is_up && signs->contact->hearing == HEARING_WELL &&
+	       signs->inside.any_starts && !signs->inside.any_fails &&
+	       mono_before(verdict->sound_at, now) &&
+	       mono_diff_ms(now, verdict->sound_at) < STARTING_MS;
+}
+
 enum finding verdict_find(struct verdict *verdict, const struct verdict_conf *conf,
 			  const struct signs *signs, mono_t now)
 {
@@ -89,6 +99,8 @@ enum finding verdict_find(struct verdict *verdict, const struct verdict_conf *co
 		verdict->sound_at = now;
 	else /* also if it was sound in this very moment */
 		verdict->sound_at = mono_min(verdict->sound_at, mono_add_us(now, -1));
+	if (is_starting(verdict, signs, now))
+		return FINDING_STARTING;
 	if (signs->inside.known)
 		finding = signs->contact->hearing == HEARING_WELL
 				  ? find_heard(verdict, signs, now)

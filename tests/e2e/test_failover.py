@@ -140,3 +140,19 @@ def test_an_edge_cannot_point_the_name_at_a_stranger(empty_cluster):
     for number in range(32):
         assert dig(cluster.dns("gtm-1"), WWW, subnet=f"193.1.{number}.0/24").addresses == \
             [cluster.address["eu-west-1"]]
+
+
+def test_an_upgrade_of_a_regions_only_edge_is_no_fall(empty_cluster):
+    """A fall of a moment would keep its clients away for minutes."""
+    cluster = empty_cluster.three_regions(edges=1, gtms=1).start().settle()
+    edge = cluster.edges["eu-west-1"]
+
+    def seen() -> dict:
+        return next(member for member in cluster.status("gtm-1")["view"]["members"] if member["name"] == edge.name)
+    for _ in range(4):
+        old, incarnation = edge.process, seen()["incarnation"]
+        edge.start()
+        assert old.wait(30) == 0
+        until(lambda: (now := seen())["incarnation"] > incarnation and [each["health"] for each in now["services"]] == ["up"],
+              "the successor is heard")
+    assert not cluster.gtms["gtm-1"].says("steer.region_down"), cluster.gtms["gtm-1"].log()

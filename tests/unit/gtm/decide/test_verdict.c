@@ -182,12 +182,25 @@ static void falls_during_maintenance_are_not_held_against_it(void **state)
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
 }
 
+static void a_successor_has_some_time_to_check_its_origins(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[DUBLIN].health[WEB] = HEALTH_UNKNOWN;
+	bridge_pass(b, 14);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+	bridge_pass(b, 2);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(down_is_at_once_and_up_is_by_steps),
 		cmocka_unit_test(who_falls_often_waits_longer_and_gets_half),
 		cmocka_unit_test(falls_during_maintenance_are_not_held_against_it),
+		cmocka_unit_test(a_successor_has_some_time_to_check_its_origins),
 		cmocka_unit_test(the_last_region_does_not_wait),
 		cmocka_unit_test(a_service_is_down_where_what_it_needs_is),
 		cmocka_unit_test(it_takes_most_eyes_three_times),
