@@ -29,21 +29,17 @@ static void take_credit(struct swim *swim, const struct member *member)
 	}
 }
 
-/* It answers an accusation, so it may have been cut off. What it has come to think meanwhile goes
- * round until it is old news, or, if it was not away long enough to die, for about a suspicion. */
+/* It was not alive here, so it may have been cut off; a stranger too, for an island chooses its own
+ * representatives, unless it is we who are new. What it has come to think meanwhile goes round
+ * until it is old news, or, if it was not away long enough to die, for about a suspicion. */
 static void note_return(struct swim *swim, struct member *member)
 {
 	const struct swim_conf *conf = swim->conf;
-	uint32_t ms = member->state == MEMBER_DEAD
-			      ? conf->old_news_ms
-			      : conf->suspicion_min_ms * conf->suspicion_max_factor;
+	uint32_t ms = is_live(member) ? conf->suspicion_min_ms * conf->suspicion_max_factor
+				      : conf->old_news_ms;
 
-	member->away_until = mono_max(member->away_until, mono_add_ms(swim->now, ms));
-}
-
-static bool is_accused(const struct member *member)
-{
-	return member->state == MEMBER_SUSPECT || member->state == MEMBER_DEAD;
+	if (member->incarnation || mono_diff_ms(swim->now, swim->me->since) >= conf->old_news_ms)
+		member->away_until = mono_max(member->away_until, mono_add_ms(swim->now, ms));
 }
 
 /* It has verified, and is later than what we had. `key` is moved. */
@@ -58,7 +54,7 @@ static void take_alive(struct swim *swim, struct member *member, const struct sw
 		member->revived_at = swim->now;
 		member->past_generation = is_refutation ? 0 : member->facts.generation;
 	}
-	if (is_accused(member))
+	if (member->state != MEMBER_ALIVE)
 		note_return(swim, member);
 	if (is_refutation)
 		take_credit(swim, member);
@@ -342,7 +338,7 @@ static bool was_away(const struct swim *swim, const struct member_id *id)
 {
 	const struct member *member = members_find(&swim->members, id);
 
-	return !member || is_accused(member) || !due(swim, member->away_until);
+	return !member || member->state != MEMBER_ALIVE || !due(swim, member->away_until);
 }
 
 /* To whoever is cut off all others seem dead, and two who were are each other's witness. So it

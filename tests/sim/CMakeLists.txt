@@ -62,6 +62,7 @@ meridian_sim_test(found.old_roster any --seed 358)     # a speaker came back, an
 meridian_sim_test(found.strays strays --members 32 --first 2 --seeds 3)
 meridian_sim_test(found.island island --members 32 --net world --seeds 3)
 meridian_sim_test(found.island_unmissed island --members 32 --net world --lasts 2 --seed 2)
+meridian_sim_test(found.island_posts island --members 42 --regions 2 --net world --seed 8)
 
 # tests/run --long (ctest -C long): other seeds than those that the parameters were chosen on.
 add_test(NAME sim.long.any CONFIGURATIONS long COMMAND meridian-sim any --seeds 20000 --first 100000)
