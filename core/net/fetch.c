@@ -423,8 +423,7 @@ static bool method_set(CURL *easy, const struct fetch_request *request)
 static bool trust_set(CURL *easy, const struct fetch_request *request)
 {
 	long verify_host = request->insecure ? 0 : 2;
-	/* NOLINTNEXTLINE(performance-no-int-to-ptr): libcurl's struct has no const, and it copies
-	 */
+	/* NOLINTNEXTLINE(performance-no-int-to-ptr): it only drops the const */
 	struct curl_blob pem = { .data = (void *)(uintptr_t)request->ca_pem.at,
 				 .len = request->ca_pem.len,
 				 .flags = CURL_BLOB_COPY };

@@ -31,6 +31,7 @@ static bool part_from_file(const MMDB_s *mmdb, const char *path)
 {
 	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
 	size_t len = (size_t)mmdb->file_size;
+	/* NOLINTNEXTLINE(performance-no-int-to-ptr): it only drops the const */
 	void *at = mmap((void *)(uintptr_t)mmdb->file_content, len, PROT_READ | PROT_WRITE,
 			MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_POPULATE, -1, 0);
 

@@ -13,7 +13,7 @@ struct standing {
 	struct admits admits;
 	bool is_up;
 	bool is_out;       /* by an operator's word */
-	bool is_forced;    /* up by an operator's word alone: its sick edges are answered */
+	bool is_forced;    /* up without its edges' word: all are answered */
 	bool is_as_it_was; /* its edges are those of `whole` */
 	bool has_ended;    /* its edges have, for certain */
 	bool is_roomy;     /* enough so for trials */

@@ -122,17 +122,11 @@ static void add_leaves(struct near_draft *draft, const void *leaves, size_t n)
 		note(draft, err_new(-ENOMEM));
 }
 
-static uint32_t number_of(struct near_draft *draft, const struct near_leaf *leaf)
+static uint32_t add_known(struct near_draft *draft, const struct near_leaf *leaf)
 {
 	size_t len = draft->map->leaf_bytes;
-	struct known_leaf *known;
+	struct known_leaf *known = arena_take(&draft->arena, sizeof(*known) + len);
 
-	if (memcmp(leaf, leaf_at(draft->map, leaf->base), len) == 0)
-		return leaf->base;
-	TABLE_FIND(draft->known, span_of(leaf, len), known);
-	if (known)
-		return known->number;
-	known = arena_take(&draft->arena, sizeof(*known) + len);
 	if (!known ||
 	    !TABLE_ADD(draft->known, span_of(memcpy(known->bytes, leaf, len), len), known)) {
 		note(draft, err_new(-ENOMEM));
@@ -141,6 +135,17 @@ static uint32_t number_of(struct near_draft *draft, const struct near_leaf *leaf
 	known->number = n_leaves(draft->map);
 	add_leaves(draft, leaf, 1);
 	return known->number;
+}
+
+static uint32_t number_of(struct near_draft *draft, const struct near_leaf *leaf)
+{
+	size_t len = draft->map->leaf_bytes;
+	struct known_leaf *known;
+
+	if (memcmp(leaf, leaf_at(draft->map, leaf->base), len) == 0)
+		return leaf->base;
+	TABLE_FIND(draft->known, span_of(leaf, len), known);
+	return known ? known->number : add_known(draft, leaf);
 }
 
 typedef uint32_t (*brush_fn)(uint32_t number, void *draft);
