@@ -138,9 +138,9 @@ int drive_start(struct cluster *cluster);
 void drive_stop(struct cluster *cluster);
 void drive_step(struct cluster *cluster, const struct swim_event *event);
 struct swim_self drive_self(const struct cluster *cluster); /* borrows from the identity */
-void drive_view_changed(struct cluster *cluster);
+void drive_view_changed(struct cluster *cluster);           /* there is something new to show */
 /* Nobody has said anything to us for several probes. */
-bool drive_is_deaf(const struct cluster *cluster); /* there is something new to show */
+bool drive_is_deaf(const struct cluster *cluster);
 void drive_publish(struct cluster *cluster, uint32_t key, struct span bytes);
 /* NULL: he is in no group of ours. */
 const struct certificate *drive_certificate(const struct cluster *cluster,

@@ -66,9 +66,7 @@ const char *view_str(struct view *view, const char *s)
 
 struct span view_bytes(struct view *view, struct span bytes)
 {
-	void *copy = bytes.len ? arena_take(&whole_of(view)->arena, bytes.len) : NULL;
-
-	return copy ? span_of(memcpy(copy, bytes.at, bytes.len), bytes.len) : SPAN_NONE;
+	return bytes.len ? arena_copy(&whole_of(view)->arena, bytes) : SPAN_NONE;
 }
 
 struct view_service *view_services(struct view *view, size_t n)

@@ -110,6 +110,12 @@ struct view_member {
 	uint8_t has_secrets;        /* bit i: the view's i-th */
 };
 
+/* By what we have been told since we were started. */
+static inline bool member_is_known_live(const struct view_member *member)
+{
+	return member_is_live(member->state) && !member->remembered;
+}
+
 enum { VIEW_NAME_MAX = 64, VIEW_MAX_LAGGARDS = 6 };
 
 /* What a ward is told of how far the other regions are with what it said (cluster_issue()). */

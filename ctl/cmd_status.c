@@ -173,6 +173,28 @@ static int print_regions(struct buf *out, const json_t *members)
 	return r < 0 ? err_pass(r) : 0;
 }
 
+typedef void (*row_fn)(struct grid *table, const json_t *owner, const json_t *item);
+
+/* A row for each item of the list that each of `owners` has at `key`. */
+static int print_items(struct buf *out, const char *const *headings, size_t n_headings,
+		       const json_t *owners, const char *key, row_fn row)
+{
+	const json_t *owner, *item;
+	struct grid *table;
+	size_t i, k;
+	int r = grid_new(headings, n_headings, &table);
+
+	if (r < 0)
+		return err_pass(r);
+	json_array_foreach(owners, i, owner)
+	{
+		json_array_foreach(json_object_get(owner, key), k, item) row(table, owner, item);
+	}
+	r = grid_print(table, out);
+	grid_free(table);
+	return r < 0 ? err_pass(r) : 0;
+}
+
 static void service_row(struct grid *table, const json_t *member, const json_t *service)
 {
 	grid_cell(table, "%.40s", string_at(service, "name"));
@@ -194,21 +216,8 @@ static int print_services(struct buf *out, const json_t *members)
 {
 	static const char *const headings[] = { "SERVICE",  "REGION", "MEMBER", "HEALTH",
 						">ORIGINS", ">SHARE", ">REQ/S" };
-	const json_t *member, *service;
-	struct grid *table;
-	size_t i, k;
-	int r = grid_new(headings, ARRAY_LEN(headings), &table);
 
-	if (r < 0)
-		return err_pass(r);
-	json_array_foreach(members, i, member)
-	{
-		json_array_foreach(json_object_get(member, "services"), k, service)
-			service_row(table, member, service);
-	}
-	r = grid_print(table, out);
-	grid_free(table);
-	return r < 0 ? err_pass(r) : 0;
+	return print_items(out, headings, ARRAY_LEN(headings), members, "services", service_row);
 }
 
 static void steering_row(struct grid *table, const json_t *name, const json_t *site)
@@ -232,22 +241,9 @@ static int print_steering(struct buf *out, const json_t *names)
 {
 	static const char *const headings[] = { "NAME", "REGION",  "VERDICT", ">FULL",
 						">OWN", ">GUESTS", "WHY" };
-	const json_t *name, *site;
-	struct grid *table;
-	size_t i, k;
-	int r = grid_new(headings, ARRAY_LEN(headings), &table);
 
-	if (r < 0)
-		return err_pass(r);
-	json_array_foreach(names, i, name)
-	{
-		json_array_foreach(json_object_get(name, "regions"), k, site)
-			steering_row(table, name, site);
-	}
 	buf_add_byte(out, '\n');
-	r = grid_print(table, out);
-	grid_free(table);
-	return err_pass(r);
+	return print_items(out, headings, ARRAY_LEN(headings), names, "regions", steering_row);
 }
 
 /* Of an edge that has a part in it. */

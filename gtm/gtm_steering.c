@@ -362,6 +362,6 @@ void gtm_steering_fini(struct gtm_steering *steering)
 		steer_overrides_free(overrides.out);
 	}
 	ground_fini(&steering->ground);
-	geo_ranking_unref(steering->geo);
+	geo_ranking_free(steering->geo);
 	country_map_unref(steering->countries);
 }

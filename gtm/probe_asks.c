@@ -79,11 +79,7 @@ static enum fitness fitness_of(const struct view_member *edge, const char *servi
 
 static bool is_allowed(const struct gtm_region_conf *region, const struct addr *addr)
 {
-	for (size_t i = 0; i < region->n_addresses; i++) {
-		if (prefix_has(&region->addresses[i], addr))
-			return true;
-	}
-	return false;
+	return prefixes_have(region->addresses, region->n_addresses, addr);
 }
 
 static void offer_edge(struct choice *choice, const struct gtm_region_conf *region,

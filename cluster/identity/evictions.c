@@ -14,11 +14,7 @@ enum { SIGNED_MAX_BYTES = sizeof(evictions_domain) - 1 + EVICTIONS_MAX_BYTES };
 
 bool evictions_has(const struct evictions *evictions, const struct member_id *id)
 {
-	for (size_t i = 0; i < evictions->n; i++) {
-		if (member_id_equal(&evictions->ids[i], id))
-			return true;
-	}
-	return false;
+	return member_ids_have(span_of(evictions->ids, evictions->n * MEMBER_ID_BYTES), id);
 }
 
 static struct span signed_bytes(struct span body, uint8_t at[SIGNED_MAX_BYTES])

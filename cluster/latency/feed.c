@@ -96,8 +96,8 @@ struct speakers {
 static bool is_edge_at_hand(const struct feed *feed, const struct view_member *member,
 			    const char *region)
 {
-	return (member->roles & ROLE_EDGE) && member_is_live(member->state) && !member->is_told &&
-	       !member->remembered && (!region || strcmp(member->region, region) == 0) &&
+	return (member->roles & ROLE_EDGE) && member_is_known_live(member) && !member->is_told &&
+	       (!region || strcmp(member->region, region) == 0) &&
 	       feed->conf.takes_part(feed->conf.arg, &member->id);
 }
 

@@ -203,7 +203,7 @@ static void listen_to_gtms(struct search *search, struct buf *heard)
 {
 	for (size_t i = 0; i < search->view->n_members; i++) {
 		const struct view_member *member = &search->view->members[i];
-		bool lives = member_is_live(member->state) && !member->remembered;
+		bool lives = member_is_known_live(member);
 		struct span note = member->notes[NOTE_RESCUE];
 		struct rescue_row *rows;
 		size_t n;

@@ -28,7 +28,7 @@ bool vantage_may_look(const struct view *view, const struct view_member *member)
 {
 	if (view->is_deaf && !member_id_equal(&member->id, &view->self))
 		return false;
-	return member_is_live(member->state) && !member->remembered && member->post != POST_WARD;
+	return member_is_known_live(member) && member->post != POST_WARD;
 }
 
 static int compare_regions(const void *a, const void *b)

@@ -333,6 +333,15 @@ bool prefix_has(const struct prefix *prefix, const struct addr *addr)
 	return prefix->len && ip.len == prefix->len && bits_eq(prefix->ip, ip.at, prefix->bits);
 }
 
+bool prefixes_have(const struct prefix *prefixes, size_t n, const struct addr *addr)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (prefix_has(&prefixes[i], addr))
+			return true;
+	}
+	return false;
+}
+
 bool prefix_covers(const struct prefix *wide, const struct prefix *narrow)
 {
 	return wide->len && wide->len == narrow->len && wide->bits <= narrow->bits &&

@@ -60,5 +60,6 @@ bool prefix_parse(struct span text, struct prefix *ret_prefix);
 struct prefix prefix_of(const struct addr *addr, uint8_t bits);
 struct prefix prefix_cut(struct prefix prefix, uint8_t bits);
 bool prefix_has(const struct prefix *prefix, const struct addr *addr);
+bool prefixes_have(const struct prefix *prefixes, size_t n, const struct addr *addr); /* any */
 bool prefix_covers(const struct prefix *wide, const struct prefix *narrow);
 const char *prefix_text(const struct prefix *prefix, char *text); /* PREFIX_TEXT_MAX */

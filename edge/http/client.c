@@ -12,11 +12,7 @@ enum { ID_BYTES = 32, MAX_ID_BYTES = 128, MAX_HOPS = 64 };
 
 bool client_is_proxy(const struct client_conf *conf, const struct addr *addr)
 {
-	for (size_t i = 0; i < conf->n_trusted; i++) {
-		if (prefix_has(&conf->trusted[i], addr))
-			return true;
-	}
-	return false;
+	return prefixes_have(conf->trusted, conf->n_trusted, addr);
 }
 
 /* "192.0.2.1", "192.0.2.1:80", "2001:db8::1", "::ffff:192.0.2.1", "[2001:db8::1]",

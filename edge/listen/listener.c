@@ -390,11 +390,7 @@ static void on_header_readable(void *arg)
 
 static bool is_proxy(const struct listener *listener, const struct addr *from)
 {
-	for (size_t i = 0; i < listener->conf.n_proxies; i++) {
-		if (prefix_has(&listener->conf.proxies[i], from))
-			return true;
-	}
-	return false;
+	return prefixes_have(listener->conf.proxies, listener->conf.n_proxies, from);
 }
 
 /* Errors: -ENOMEM; the fd is closed. */

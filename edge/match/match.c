@@ -189,11 +189,7 @@ static bool scheme_holds(const struct match_conf *conf, bool secure)
 
 static bool client_holds(const struct match_conf *conf, const struct addr *client)
 {
-	for (size_t i = 0; i < conf->n_clients; i++) {
-		if (prefix_has(&conf->clients[i], client))
-			return true;
-	}
-	return conf->n_clients == 0;
+	return conf->n_clients == 0 || prefixes_have(conf->clients, conf->n_clients, client);
 }
 
 static bool value_fits(const struct condition *c, struct span value, struct match_request *request,

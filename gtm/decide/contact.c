@@ -95,7 +95,7 @@ static struct roll_call call_roll(const struct contact_with *region)
 	for (size_t i = 0; i < region->now->n; i++) {
 		const struct view_member *edge = region->now->edges[i];
 
-		roll.n_heard += member_is_live(edge->state) && !edge->remembered;
+		roll.n_heard += member_is_known_live(edge);
 		roll.n_remembered += member_is_live(edge->state) && edge->remembered;
 	}
 	for (size_t i = 0; region->whole && i < region->whole->n; i++) {

@@ -174,7 +174,7 @@ static void listen_to_peers(struct pilot *pilot, const struct view *view, mono_t
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		const struct view_member *peer = &view->members[i];
 
-		if (!(peer->roles & ROLE_GTM) || !member_is_live(peer->state) || peer->remembered ||
+		if (!(peer->roles & ROLE_GTM) || !member_is_known_live(peer) ||
 		    member_id_equal(&peer->id, &view->self))
 			continue;
 		orders_merge(&pilot->orders, peer->notes[NOTE_ORDERS], now);

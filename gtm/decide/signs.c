@@ -204,7 +204,7 @@ static bool is_heard(const struct view *view, const struct view_member *member)
 {
 	if (member_id_equal(&member->id, &view->self))
 		return true;
-	return member_is_live(member->state) && !member->remembered && !view->is_deaf;
+	return member_is_known_live(member) && !view->is_deaf;
 }
 
 int signs_outside(const struct steer_conf *conf, const struct view *view, struct outside *ret_all)

@@ -13,7 +13,6 @@
 #include "core/obj.h"
 #include "core/table.h"
 
-#include <stdatomic.h>
 #include <time.h>
 
 enum { DAY_S = 86400, STALE_DAYS = 365 };
@@ -26,7 +25,6 @@ struct order { /* one ranking, while the trees are made */
 
 struct geo_ranking {
 	uint32_t kind;
-	_Atomic uint32_t n_refs;
 	struct geo_place places[GEO_MAX_REGIONS];
 	size_t n_places;
 	uint64_t stamp;
@@ -158,28 +156,21 @@ int geo_ranking_new(const struct geo_conf *conf, const struct geo_place *places,
 	struct geo_ranking *ranking = OBJ_NEW(struct geo_ranking, RANKING_KIND);
 	if (!ranking)
 		return err_new(-ENOMEM);
-	ranking->n_refs = 1;
 	ranking->n_places = n_places;
 	memcpy(ranking->places, places, n_places * sizeof(*places));
 
 	int r = build(ranking, conf);
 	if (r < 0) {
-		geo_ranking_unref(ranking);
+		geo_ranking_free(ranking);
 		return err_pass(r);
 	}
 	*ret_ranking = ranking;
 	return 0;
 }
 
-struct geo_ranking *geo_ranking_ref(struct geo_ranking *ranking)
+void geo_ranking_free(struct geo_ranking *ranking)
 {
-	atomic_fetch_add_explicit(&ranking->n_refs, 1, memory_order_relaxed);
-	return ranking;
-}
-
-void geo_ranking_unref(struct geo_ranking *ranking)
-{
-	if (!ranking || atomic_fetch_sub_explicit(&ranking->n_refs, 1, memory_order_acq_rel) != 1)
+	if (!ranking)
 		return;
 	geo_db_close(ranking->db);
 	prefix_tree_free(ranking->v4);

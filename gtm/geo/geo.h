@@ -22,15 +22,14 @@ struct geo_conf {
 	const char *const *country_path;
 };
 
-struct geo_ranking; /* immutable, refcounted; any thread */
+struct geo_ranking; /* immutable; any thread */
 
 /* `places[i]` is where region i is; regions without a place are ranked last, in their order. Blocks
  * for about a tenth of a second: control thread or pool. Errors are logged here, once, with the
  * file: -ENOENT, -EINVAL (no MMDB), -ENOMEM. */
 int geo_ranking_new(const struct geo_conf *conf, const struct geo_place *places, size_t n_places,
 		    struct geo_ranking **ret_ranking);
-struct geo_ranking *geo_ranking_ref(struct geo_ranking *ranking);
-void geo_ranking_unref(struct geo_ranking *ranking); /* NULL is fine */
+void geo_ranking_free(struct geo_ranking *ranking); /* NULL is fine */
 
 /* Borrowed from the ranking. */
 struct geo_folded {

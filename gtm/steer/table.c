@@ -17,11 +17,7 @@
 
 static bool is_allowed(const struct steer_region_conf *region, const struct addr *addr)
 {
-	for (size_t i = 0; i < region->n_addresses; i++) {
-		if (prefix_has(&region->addresses[i], addr))
-			return true;
-	}
-	return false;
+	return prefixes_have(region->addresses, region->n_addresses, addr);
 }
 
 /* Whose addresses are answered: each is tried when the one before has left nobody. */

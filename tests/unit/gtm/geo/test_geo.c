@@ -24,7 +24,7 @@ static int load(void **state)
 
 static int unload(void **state)
 {
-	geo_ranking_unref(*state);
+	geo_ranking_free(*state);
 	return 0;
 }
 
@@ -128,7 +128,7 @@ static void a_region_without_a_place_comes_last(void **state)
 	assert_int_equal(geo_ranking_new(&bundled, places, 3, &ranking), 0);
 	struct client_net net = client("193.1.0.1");
 	assert_memory_equal(geo_rank(ranking, &net).order, "\2\1\0", 3);
-	geo_ranking_unref(ranking);
+	geo_ranking_free(ranking);
 }
 
 static void a_file_that_is_no_database_is_refused(void **state)

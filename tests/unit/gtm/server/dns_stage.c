@@ -186,7 +186,7 @@ void stage_free(struct stage *stage)
 	snapshot_unref(zone_set_snapshot(stage->zones));
 	ground_fini(&stage->ground);
 	conf_free(stage->file);
-	geo_ranking_unref(stage->geo);
+	geo_ranking_free(stage->geo);
 	free(stage);
 }
 

@@ -83,7 +83,7 @@ void world_free(struct world *w)
 	view_unref(w->view);
 	ground_fini(&w->ground);
 	conf_free(w->file);
-	geo_ranking_unref(w->geo);
+	geo_ranking_free(w->geo);
 	free(w);
 }
 
