@@ -1,32 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """gRPC's own library for node, and the servers that tests/e2e/grpc makes of it."""
-import hashlib
 import pathlib
-import shutil
 import subprocess
 
-from cluster import ROOT
-
-HERE = pathlib.Path(__file__).parent / "grpc"
-FOLDER = ROOT / "build/grpc"
+import node
 
 
 def install() -> pathlib.Path:
-    """The library as the lock file pins it, installed once into the build folder; play.js beside it."""
-    lock = (HERE / "package-lock.json").read_bytes()
-    mark = FOLDER / "installed"
-    digest = hashlib.sha256(lock).hexdigest()
-    if not mark.exists() or mark.read_text() != digest:
-        shutil.rmtree(FOLDER, ignore_errors=True)
-        FOLDER.mkdir(parents=True)
-        for name in ("package.json", "package-lock.json"):
-            shutil.copy(HERE / name, FOLDER)
-        subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"],
-                       cwd=FOLDER, check=True, timeout=240, stdin=subprocess.DEVNULL)
-        mark.write_text(digest)
-    for script in HERE.glob("*.js"):
-        shutil.copy(script, FOLDER)
-    return FOLDER / "play.js"
+    return node.install("grpc") / "play.js"
 
 
 class Server:
