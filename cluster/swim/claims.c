@@ -261,6 +261,7 @@ void claims_accuse(struct swim *swim, struct member *member, bool refused)
 
 	if (swim->leaving || !is_live(member) || member->is_self || !own_sign_claim(swim, &claim))
 		return;
+	member->has_answered = false;
 	struct swim_claim *place = place_for(member, &claim);
 	if (!place)
 		return;
@@ -467,14 +468,16 @@ void claims_apply(struct swim *swim, const struct swim_event *event, const struc
 	UNREACHABLE();
 }
 
-/* Its time is over. Who has not asked it in vain does not judge, but asks; and who has heard from
- * it meanwhile waits: its refutation must be on its way. */
+/* Its time is over. Who has not asked it in vain, or has had an answer since, does not judge, but
+ * asks: gossip may have passed him over with the refutation. And who has heard from it lately
+ * waits: that must be on its way. */
 static void judge(struct swim *swim, struct member *member)
 {
 	uint32_t least_ms = least_suspicion_ms(swim, member);
 	int64_t silent_ms = mono_diff_ms(swim->now, member->heard_at);
 
-	if (accusation_by(member, &swim->me->id) && silent_ms >= least_ms) {
+	if (accusation_by(member, &swim->me->id) && !member->has_answered &&
+	    silent_ms >= least_ms) {
 		declare_dead(swim, member, true);
 		return;
 	}

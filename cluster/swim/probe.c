@@ -302,6 +302,8 @@ void probe_on_ack(struct swim *swim, const struct swim_event *event)
 		if (probe->stage == PROBE_FREE || probe->seq != event->message->seq ||
 		    (!from_target && probe->stage != PROBE_INDIRECT))
 			continue;
+		if (member)
+			member->has_answered = true;
 		if (member && from_target && event->via == SWIM_UDP)
 			measure(swim, probe, member);
 		probe_succeeded(swim, probe);

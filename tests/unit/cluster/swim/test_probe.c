@@ -86,6 +86,24 @@ static void helpers_that_say_no_leave_our_health_alone(void **state)
 	core_free(&core);
 }
 
+/* Gossip has passed us over with its refutation, and our own packets are lost. */
+static void accused_that_answers_through_a_helper_is_not_buried(void **state)
+{
+	(void)state;
+	struct core core = core_in_group(5);
+
+	assert_true(core_run(&core, 1000, SWIM_PING_REQ));
+	unsigned accused = core_sent(&core, SWIM_PING_REQ, 0)->message.target.bytes[0];
+	core_run(&core, 650, 0);
+	mono_t end = mono_add_ms(core.now, 60000);
+	while (mono_before(core.now, end) && core_run(&core, 10000, SWIM_PING_REQ))
+		ack(&core, accused % 5 + 1, core_sent(&core, SWIM_PING_REQ, 0)->message.seq);
+	assert_int_equal(core_state(&core, accused), MEMBER_SUSPECT);
+	core_run(&core, 60000, 0); /* and now it does not */
+	assert_int_equal(core_state(&core, accused), MEMBER_DEAD);
+	core_free(&core);
+}
+
 static void helper_asks_and_passes_the_answer_on(void **state)
 {
 	(void)state;
@@ -213,6 +231,7 @@ int main(void)
 		cmocka_unit_test(answered_probe_measures_and_accuses_nobody),
 		cmocka_unit_test(unanswered_probe_asks_helpers_and_tcp_then_accuses),
 		cmocka_unit_test(helpers_that_say_no_leave_our_health_alone),
+		cmocka_unit_test(accused_that_answers_through_a_helper_is_not_buried),
 		cmocka_unit_test(helper_asks_and_passes_the_answer_on),
 		cmocka_unit_test(helper_says_no_when_nobody_answers),
 		cmocka_unit_test(helper_that_had_no_answer_confirms_at_once),
