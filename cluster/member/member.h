@@ -40,8 +40,10 @@ struct member {
 	uint64_t met_in_step;
 	mono_t suspect_until; /* SUSPECT: judged then */
 	mono_t heard_at;      /* it has said something to us */
-	bool has_answered; /* a probe of ours, if only through a helper, since we last accused it */
-	mono_t missed_at;  /* it did not answer when we asked for another */
+	/* Since we accused it, none of our probes has had an answer, not even through a helper.
+	 * MONO_NEVER: one has. */
+	mono_t in_vain_since;
+	mono_t missed_at;       /* it did not answer when we asked for another */
 	mono_t no_credit_until; /* its accusations do not count till then */
 	mono_t away_until;      /* … or may stem from when it was cut off */
 	mono_t alive_at;        /* when we heard `alive` */

@@ -261,7 +261,8 @@ void claims_accuse(struct swim *swim, struct member *member, bool refused)
 
 	if (swim->leaving || !is_live(member) || member->is_self || !own_sign_claim(swim, &claim))
 		return;
-	member->has_answered = false;
+	if (!accusation_by(member, &swim->me->id) || !due(swim, member->in_vain_since))
+		member->in_vain_since = swim->now;
 	struct swim_claim *place = place_for(member, &claim);
 	if (!place)
 		return;
@@ -278,7 +279,7 @@ static void confirm(struct swim *swim, struct member *member, bool by_tcp)
 	double share = (double)swim->conf->confirm_members / (double)swim_n_live(swim);
 
 	if (probe_missed(swim, member)) {
-		claims_accuse(swim, member, false);
+		probe_accuse(swim, member);
 		return;
 	}
 	if (rng_unit(&swim->rng) < share && is_live(member) &&
@@ -468,15 +469,16 @@ void claims_apply(struct swim *swim, const struct swim_event *event, const struc
 	UNREACHABLE();
 }
 
-/* Its time is over. Who has not asked it in vain, or has had an answer since, does not judge, but
- * asks: gossip may have passed him over with the refutation. And who has heard from it lately
- * waits: that must be on its way. */
+/* Its time is over. Who has not asked it in vain for a while does not judge, but asks: gossip may
+ * have passed him over with the refutation, and one probe is easily lost. And who has heard from it
+ * lately waits: that must be on its way. */
 static void judge(struct swim *swim, struct member *member)
 {
 	uint32_t least_ms = least_suspicion_ms(swim, member);
 	int64_t silent_ms = mono_diff_ms(swim->now, member->heard_at);
 
-	if (accusation_by(member, &swim->me->id) && !member->has_answered &&
+	if (accusation_by(member, &swim->me->id) &&
+	    !mono_before(mono_add_ms(swim->now, -(int64_t)least_ms / 2), member->in_vain_since) &&
 	    silent_ms >= least_ms) {
 		declare_dead(swim, member, true);
 		return;

@@ -167,7 +167,12 @@ static void ail_by(struct swim *swim, const struct probe *probe)
 		probe_ail(swim, 1);
 }
 
-/* We accuse, and go on asking until it is judged: every answer saves it. */
+void probe_accuse(struct swim *swim, struct member *member)
+{
+	claims_accuse(swim, member, false);
+	probe_start(swim, member, false, false);
+}
+
 static void probe_failed(struct swim *swim, struct probe *probe, struct member *member)
 {
 	probe->stage = PROBE_FREE;
@@ -180,8 +185,7 @@ static void probe_failed(struct swim *swim, struct probe *probe, struct member *
 	}
 	if (member->state == MEMBER_ALIVE)
 		ail_by(swim, probe);
-	claims_accuse(swim, member, false);
-	probe_start(swim, member, false, false);
+	probe_accuse(swim, member);
 }
 
 static void probe_succeeded(struct swim *swim, struct probe *probe)
@@ -303,7 +307,7 @@ void probe_on_ack(struct swim *swim, const struct swim_event *event)
 		    (!from_target && probe->stage != PROBE_INDIRECT))
 			continue;
 		if (member)
-			member->has_answered = true;
+			member->in_vain_since = MONO_NEVER;
 		if (member && from_target && event->via == SWIM_UDP)
 			measure(swim, probe, member);
 		probe_succeeded(swim, probe);
@@ -384,7 +388,7 @@ static void relay_failed(struct swim *swim, struct relay *relay)
 		return;
 	target->missed_at = swim->now;
 	if (target->state == MEMBER_SUSPECT)
-		claims_accuse(swim, target, false);
+		probe_accuse(swim, target);
 }
 
 /* The asker hears that we are well; we go on by TCP, to know for ourselves. */

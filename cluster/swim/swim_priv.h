@@ -203,6 +203,8 @@ void probe_on_nack(struct swim *swim, const struct swim_event *event);
 void probe_on_evidence(struct swim *swim, const struct swim_event *event);
 void probe_ail(struct swim *swim, uint32_t by); /* we are not well */
 void probe_cancel_all(struct swim *swim);
+/* For silence. Who accuses will judge, so he goes on asking: every answer saves it. */
+void probe_accuse(struct swim *swim, struct member *member);
 /* It did not answer, lately, when we asked for another. */
 bool probe_missed(const struct swim *swim, const struct member *member);
 mono_t probe_run(struct swim *swim);

@@ -149,6 +149,21 @@ static void helper_that_had_no_answer_confirms_at_once(void **state)
 	assert_int_equal(core_state(&core, 2), MEMBER_ALIVE); /* it is for the asker to accuse */
 	core_hear(&core, 1, core_accuse(SWIM_SUSPECT, 1, 2, 1));
 	assert_int_equal(core_member(&core, 2)->n_against, 2);
+	assert_non_null(core_sent(&core, SWIM_PING, 2)); /* he will judge, so he goes on asking */
+	core_free(&core);
+}
+
+static void who_accuses_late_does_not_judge_by_one_probe(void **state)
+{
+	(void)state;
+	struct core core = core_in_group(90);
+
+	core_hear(&core, 1, core_accuse(SWIM_SUSPECT, 1, 2, 1));
+	while (core_member(&core, 2)->n_against == 1)
+		core_run(&core, 10, 0);
+	assert_int_equal(core_state(&core, 2), MEMBER_SUSPECT);
+	core_run(&core, 60000, 0);
+	assert_int_equal(core_state(&core, 2), MEMBER_DEAD);
 	core_free(&core);
 }
 
@@ -232,6 +247,7 @@ int main(void)
 		cmocka_unit_test(unanswered_probe_asks_helpers_and_tcp_then_accuses),
 		cmocka_unit_test(helpers_that_say_no_leave_our_health_alone),
 		cmocka_unit_test(accused_that_answers_through_a_helper_is_not_buried),
+		cmocka_unit_test(who_accuses_late_does_not_judge_by_one_probe),
 		cmocka_unit_test(helper_asks_and_passes_the_answer_on),
 		cmocka_unit_test(helper_says_no_when_nobody_answers),
 		cmocka_unit_test(helper_that_had_no_answer_confirms_at_once),
