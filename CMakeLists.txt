@@ -9,6 +9,7 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 include(GNUInstallDirs)
 include(MeridianCompile) # language, warnings, sanitizers: what every target of ours gets
 include(MeridianDepends) # pkg-config modules, found once
+include(MeridianEmbed)   # meridian_embed()
 include(MeridianTests)   # meridian_unit_test(), meridian_fuzz_target()
 
 enable_testing()
