@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The cluster of deploy/quickstart, by that very script, with the programs under test. Needs root.
+
+It has a network namespace to itself, so that its fixed addresses are free, and a folder that stands for the
+repository's root, with deploy/ and state/demo/. Any number run side by side.
+
+    with Demo() as demo:
+        demo.run("meridianctl status")
+        with demo.inside():
+            socket.create_connection(("127.0.53.1", 9101))
+"""
+import contextlib
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import tempfile
+
+from program import BIN, ROOT
+from relay import enter
+from wait import until
+
+START_S = 120
+ALARMS = ("process.refused", "Sanitizer", "runtime error:")
+
+
+class Demo:
+    def __init__(self, restart_after_s: int = 30):
+        self.restart_after_s = restart_after_s
+        self.root = pathlib.Path(tempfile.mkdtemp(prefix="demo-"))  # short: unix sockets lie below it
+        self.state = self.root / "state/demo"
+        self.env = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}", "no_proxy": "*", "NO_PROXY": "*",
+                    "MERIDIAN_ADMIN": str(self.socket("gtm-1"))}
+        shutil.copytree(ROOT / "deploy", self.root / "deploy")
+        (self.root / "build/release").mkdir(parents=True)
+        (self.root / "build/release/bin").symlink_to(BIN)
+
+    def __enter__(self) -> "Demo":
+        with open(self.root / "output", "wb") as out:
+            self.process = subprocess.Popen(
+                ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", "deploy/quickstart",
+                 "--bin", BIN, "--restart-after", str(self.restart_after_s)],
+                cwd=self.root, env=self.env, stdin=subprocess.DEVNULL, stdout=out, stderr=out)
+        try:
+            until(lambda: "] serving" in self.output() or self.process.poll() is not None, "the demo serves", START_S)
+            assert self.process.poll() is None, self.output()
+        except BaseException:
+            self.process.terminate()
+            raise
+        self.namespace = os.open(f"/proc/{self.process.pid}/ns/net", os.O_RDONLY)
+        return self
+
+    def __exit__(self, failure, *_) -> None:
+        """Ends all that runs inside. No member may have met its sandbox or a sanitizer."""
+        self.process.terminate()
+        self.process.wait(60)
+        self.kill_the_rest()
+        os.close(self.namespace)
+        for log in self.state.glob("*/log"):
+            text = log.read_text(errors="replace")
+            assert not any(alarm in text for alarm in ALARMS), f"{log}:\n{text[-4000:]}"
+        if not failure:
+            shutil.rmtree(self.root)
+
+    def kill_the_rest(self) -> None:
+        ours = os.fstat(self.namespace)
+        for process in pathlib.Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                if int(process.name) != os.getpid() and os.path.samestat((process / "ns/net").stat(), ours):
+                    os.kill(int(process.name), signal.SIGKILL)
+
+    @contextlib.contextmanager
+    def inside(self):
+        """Sockets, threads and processes that this thread makes meanwhile are in the demo's network, for good."""
+        with open("/proc/thread-self/ns/net") as home:
+            enter(self.namespace)
+            try:
+                yield
+            finally:
+                enter(home.fileno())
+
+    def popen(self, words: list, **options) -> subprocess.Popen:
+        """Starts a process inside: in the root, with our programs on PATH, and gtm-1 as MERIDIAN_ADMIN."""
+        with self.inside():
+            return subprocess.Popen(words, **{"cwd": self.root, "env": self.env, "stdin": subprocess.DEVNULL, **options})
+
+    def run(self, script: str, status: int = 0, deadline_s: float = 120) -> str:
+        """Runs a line of bash likewise, to its end; its standard output. Its exit status must be the one given."""
+        with self.inside():
+            done = subprocess.run(["bash", "-c", script], cwd=self.root, env=self.env, stdin=subprocess.DEVNULL,
+                                  capture_output=True, text=True, timeout=deadline_s)
+        assert done.returncode == status, f"{script}: exit {done.returncode}\n{done.stdout}{done.stderr}"
+        return done.stdout
+
+    def output(self) -> str:
+        return (self.root / "output").read_text()
+
+    def socket(self, member: str) -> pathlib.Path:
+        return self.state / member / "admin.sock"
+
+    def pid(self, name: str) -> int:
+        """Of gtm-1, eu-west-2, us-east-origin-1, …"""
+        return int((self.state / name / "pid").read_text())
+
+    def log(self, name: str) -> str:
+        return (self.state / name / "log").read_text(errors="replace")
