@@ -31,7 +31,7 @@ class Demo:
         self.root = pathlib.Path(tempfile.mkdtemp(prefix="demo-"))  # short: unix sockets lie below it
         self.state = self.root / "state/demo"
         self.env = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}", "no_proxy": "*", "NO_PROXY": "*",
-                    "MERIDIAN_ADMIN": str(self.socket("gtm-1"))}
+                    "MERIDIAN_ADMIN": f"unix:{self.socket('gtm-1')}"}
         shutil.copytree(ROOT / "deploy", self.root / "deploy")
         (self.root / "build/release").mkdir(parents=True)
         (self.root / "build/release/bin").symlink_to(BIN)
