@@ -10,6 +10,7 @@ target_sources(cluster PRIVATE
 	drive_events.c
 	drive_secrets.c
 	drive_feed.c
+	drive_letters.c
 	edge_tls.c
 	journal.c
 	proof.c
@@ -19,6 +20,8 @@ target_sources(cluster PRIVATE
 	view.c
 	view_build.c
 	view_json.c
+	admin/calls.c
+	admin/calls_serve.c
 	events/event.c
 	events/event_log.c
 	events/events.c
@@ -65,6 +68,7 @@ target_sources(cluster PRIVATE
 	swim/swim_conf.c
 	swim/sync.c
 	swim/watch.c
+	wire/call_wire.c
 	wire/content.c
 	wire/door.c
 	wire/events_wire.c
@@ -81,4 +85,4 @@ target_sources(cluster PRIVATE
 	wire/udp.c
 	wire/wire.c
 )
-target_link_libraries(cluster PUBLIC core proto m)
+target_link_libraries(cluster PUBLIC core proto m PkgConfig::ZLIB)

@@ -155,6 +155,8 @@ int cluster_start(const struct cluster_start *start, struct cluster **ret_cluste
 	cluster->conf = start->cluster;
 	cluster->role = start->role;
 	cluster->rescue_addr = start->rescue_addr;
+	cluster->begins_draining = start->is_draining;
+	cluster->reader = start->reader;
 	if (start->keeper)
 		cluster->keeper = *start->keeper;
 	if (start->surveyor)

@@ -114,15 +114,35 @@ struct cluster_surveyor {
 	void *arg;
 };
 
+/* ---- from one member to one other ---------------------------------------------------------- */
+
+/* Bytes on a line of their own, sealed between the two. They may be lost. */
+struct letter {
+	struct member_id peer; /* to whom, or from whom */
+	struct addr addr;
+	struct span bytes;
+};
+struct certificate; /* cluster/identity/certificate.h */
+struct cluster_reader {
+	struct mailbox *mailbox; /* open until cluster_stop() has returned */
+	/* Runs in the mailbox's thread; all is borrowed for the call. */
+	void (*fn)(const struct letter *letter, const struct certificate *from, void *arg);
+	void *arg;
+};
+/* Copied; not empty. Any thread. Errors: -ENOMEM. */
+int cluster_send_letter(struct cluster *cluster, const struct letter *letter);
+
 struct cluster_start {
 	const struct node_conf *node;       /* borrowed until cluster_stop() */
 	const struct cluster_conf *cluster; /* likewise */
 	enum member_role role;   /* what this program is; the certificate must allow it */
 	struct addr rescue_addr; /* as in a view */
+	bool is_draining;        /* likewise, until cluster_report_drain() */
 	struct sock_registry *socks;
 	const struct cluster_doer *doer;         /* NULL: nothing is for us to do */
 	const struct cluster_keeper *keeper;     /* NULL: nothing is for us to keep */
 	const struct cluster_surveyor *surveyor; /* NULL: none */
+	struct cluster_reader reader;            /* fn NULL: none */
 	/* Gets a reference to the first view, of what the disk remembers, or NULL; also if the
 	 * start fails after that. May be NULL. */
 	struct view **ret_view;

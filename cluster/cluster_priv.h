@@ -107,6 +107,7 @@ struct cluster {
 
 	enum member_role role;
 	struct addr rescue_addr;
+	bool begins_draining;
 	uint8_t authority[CRYPTO_KEY_BYTES]; /* the keyring's, for other threads */
 	struct secrets *secrets;             /* NULL: nothing is for us to keep */
 	struct cluster_keeper keeper;        /* fn NULL: likewise */
@@ -117,6 +118,7 @@ struct cluster {
 	struct feed *feed;                /* NULL: both */
 	struct loop_timer feed_timer;
 
+	struct cluster_reader reader;
 	SLIST_HEAD(, subscriber) subscribers;
 	struct view *view; /* the last that was published */
 	uint64_t view_number;
@@ -193,6 +195,11 @@ int drive_feed_start(struct cluster *cluster);
 void drive_feed_stop(struct cluster *cluster);
 bool drive_feed_hear(struct cluster *cluster, const struct member_id *from, struct span plain);
 void drive_feed_members(struct cluster *cluster);
+
+/* --- drive_letters.c ------------------------------------------------------------------------ */
+
+bool drive_letters_hear(struct cluster *cluster, const struct member_id *from,
+			const struct addr *addr, struct span plain);
 
 /* A new view of what the core knows. NULL: out of memory. */
 struct view *view_build(struct cluster *cluster);

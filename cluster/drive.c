@@ -308,7 +308,8 @@ static bool decode(struct cluster *cluster, struct door *door, const struct memb
 
 	if (r == WIRE_UNKNOWN && (drive_events_hear(cluster, from, addr, plain) ||
 				  drive_secrets_hear(cluster, from, addr, plain) ||
-				  drive_feed_hear(cluster, from, plain)))
+				  drive_feed_hear(cluster, from, plain) ||
+				  drive_letters_hear(cluster, from, addr, plain)))
 		return false;
 	if (r != WIRE_OK) {
 		on_rejected(cluster, addr, REJECT_CONTENT);
@@ -637,7 +638,8 @@ static void say_who_we_are(struct cluster *cluster)
 	if (node.n_addresses > 0)
 		memcpy(node.addresses, conf->addresses, node.n_addresses * sizeof(struct addr));
 	drive_publish(cluster, CONTENT_NODE, span_of(bytes, content_pack_node(&node, bytes)));
-	drive_publish(cluster, CONTENT_DRAIN, span_of(bytes, content_pack_drain(false, bytes)));
+	drive_publish(cluster, CONTENT_DRAIN,
+		      span_of(bytes, content_pack_drain(cluster->begins_draining, bytes)));
 	drive_keys_say(cluster);
 }
 

@@ -2,7 +2,10 @@
 add_library(core STATIC)
 target_sources(core PRIVATE
 	admin.c
+	admin_page.c
+	admin_who.c
 	arena.c
+	audit.c
 	buf.c
 	chain.c
 	common_conf.c

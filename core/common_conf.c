@@ -72,10 +72,26 @@ const struct conf_section log_section = {
 	.help = "Where the program says what it does.",
 };
 
+static const struct conf_key admin_tls_keys[] = {
+	CONF_SCALAR(struct admin_tls_conf, CONF_TYPE_ADDRESS, listen, CONF_REQUIRED, "any address of this machine"),
+	CONF_PATH  (struct admin_tls_conf, certificate, CONF_REQUIRED, CONF_NO_INITIAL, "PEM, the leaf first"),
+	CONF_PATH  (struct admin_tls_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM; none: it stands in the certificate's file"),
+	CONF_PATH  (struct admin_tls_conf, client_ca, CONF_OPTIONAL, CONF_NO_INITIAL, "whoever has a certificate of these authorities may read and change everything: use one that signs operators alone"),
+	CONF_PATH  (struct admin_tls_conf, client_crl, CONF_OPTIONAL, CONF_NO_INITIAL, "but those who are on these lists"),
+	CONF_END
+};
+static const struct conf_section admin_tls_section = {
+	.name = "admin.tls", .struct_size = sizeof(struct admin_tls_conf), .keys = admin_tls_keys,
+	.help = "The same pages by HTTPS. What changes in these files holds for new connections within ten seconds.",
+};
+
 static const struct conf_key admin_keys[] = {
-	CONF_SCALAR(struct admin_section, CONF_TYPE_ADDRESS, listen, CONF_OPTIONAL, "a loopback address for reading: `/metrics`, `/status`, `/healthz`"),
+	CONF_SCALAR(struct admin_section, CONF_TYPE_ADDRESS, listen, CONF_OPTIONAL, "plain HTTP for reading: `/metrics`, `/status`, `/healthz`; a loopback address, unless `allow` is given"),
+	CONF_LIST_OF(struct admin_section, allow, n_allow, CONF_TYPE_PREFIX, CONF_OPTIONAL, "who else than this machine may read without token or certificate: `[10.0.0.0/8]`"),
 	CONF_PATH  (struct admin_section, socket, CONF_OPTIONAL, CONF_NO_INITIAL, "a unix socket for reading and changing, by root and our own user"),
-	CONF_PATH  (struct admin_section, token_file, CONF_OPTIONAL, CONF_NO_INITIAL, "a secret of 16 bytes or more: who sends it as `Authorization: Bearer` may change things over `listen` too"),
+	CONF_PATH  (struct admin_section, token_file, CONF_OPTIONAL, CONF_NO_INITIAL, "a secret of 16 bytes or more: who sends it as `Authorization: Bearer` may change things over `tls`, and from this machine over `listen`"),
+	CONF_SECTION_OPTIONAL(struct admin_section, tls, &admin_tls_section, "a port for operators on other machines"),
+	CONF_PATH  (struct admin_section, audit_log, CONF_OPTIONAL, CONF_NO_INITIAL, "a file of who changed what, only appended to, with a chain of hashes"),
 	CONF_END
 };
 const struct conf_section admin_section = {
@@ -142,14 +158,14 @@ int log_section_open(const struct log_section *log, const char *program)
 	return err_pass(log_open(&conf));
 }
 
-static void listen_check(struct conf *conf, const struct addr *listen)
+static void listen_check(struct conf *conf, const struct addr *listen, bool may_be_any)
 {
 	char text[ADDR_TEXT_MAX];
 
 	if (listen->any.sa_family == AF_UNIX)
 		conf_fault(conf, listen,
 			   "expected an IP address and port; \"socket\" takes a path");
-	else if (!addr_is_loopback(listen))
+	else if (!may_be_any && !addr_is_loopback(listen))
 		conf_fault(
 			conf, listen,
 			"expected a loopback address such as 127.0.0.1:9100 or [::1]:9100, found "
@@ -164,15 +180,18 @@ void admin_section_check(struct conf *conf, const struct admin_section *admin)
 	if (!admin->set)
 		return;
 	if (admin->listen.len)
-		listen_check(conf, &admin->listen);
-	if (!admin->listen.len && !admin->socket)
+		listen_check(conf, &admin->listen, admin->n_allow > 0);
+	if (admin->tls.listen.len)
+		listen_check(conf, &admin->tls.listen, true);
+	if (!admin->listen.len && !admin->socket && !admin->tls.set)
 		conf_fault(conf, admin, "neither \"listen\" nor \"socket\" is given");
 	if (admin->socket && strlen(admin->socket) > MAX_PATH_BYTES)
 		conf_fault(conf, &admin->socket,
 			   "longer than %d bytes, which is the most for a unix socket: %s",
 			   MAX_PATH_BYTES, admin->socket);
 	secret_file_check(conf, &admin->token_file);
-	if (admin->token_file && !admin->listen.len)
+	secret_file_check(conf, &admin->tls.key);
+	if (admin->token_file && !admin->listen.len && !admin->tls.set)
 		conf_fault(conf, &admin->token_file, "of no use without \"listen\"");
 }
 

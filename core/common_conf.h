@@ -30,9 +30,15 @@ int log_section_open(const struct log_section *log, const char *program);
 
 struct admin_section {
 	bool set;
-	struct addr listen;     /* reading: a loopback address */
-	const char *socket;     /* changing: path of the unix socket */
-	const char *token_file; /* changing over `listen`: a secret; NULL: never */
+	struct addr listen;                          /* len 0: none */
+	const char *socket, *token_file, *audit_log; /* NULL: none */
+	struct prefix *allow;
+	size_t n_allow;
+	struct admin_tls_conf {
+		bool set;
+		struct addr listen;
+		const char *certificate, *key, *client_ca, *client_crl;
+	} tls;
 };
 extern const struct conf_section admin_section;
 void admin_section_check(struct conf *conf, const struct admin_section *admin);

@@ -2,10 +2,13 @@
 add_library(ctl-lib STATIC)
 target_sources(ctl-lib PRIVATE
 	ask.c
+	cmd_audit.c
 	cmd_cluster.c
+	cmd_complete.c
 	cmd_dnssec.c
 	cmd_drain.c
 	cmd_explain.c
+	cmd_help.c
 	cmd_keyring.c
 	cmd_override.c
 	cmd_pool.c
@@ -19,3 +22,6 @@ target_link_libraries(ctl-lib PUBLIC cluster core)
 add_executable(meridianctl main.c)
 target_link_libraries(meridianctl PRIVATE ctl-lib)
 install(TARGETS meridianctl RUNTIME)
+install(FILES completion/meridianctl DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
+install(FILES completion/_meridianctl DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions)
+install(FILES completion/meridianctl.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d)

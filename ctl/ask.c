@@ -1,108 +1,206 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ask: a loop for the time of one fetch.
+ * ask: see the header.
  */
 #include "ctl/ask.h"
 
 #include <stdio.h>
 
 #include "core/error.h"
-#include "core/net/fetch.h"
+#include "core/small_file.h"
+
+enum { MAX_URL_BYTES = 8000, MAX_FIELD_BYTES = 1024 };
 
 struct asking {
-	const struct ask *ask;
-	struct loop *loop;
-	char *reterr;
-	json_t *json;
-	int r;
+	const struct ask_door *door;
+	struct http_fetch *fetch;
+	ask_answer_fn fn;
+	void *arg;
 };
 
-static int fault(const struct asking *asking, const char *text)
+void path_add(struct buf *path, const char *key, const char *value)
 {
-	snprintf(asking->reterr, ASK_ERROR_MAX, "%s: %s", asking->ask->admin, text);
-	return err_new(-EIO);
+	if (!value)
+		return;
+	buf_printf(path, "%c%s=", span_find(buf_span(path), '?') < path->len ? '&' : '?', key);
+	buf_add_percent(path, span_str(value));
+}
+
+/* ---- the answer ---- */
+
+static void fault(struct ask_answer *answer, int r, const char *who, const char *text)
+{
+	answer->r = r;
+	snprintf(answer->error, ASK_ERROR_MAX, "%s: %s", who, text);
 }
 
 /* Our admin pages say what is wrong as {"error": …}. */
-static int refused(const struct asking *asking, const struct fetch_response *response, json_t *json)
+static void refused(struct ask_answer *answer, const char *admin)
 {
-	const char *error = json_string_value(json_object_get(json, "error"));
+	const char *error = json_string_value(json_object_get(answer->json, "error"));
+	int r = answer->status == 403                            ? -EACCES
+		: answer->status == 502 || answer->status == 504 ? -EHOSTUNREACH
+								 : -EIO;
 	char text[64];
 
-	snprintf(text, sizeof(text), "it answered %ld", response->status);
-	return fault(asking, error ? error : text);
-}
-
-static int take(struct asking *asking, const struct fetch_response *response)
-{
-	char parse_error[160] = "";
-
-	if (response->r < 0)
-		return fault(asking, response->error ? response->error : err_text(response->r));
-	CLEANUP(json_drop)
-	json_t *json = response->body.len == 0 ? NULL
-					       : json_from(response->body, ASK_MAX_BYTES,
-							   parse_error, sizeof(parse_error));
-	if (response->status != 200)
-		return refused(asking, response, json);
-	if (!json && response->body.len > 0)
-		return fault(asking, "its answer is not JSON: is this a Meridian admin port?");
-	asking->json = TAKE(json);
-	return 0;
+	snprintf(text, sizeof(text), "it answered %ld", answer->status);
+	fault(answer, r, admin, error ? error : text);
 }
 
 static void on_fetched(const struct fetch_response *response, void *arg)
 {
-	struct asking *asking = arg;
+	CLEANUP(free_drop) struct asking *asking = arg;
+	const char *admin = asking->door->admin;
+	struct ask_answer answer = { .status = response->status };
+	char why[160];
 
-	asking->r = take(asking, response);
-	loop_stop(asking->loop);
+	if (response->r == 0 && response->body.len)
+		answer.json = json_from(response->body, ASK_MAX_BYTES, why, sizeof(why));
+	if (response->r < 0)
+		fault(&answer, -EHOSTUNREACH, admin,
+		      response->error ? response->error : err_text(response->r));
+	else if (response->status != 200)
+		refused(&answer, admin);
+	else if (!answer.json && response->body.len)
+		fault(&answer, -EIO, admin,
+		      "its answer is not JSON: is this a Meridian admin port?");
+	asking->fn(&answer, asking->arg);
+	json_decref(answer.json);
 }
 
-static int run(struct asking *asking, const char *url, const char *unix_socket)
+/* ---- the request ---- */
+
+static const char *unix_socket_of(const struct ask_door *door)
 {
+	return span_starts(span_str(door->admin), SPAN_LIT("unix:")) ? door->admin + 5 : NULL;
+}
+
+static void url_compose(const struct ask_door *door, const struct ask *ask, struct buf *url)
+{
+	bool is_named = ask->at && ask->at[0] != '@';
+
+	if (unix_socket_of(door))
+		buf_add_str(url, "http://localhost");
+	else
+		buf_printf(url, "%s%s", strstr(door->admin, "://") ? "" : "http://", door->admin);
+	buf_add_str(url, ask->path + span_ends(buf_span(url), SPAN_LIT("/")));
+	path_add(url, "at", door->at && !is_named ? door->at : ask->at);
+}
+
+/* The token crosses no network in the clear. */
+static bool is_private(const struct ask_door *door)
+{
+	struct span admin = span_str(door->admin);
+	struct addr addr;
+
+	if (span_starts(admin, SPAN_LIT("http://")))
+		admin = span_from(admin, strlen("http://"));
+	return span_starts(admin, SPAN_LIT("https://")) ||
+	       span_starts(admin, SPAN_LIT("localhost:")) ||
+	       (addr_parse(admin, &addr) && addr_is_loopback(&addr));
+}
+
+static int token_compose(const struct ask_door *door, struct buf *field)
+{
+	if (!door->token_file || !is_private(door))
+		return 0;
+	buf_add_str(field, "Authorization: Bearer ");
+	int r = small_file_read(door->token_file, field);
+	field->len = MIN(span_find(buf_span(field), '\r'), span_find(buf_span(field), '\n'));
+	return err_pass(r);
+}
+
+/* For the audit log: the socket sees root, whoever has become him. */
+static const char *from_compose(char field[MAX_FIELD_BYTES])
+{
+	const char *user = getenv("SUDO_USER");
+
+	user = user ? user : getenv("USER");
+	snprintf(field, MAX_FIELD_BYTES, "From: %s", user ? user : "");
+	field[strcspn(field, "\r\n")] = '\0';
+	return field;
+}
+
+int ask_start(struct fetcher *fetcher, const struct ask_door *door, const struct ask *ask,
+	      ask_answer_fn fn, void *arg, struct asking **ret_asking)
+{
+	CLEANUP(free_drop) struct asking *asking = malloc(sizeof(*asking));
+	CLEANUP(buf_fini) struct buf url;
+	CLEANUP(buf_fini) struct buf token;
+	char from[MAX_FIELD_BYTES];
+
+	buf_init(&url, MAX_URL_BYTES);
+	buf_init(&token, MAX_FIELD_BYTES);
+	if (!asking)
+		return err_new(-ENOMEM);
+	*asking = (struct asking){ .door = door, .fn = fn, .arg = arg };
+	url_compose(door, ask, &url);
+	int r = buf_text(&url) ? token_compose(door, &token) : err_new(-E2BIG);
+	if (r < 0)
+		return err_pass(r);
+	const char *const headers[] = { from_compose(from), token.len ? buf_text(&token) : NULL,
+					NULL };
 	const struct fetch_request request = {
-		.url = url,
-		.method = asking->ask->method,
-		.body = asking->ask->body,
-		.unix_socket = unix_socket,
-		.timeout_ms = ASK_TIMEOUT_MS,
+		.url = buf_text(&url),
+		.method = ask->method,
+		.headers = headers,
+		.body = ask->body,
+		.unix_socket = unix_socket_of(door),
+		.ca_file = door->ca,
+		.certificate_file = door->certificate,
+		.key_file = door->key,
+		.timeout_ms = ask->timeout_ms ? ask->timeout_ms : ASK_TIMEOUT_MS,
 		.max_body_bytes = ASK_MAX_BYTES,
 		.fresh_connection = true,
 	};
-	struct http_fetch *fetch;
-	struct fetcher *fetcher;
-	int r = fetcher_new(asking->loop, &fetcher);
-
-	if (r < 0)
-		return err_pass(r);
-	r = fetch_start(fetcher, &request, on_fetched, asking, &fetch);
+	r = fetch_start(fetcher, &request, on_fetched, asking, &asking->fetch);
 	if (r == 0)
-		r = loop_run(asking->loop);
-	fetcher_free(fetcher);
-	return r < 0 ? err_pass(r) : asking->r;
+		*ret_asking = TAKE(asking);
+	return err_pass(r);
 }
 
-int ask_admin(const struct ask *ask, json_t **ret_json,
-	      char *reterr) /* NOLINT(readability-non-const-parameter): written through asking */
+void ask_cancel(struct asking *asking)
 {
-	struct asking asking = { .ask = ask, .reterr = reterr };
-	struct span admin = span_str(ask->admin);
-	bool is_unix = span_starts(admin, SPAN_LIT("unix:"));
-	struct buf url;
+	if (asking)
+		fetch_cancel(asking->fetch);
+	free(asking);
+}
 
-	(void)fault(&asking, "it cannot be asked");
-	int r = loop_new("ask", &asking.loop);
+/* ---- a loop for the time of one ---- */
+
+struct waiting {
+	struct loop *loop;
+	struct asking *asking;
+	struct ask_answer *answer;
+};
+
+static void on_awaited(const struct ask_answer *answer, void *arg)
+{
+	struct waiting *waiting = arg;
+
+	waiting->asking = NULL;
+	*waiting->answer = *answer;
+	json_incref(answer->json);
+	loop_stop(waiting->loop);
+}
+
+void ask_admin(const struct ask_door *door, const struct ask *ask, struct ask_answer *ret_answer)
+{
+	struct waiting waiting = { .answer = ret_answer };
+	struct fetcher *fetcher = NULL;
+	int r = loop_new("ask", &waiting.loop);
+
+	*ret_answer = (struct ask_answer){ .json = NULL };
+	if (r == 0)
+		r = fetcher_new(waiting.loop, &fetcher);
+	if (r == 0)
+		r = ask_start(fetcher, door, ask, on_awaited, &waiting, &waiting.asking);
+	if (r == 0)
+		r = loop_run(waiting.loop);
 	if (r < 0)
-		return err_pass(r);
-	buf_init(&url, 4096);
-	buf_printf(&url, "http://%s%s", is_unix ? "localhost" : ask->admin, ask->path);
-	r = url.failed ? err_new(-EINVAL)
-		       : run(&asking, buf_text(&url), is_unix ? ask->admin + 5 : NULL);
-	buf_fini(&url);
-	loop_free(asking.loop);
-	if (r < 0)
-		return err_pass(r);
-	*ret_json = asking.json;
-	return 0;
+		fault(ret_answer, -EIO, door->admin, err_text(r));
+	ask_cancel(waiting.asking);
+	if (fetcher)
+		fetcher_free(fetcher);
+	loop_free(waiting.loop);
 }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ask: one request to a member's admin port, and its answer. Blocks for at most ASK_TIMEOUT_MS.
+ * ask: one request to a member's admin port, and its answer.
  */
 #pragma once
 
 #include "core/json.h"
+#include "core/net/fetch.h"
 
 enum {
 	ASK_TIMEOUT_MS = 10000,
@@ -12,15 +13,43 @@ enum {
 	ASK_ERROR_MAX = 512,
 };
 
+/* Where we knock, and as whom. All but `admin` may be NULL. */
+struct ask_door {
+	const char *admin; /* "127.0.0.1:9101", "unix:/run/…", "https://gtm-1.example.net:9443" */
+	const char *at;    /* the member whom the operator means */
+	const char *token_file, *ca, *certificate, *key;
+};
+
 struct ask {
-	const char *admin;  /* "127.0.0.1:9101", "unix:/run/meridian/admin.sock" */
 	const char *path;   /* with its query */
 	const char *method; /* NULL: GET */
 	struct span body;
+	/* Who is to answer: a member's name, which goes before the door's `at`; "@gtm" or "@edge",
+	 * which do not. NULL: as the door says. */
+	const char *at;
+	int64_t timeout_ms; /* 0: ASK_TIMEOUT_MS */
 };
 
-/* The answer's JSON, owned by the caller; NULL when a 200 has no body. Errors: -EIO and others;
- * `reterr` (ASK_ERROR_MAX) says who did not do what, with the answer's own "error" when it has one.
- */
-typedef int (*ask_fn)(const struct ask *ask, json_t **ret_json, char *reterr);
-int ask_admin(const struct ask *ask, json_t **ret_json, char *reterr);
+struct ask_answer {
+	int r; /* 0; -EHOSTUNREACH: nobody has answered; -EACCES: we may not; -EIO: any other no */
+	long status;
+	json_t *json;              /* also of a refusal; NULL: it had no body, or another */
+	char error[ASK_ERROR_MAX]; /* who did not do what, in the answer's own words if it has some
+				    */
+};
+
+/* Blocks. The answer's JSON is the caller's. */
+typedef void (*ask_fn)(const struct ask_door *door, const struct ask *ask,
+		       struct ask_answer *ret_answer);
+void ask_admin(const struct ask_door *door, const struct ask *ask, struct ask_answer *ret_answer);
+
+/* On the fetcher's loop: fn runs once, in a later turn, unless cancelled, and borrows the answer.
+ * The door is borrowed until then. Errors: -ENOMEM, -E2BIG, those of the token's file. */
+struct asking;
+typedef void (*ask_answer_fn)(const struct ask_answer *answer, void *arg);
+int ask_start(struct fetcher *fetcher, const struct ask_door *door, const struct ask *ask,
+	      ask_answer_fn fn, void *arg, struct asking **ret_asking);
+void ask_cancel(struct asking *asking); /* before its fn has begun, and the fetcher is freed */
+
+/* "?key=value" or "&key=value" behind a path; nothing if the value is NULL. */
+void path_add(struct buf *path, const char *key, const char *value);

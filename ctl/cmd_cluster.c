@@ -12,17 +12,28 @@
 #include "core/small_file.h"
 #include "ctl/command.h"
 
+/* `json` is moved. */
+static int say_json(struct ctl *ctl, json_t *json)
+{
+	command_print_json(ctl, json);
+	json_decref(json);
+	return COMMAND_OK;
+}
+
 static int init(struct ctl *ctl, int argc, char **argv)
 {
-	const struct command_option none[] = { { .name = NULL } };
 	char reterr[IDENTITY_ERROR_MAX] = "";
 
-	if (command_options(ctl, none, &argc, argv) != COMMAND_OK)
+	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (argc != 2)
-		return command_fail(ctl, COMMAND_USAGE, "usage: meridianctl cluster init FOLDER");
+		return command_usage(ctl);
 	if (authority_init(argv[1], reterr) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
+	if (ctl->as_json)
+		return say_json(ctl,
+				json_pack("{s:s+, s:s+}", "key", argv[1], "/" AUTHORITY_KEY_FILE,
+					  "keyring", argv[1], "/" AUTHORITY_KEYRING_FILE));
 	buf_printf(
 		&ctl->out,
 		"%s/" AUTHORITY_KEY_FILE "   the cluster key: keep it here, and a copy in a safe\n"
@@ -57,6 +68,10 @@ static int do_admit(struct ctl *ctl, const char *folder, const char *out,
 	if (authority_admit(folder, out, admission, &id, reterr) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
 	hex_write(span_of(id.bytes, MEMBER_ID_BYTES), id_text);
+	if (ctl->as_json)
+		return say_json(ctl, json_pack("{s:s, s:s, s:s, s:I, s:s}", "id", id_text, "name",
+					       admission->name, "region", admission->region, "days",
+					       (json_int_t)admission->days, "identity", out));
 	buf_printf(&ctl->out, "%s admitted as %s in %s for %lld days: %s\n", id_text,
 		   admission->name, admission->region, (long long)admission->days, out);
 	return COMMAND_OK;
@@ -76,9 +91,7 @@ static int admit(struct ctl *ctl, int argc, char **argv)
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (argc != 2 || !admission.name || !admission.region || !role || !out)
-		return command_fail(ctl, COMMAND_USAGE,
-				    "usage: meridianctl cluster admit FOLDER --name NAME --region "
-				    "REGION --role edge|gtm --out DIR [--days N]");
+		return command_usage(ctl);
 	admission.roles = roles_of(role);
 	if (admission.roles == 0)
 		return command_fail(ctl, COMMAND_USAGE, "no role '%s': expected edge or gtm", role);
@@ -113,24 +126,23 @@ static size_t find_member(const json_t *status, const char *name, struct buf *id
 }
 
 /* By its id, or by its name: then a member is asked who that is. */
-static int identify(struct ctl *ctl, const char *admin, const char *name, struct member_id *ret_id)
+static int identify(struct ctl *ctl, const char *name, struct member_id *ret_id)
 {
-	const struct ask ask = { .admin = admin, .path = "/status" };
-	char reterr[ASK_ERROR_MAX];
 	json_t *status = NULL;
 	struct buf ids;
 
 	if (hex_read(span_str(name), ret_id->bytes, MEMBER_ID_BYTES))
 		return COMMAND_OK;
-	if (ctl->ask(&ask, &status, reterr) < 0)
-		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
+	int asked = command_ask(ctl, &(struct ask){ .path = "/status" }, &status);
+	if (asked != COMMAND_OK)
+		return asked;
 	buf_init(&ids, 4096);
 	size_t n = find_member(status, name, &ids, ret_id);
 	if (n == 0)
 		(void)command_fail(
 			ctl, COMMAND_FAILED,
 			"%s knows no member '%s': ask a GTM, or say its id, as `admit` printed it",
-			admin, name);
+			ctl->door.admin, name);
 	else if (n > 1)
 		(void)command_fail(ctl, COMMAND_FAILED, "%zu members are '%s': say which:%s", n,
 				   name, buf_text(&ids));
@@ -141,42 +153,31 @@ static int identify(struct ctl *ctl, const char *admin, const char *name, struct
 
 static int evict(struct ctl *ctl, int argc, char **argv)
 {
-	const char *admin = NULL;
-	const struct command_option options[] = { { "admin", &admin, NULL }, { .name = NULL } };
-	char reterr[ASK_ERROR_MAX] = "";
+	char reterr[IDENTITY_ERROR_MAX] = "";
 	struct evictions evictions;
 	struct member_id id;
-	json_t *answer = NULL;
 
-	_Static_assert((int)ASK_ERROR_MAX >= (int)IDENTITY_ERROR_MAX, "one buffer for both");
-	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
-	if (argc != 3)
-		return command_fail(ctl, COMMAND_USAGE,
-				    "usage: meridianctl cluster evict FOLDER MEMBER [--admin "
-				    "ADDRESS]");
-	admin = command_admin(admin);
-	if (identify(ctl, admin, argv[2], &id) != COMMAND_OK)
-		return COMMAND_FAILED;
+	int status = argc == 3 ? identify(ctl, argv[2], &id) : command_usage(ctl);
+	if (status != COMMAND_OK)
+		return status;
 	if (authority_evict(argv[1], &id, &evictions, reterr) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
-	const struct ask ask = { .admin = admin,
-				 .path = "/evictions",
+	const struct ask ask = { .path = "/evictions",
 				 .method = "POST",
 				 .body = evictions_bytes(&evictions) };
-	if (ctl->ask(&ask, &answer, reterr) < 0)
-		return command_fail(ctl, COMMAND_FAILED,
-				    "%s: nobody was told; the same command tells it again", reterr);
-	json_decref(answer);
-	buf_printf(
-		&ctl->out,
-		"%s is evicted: no member listens to it any more. It knows the cluster's secrets: "
-		"replace them\n(meridianctl keyring install)\n",
-		argv[2]);
+	status = command_do(ctl, &ask,
+			    "%s is evicted: no member listens to it any more. It knows the "
+			    "cluster's secrets: replace them\n(meridianctl keyring install)",
+			    argv[2]);
+	if (status != COMMAND_OK)
+		return command_fail(ctl, status,
+				    "nobody was told; the same command tells it again");
 	return COMMAND_OK;
 }
 
-int cmd_cluster(struct ctl *ctl, int argc, char **argv)
+static int run(struct ctl *ctl, int argc, char **argv)
 {
 	const char *what = argc > 1 ? argv[1] : "";
 
@@ -186,5 +187,25 @@ int cmd_cluster(struct ctl *ctl, int argc, char **argv)
 		return admit(ctl, argc - 1, argv + 1);
 	if (strcmp(what, "evict") == 0)
 		return evict(ctl, argc - 1, argv + 1);
-	return command_fail(ctl, COMMAND_USAGE, "cluster: expected init, admit or evict");
+	return command_usage(ctl);
 }
+
+/* clang-format off */
+const struct command command_cluster = {
+	.name = "cluster",
+	.summary = "makes a cluster's keys, admits members, throws them out",
+	.forms = COMMAND_FORMS(
+		{ "init FOLDER",
+		  "Makes the keys of a new cluster: cluster.key, which admits members and never leaves the "
+		  "operator's hands, and cluster.keys, the keyring that each member has a copy of. A folder that "
+		  "has a cluster key is left alone." },
+		{ "admit FOLDER --name NAME --region REGION --role edge|gtm --out FOLDER [--days N]",
+		  "Makes a member's key and certificate, for 3650 days, in a folder that becomes its "
+		  "cluster.identity. Name and region are those of its configuration. Done again on the same folder,"
+		  " it renews the certificate and keeps the key." },
+		{ "evict FOLDER MEMBER",
+		  "Throws a member out, by its name or its id: no other listens to it from then on. It takes the "
+		  "folder of the cluster key, and one member to tell it to." }),
+	.run = run,
+};
+/* clang-format on */

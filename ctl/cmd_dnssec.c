@@ -71,46 +71,40 @@ static int print_zones(struct buf *out, const json_t *root)
 
 static const struct command_view zones_view = { print_zones, "no zones: is this a GTM?" };
 
-static int say_ds_seen(struct ctl *ctl, const char *admin, const char *zone, const char *key)
+static int say_ds_seen(struct ctl *ctl, const char *zone, const char *key)
 {
-	struct buf path;
-	char reterr[ASK_ERROR_MAX];
-	json_t *answer = NULL;
+	CLEANUP(buf_fini) struct buf path;
 
-	buf_init(&path, COMMAND_MAX_OUTPUT_BYTES);
-	buf_add_str(&path, "/dnssec/ds-seen?zone=");
-	buf_add_percent(&path, span_str(zone));
-	buf_add_str(&path, "&key=");
-	buf_add_percent(&path, span_str(key));
-	const struct ask ask = { .admin = command_admin(admin),
-				 .path = buf_text(&path),
-				 .method = "POST" };
-	int r = ask.path ? ctl->ask(&ask, &answer, reterr) : err_new(-ENOMEM);
-	buf_fini(&path);
-	if (r < 0)
-		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
-	json_decref(answer);
-	buf_add_str(&ctl->out, "noted: the old key ends when nobody has its DS any more\n");
-	return COMMAND_OK;
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	buf_add_str(&path, "/dnssec/ds-seen");
+	path_add(&path, "zone", zone);
+	path_add(&path, "key", key);
+	return command_do(ctl, &(struct ask){ .path = buf_text(&path), .method = "POST" },
+			  "noted: the old key ends when nobody has its DS any more");
 }
 
-int cmd_dnssec(struct ctl *ctl, int argc, char **argv)
+static int run(struct ctl *ctl, int argc, char **argv)
 {
-	const char *admin = NULL;
-	bool as_json = false;
-	const struct command_option options[] = {
-		{ "admin", &admin, NULL },
-		{ "json", NULL, &as_json },
-		{ .name = NULL },
-	};
-
-	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (argc == 4 && strcmp(argv[1], "ds-seen") == 0)
-		return say_ds_seen(ctl, admin, argv[2], argv[3]);
+		return say_ds_seen(ctl, argv[2], argv[3]);
 	if (argc != 1)
-		return command_fail(ctl, COMMAND_USAGE,
-				    "usage: meridianctl dnssec [ds-seen ZONE KEY]");
-	const struct ask ask = { .admin = command_admin(admin), .path = "/dnssec" };
-	return command_show(ctl, &ask, as_json, &zones_view);
+		return command_usage(ctl);
+	return command_show(ctl, &(struct ask){ .path = "/dnssec", .at = "@gtm" }, &zones_view);
 }
+
+/* clang-format off */
+const struct command command_dnssec = {
+	.name = "dnssec",
+	.summary = "the keys of signed zones, and their DS records",
+	.forms = COMMAND_FORMS(
+		{ "",
+		  "Shows the zones that a GTM signs, their keys, until when all is signed, and the DS records that "
+		  "their parent zones have to publish." },
+		{ "ds-seen ZONE KEY",
+		  "Tells a GTM that waits for it that the parent zone has the DS of KEY, a number. Then the old key"
+		  " can go." }),
+	.run = run,
+};
+/* clang-format on */

@@ -60,31 +60,32 @@ static int print_explanation(struct buf *out, const json_t *root)
 static const struct command_view explanation_view = { print_explanation,
 						      "no explanation: is this a GTM?" };
 
-int cmd_explain(struct ctl *ctl, int argc, char **argv)
+static int run(struct ctl *ctl, int argc, char **argv)
 {
-	const char *admin = NULL, *client = NULL;
-	bool as_json = false;
-	const struct command_option options[] = {
-		{ "admin", &admin, NULL },
-		{ "client", &client, NULL },
-		{ "json", NULL, &as_json },
-		{ .name = NULL },
-	};
-	struct buf path;
+	const char *client = NULL;
+	const struct command_option options[] = { { "client", &client, NULL }, { .name = NULL } };
+	CLEANUP(buf_fini) struct buf path;
 
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (argc != 2 || !client)
-		return command_fail(ctl, COMMAND_USAGE,
-				    "usage: meridianctl explain NAME --client PREFIX");
-	buf_init(&path, 2048);
-	buf_add_str(&path, "/explain?name=");
-	buf_add_percent(&path, span_str(argv[1]));
-	buf_add_str(&path, "&client=");
-	buf_add_percent(&path, span_str(client));
-	const struct ask ask = { .admin = command_admin(admin), .path = buf_text(&path) };
-	int status = path.failed ? command_fail(ctl, COMMAND_USAGE, "the name is too long")
-				 : command_show(ctl, &ask, as_json, &explanation_view);
-	buf_fini(&path);
-	return status;
+		return command_usage(ctl);
+	buf_add_str(&path, "/explain");
+	path_add(&path, "name", argv[1]);
+	path_add(&path, "client", client);
+	return command_show(ctl, &(struct ask){ .path = buf_text(&path), .at = "@gtm" },
+			    &explanation_view);
 }
+
+/* clang-format off */
+const struct command command_explain = {
+	.name = "explain",
+	.summary = "which region a client gets, and why",
+	.forms = COMMAND_FORMS(
+		{ "NAME --client PREFIX",
+		  "Asks a GTM which region it gives the clients of a network, such as 198.51.100.0/24, for a "
+		  "steered name, and prints each step of that decision." }),
+	.run = run,
+};
+/* clang-format on */

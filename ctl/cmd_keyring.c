@@ -10,9 +10,6 @@
 #include "ctl/command.h"
 #include "ctl/table.h"
 
-static const char usage[] = "usage: meridianctl keyring list | install | use N | remove N "
-			    "[--force] [--json] [--admin ADDRESS]";
-
 /* "eu-west-2 (dead), …" */
 static void add_missing(struct grid *table, const json_t *without)
 {
@@ -100,16 +97,10 @@ static const struct verb {
 	{ "remove", "POST", "/keyring?remove=", true, { print_removed, NULL } },
 };
 
-int cmd_keyring(struct ctl *ctl, int argc, char **argv)
+static int run(struct ctl *ctl, int argc, char **argv)
 {
-	const char *admin = NULL;
-	bool as_json = false, force = false;
-	const struct command_option options[] = {
-		{ "admin", &admin, NULL },
-		{ "json", NULL, &as_json },
-		{ "force", NULL, &force },
-		{ .name = NULL },
-	};
+	bool force = false;
+	const struct command_option options[] = { { "force", NULL, &force }, { .name = NULL } };
 	uint64_t id = 0;
 	char path[64];
 
@@ -125,10 +116,24 @@ int cmd_keyring(struct ctl *ctl, int argc, char **argv)
 			break;
 		snprintf(path, sizeof(path), "%s%.0llu%s", verb->path, (unsigned long long)id,
 			 force ? "&force=1" : "");
-		const struct ask ask = { .admin = command_admin(admin),
-					 .path = path,
-					 .method = verb->method };
-		return command_show(ctl, &ask, as_json, &verb->view);
+		return command_show(ctl, &(struct ask){ .path = path, .method = verb->method },
+				    &verb->view);
 	}
-	return command_fail(ctl, COMMAND_USAGE, "%s", usage);
+	return command_usage(ctl);
 }
+
+/* clang-format off */
+const struct command command_keyring = {
+	.name = "keyring",
+	.summary = "the secrets that members greet each other with",
+	.forms = COMMAND_FORMS(
+		{ "[list]",
+		  "Shows the secrets, and who has them." },
+		{ "install",
+		  "Makes a new secret and gives it to all members." },
+		{ "use|remove N [--force]",
+		  "Takes a secret into use when all have it, or makes an old one worthless. What would cut members "
+		  "off is refused without --force." }),
+	.run = run,
+};
+/* clang-format on */

@@ -2,9 +2,10 @@
  *
  * meridianctl override: what a region is to get, whatever the signs say. The GTM checks the words.
  */
+#include "ctl/cmd_override.h"
+
 #include "core/error.h"
 #include "core/obj.h"
-#include "ctl/command.h"
 #include "ctl/table.h"
 
 static int print_overrides(struct buf *out, const json_t *root)
@@ -48,42 +49,58 @@ static int print_overrides(struct buf *out, const json_t *root)
 static const struct command_view overrides_view = { print_overrides,
 						    "no overrides: is this a GTM?" };
 
-static void add_word(struct buf *path, char joint, const char *key, const char *value)
+int override_give(struct ctl *ctl, const struct override *override)
 {
-	buf_printf(path, "%c%s=", joint, key);
-	buf_add_percent(path, span_str(value));
-}
-
-int cmd_override(struct ctl *ctl, int argc, char **argv)
-{
-	const char *admin = NULL, *words[5] = { NULL };
-	bool as_json = false, has_words = false;
-	const struct command_option options[] = {
-		{ "service", &words[0], NULL }, { "share", &words[1], NULL },
-		{ "for", &words[2], NULL },     { "ramp", &words[3], NULL },
-		{ "reason", &words[4], NULL },  { "admin", &admin, NULL },
-		{ "json", NULL, &as_json },     { .name = NULL },
-	};
 	CLEANUP(buf_fini) struct buf path;
 
-	buf_init(&path, 4096);
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	if (override->service && !override->service[0]) /* which would mean all */
+		return command_usage(ctl);
+	buf_add_str(&path, "/override");
+	path_add(&path, "region", override->region);
+	path_add(&path, "kind", override->kind);
+	path_add(&path, "service", override->service);
+	path_add(&path, "share", override->share);
+	path_add(&path, "for", override->lasts);
+	path_add(&path, "ramp", override->ramp);
+	path_add(&path, "reason", override->reason);
+	return command_show(
+		ctl, &(struct ask){ .path = buf_text(&path), .method = "POST", .at = "@gtm" },
+		&overrides_view);
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	struct override override = { .region = NULL };
+	const struct command_option options[] = {
+		{ "service", &override.service, NULL }, { "share", &override.share, NULL },
+		{ "for", &override.lasts, NULL },       { "ramp", &override.ramp, NULL },
+		{ "reason", &override.reason, NULL },   { .name = NULL },
+	};
+
+	if (argc == 1)
+		return command_show(ctl, &(struct ask){ .path = "/override", .at = "@gtm" },
+				    &overrides_view);
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
-	buf_add_str(&path, "/override");
-	if (argc == 3) {
-		add_word(&path, '?', "region", argv[1]);
-		add_word(&path, '&', "kind", argv[2]);
-	}
-	for (size_t i = 0; i < ARRAY_LEN(words); i++) {
-		has_words |= words[i] != NULL;
-		if (words[i])
-			add_word(&path, '&', options[i].name, words[i]);
-	}
-	const struct ask ask = { .admin = command_admin(admin),
-				 .path = buf_text(&path),
-				 .method = argc == 3 ? "POST" : NULL };
-	if (!ask.path || (argc != 3 && (argc != 1 || has_words)))
-		return command_fail(ctl, COMMAND_USAGE,
-				    "usage: meridianctl override [REGION up|down|drain|clear]");
-	return command_show(ctl, &ask, as_json, &overrides_view);
+	if (argc != 3)
+		return command_usage(ctl);
+	override.region = argv[1];
+	override.kind = argv[2];
+	return override_give(ctl, &override);
 }
+
+/* clang-format off */
+const struct command command_override = {
+	.name = "override",
+	.summary = "what a region is to get, whatever its health",
+	.forms = COMMAND_FORMS(
+		{ "",
+		  "Shows what the GTMs were told." },
+		{ "REGION up|down|drain|clear [--service NAME] [--share PERCENT] [--for TIME] [--ramp TIME] [--reason TEXT]",
+		  "Tells all GTMs what a region is to get, of one service or of all. With up they answer with it "
+		  "whatever its health, with down it is out at once, with drain its clients move away over the "
+		  "ramp. It holds for a time, or until clear." }),
+	.run = run,
+};
+/* clang-format on */

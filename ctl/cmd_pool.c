@@ -6,10 +6,8 @@
 #include "ctl/command.h"
 #include "ctl/table.h"
 
-enum { PATH_MAX_BYTES = 16 * 1024 };
-
 struct wish {
-	const char *admin, *weight, *max_connections, *zone;
+	const char *weight, *max_connections, *zone;
 	bool backup;
 };
 
@@ -19,25 +17,9 @@ static const struct verb {
 } verbs[] = {
 	{ "add", "POST", "", "is one of its servers" },
 	{ "set", "PUT", "", "is changed" },
-	{ "drain", "PUT", "&draining=true", "gets no new clients" },
-	{ "ready", "PUT", "&draining=false", "gets clients again" },
 	{ "reset", "PUT", "&reset=1", "is as its list says" },
 	{ "remove", "DELETE", "", "is no server any more" },
 };
-
-static int pools_ask(struct ctl *ctl, const struct wish *wish, const char *method, const char *path,
-		     json_t **ret_answer)
-{
-	const struct ask ask = { .admin = command_admin(wish->admin),
-				 .path = path,
-				 .method = method };
-	char reterr[ASK_ERROR_MAX];
-
-	*ret_answer = NULL;
-	if (ctl->ask(&ask, ret_answer, reterr) < 0)
-		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
-	return COMMAND_OK;
-}
 
 /* ---- list --------------------------------------------------------------------------------------
  */
@@ -89,7 +71,7 @@ static void pool_rows(struct grid *table, const json_t *pool)
 	}
 }
 
-static int pools_print(struct buf *out, const json_t *pools, const char *name)
+static int pools_print(struct buf *out, const json_t *pools)
 {
 	static const char *const headings[] = { "POOL", "SERVER", "ADDRESS", "BY",
 						"TIER", "STATE",  ">WEIGHT", ">IN HAND" };
@@ -102,8 +84,7 @@ static int pools_print(struct buf *out, const json_t *pools, const char *name)
 		return err_pass(r);
 	json_array_foreach(pools, i, pool)
 	{
-		if (!name || strcmp(string_at(pool, "name"), name) == 0)
-			pool_rows(table, pool);
+		pool_rows(table, pool);
 	}
 	r = grid_print(table, out);
 	grid_free(table);
@@ -129,15 +110,22 @@ static void troubles_print(struct buf *out, const json_t *pools)
 	}
 }
 
-static int list(struct ctl *ctl, const struct wish *wish, const char *pool)
+static int list(struct ctl *ctl, const char *pool)
 {
-	json_t *answer = NULL;
-	int r = pools_ask(ctl, wish, NULL, "/pools", &answer);
+	CLEANUP(json_drop) json_t *pools = NULL;
+	int status = command_ask(ctl, &(struct ask){ .path = "/pools" }, &pools);
 
-	if (r != COMMAND_OK)
-		return r;
-	CLEANUP(json_drop) json_t *pools = answer;
-	if (pools_print(&ctl->out, pools, pool) < 0)
+	if (status != COMMAND_OK)
+		return status;
+	for (size_t i = json_array_size(pools); pool && i-- > 0;) {
+		if (strcmp(string_at(json_array_get(pools, i), "name"), pool) != 0)
+			json_array_remove(pools, i);
+	}
+	if (ctl->as_json) {
+		command_print_json(ctl, pools);
+		return COMMAND_OK;
+	}
+	if (pools_print(&ctl->out, pools) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "out of memory");
 	troubles_print(&ctl->out, pools);
 	return COMMAND_OK;
@@ -146,55 +134,27 @@ static int list(struct ctl *ctl, const struct wish *wish, const char *pool)
 /* ---- changes -----------------------------------------------------------------------------------
  */
 
-static void word_add(struct buf *path, const char *key, const char *value)
-{
-	if (!value)
-		return;
-	buf_printf(path, "&%s=", key);
-	buf_add_percent(path, span_str(value));
-}
-
 static int change(struct ctl *ctl, const struct wish *wish, const struct verb *verb, char **argv)
 {
-	json_t *answer = NULL;
-	struct buf path;
+	CLEANUP(buf_fini) struct buf path;
 
-	buf_init(&path, PATH_MAX_BYTES);
-	buf_add_str(&path, "/pools?pool=");
-	buf_add_percent(&path, span_str(argv[2]));
-	word_add(&path, "server", argv[3]);
-	word_add(&path, "weight", wish->weight);
-	word_add(&path, "max_connections", wish->max_connections);
-	word_add(&path, "zone", wish->zone);
-	word_add(&path, "backup", wish->backup ? "true" : NULL);
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	buf_add_str(&path, "/pools");
+	path_add(&path, "pool", argv[2]);
+	path_add(&path, "server", argv[3]);
+	path_add(&path, "weight", wish->weight);
+	path_add(&path, "max_connections", wish->max_connections);
+	path_add(&path, "zone", wish->zone);
+	path_add(&path, "backup", wish->backup ? "true" : NULL);
 	buf_add_str(&path, verb->query);
-	int r = path.failed ? command_fail(ctl, COMMAND_USAGE, "that is too long")
-			    : pools_ask(ctl, wish, verb->method, buf_text(&path), &answer);
-	buf_fini(&path);
-	if (r != COMMAND_OK)
-		return r;
-	json_decref(answer);
-	buf_printf(&ctl->out, "%s: %s %s\n", argv[2], argv[3], verb->done);
-	return COMMAND_OK;
+	return command_do(ctl, &(struct ask){ .path = buf_text(&path), .method = verb->method },
+			  "%s: %s %s", argv[2], argv[3], verb->done);
 }
 
-static int save(struct ctl *ctl, const struct wish *wish)
+static int run(struct ctl *ctl, int argc, char **argv)
 {
-	json_t *answer = NULL;
-	int r = pools_ask(ctl, wish, "POST", "/pools/save", &answer);
-
-	if (r != COMMAND_OK)
-		return r;
-	json_decref(answer);
-	buf_add_str(&ctl->out, "saved: the next process begins with it\n");
-	return COMMAND_OK;
-}
-
-int cmd_pool(struct ctl *ctl, int argc, char **argv)
-{
-	struct wish wish = { .admin = NULL };
+	struct wish wish = { .weight = NULL };
 	const struct command_option options[] = {
-		{ "admin", &wish.admin, NULL },
 		{ "weight", &wish.weight, NULL },
 		{ "zone", &wish.zone, NULL },
 		{ "max-connections", &wish.max_connections, NULL },
@@ -206,14 +166,31 @@ int cmd_pool(struct ctl *ctl, int argc, char **argv)
 		return COMMAND_USAGE;
 	const char *word = argc > 1 ? argv[1] : "list";
 	if (strcmp(word, "list") == 0 && argc <= 3)
-		return list(ctl, &wish, argc == 3 ? argv[2] : NULL);
+		return list(ctl, argc == 3 ? argv[2] : NULL);
 	if (strcmp(word, "save") == 0 && argc == 2)
-		return save(ctl, &wish);
+		return command_do(ctl, &(struct ask){ .path = "/pools/save", .method = "POST" },
+				  "saved: the next process begins with it");
 	for (size_t i = 0; i < ARRAY_LEN(verbs); i++) {
 		if (strcmp(word, verbs[i].name) == 0 && argc == 4)
 			return change(ctl, &wish, &verbs[i], argv);
 	}
-	return command_fail(ctl, COMMAND_USAGE,
-			    "usage: meridianctl pool list [POOL] | save | "
-			    "add|set|drain|ready|reset|remove POOL SERVER [--weight N] ...");
+	return command_usage(ctl);
 }
+
+/* clang-format off */
+const struct command command_pool = {
+	.name = "pool",
+	.summary = "the servers of an edge's pools",
+	.forms = COMMAND_FORMS(
+		{ "list [POOL]",
+		  "Shows the servers, how they are, and who lists them." },
+		{ "add|set POOL SERVER [--weight N] [--max-connections N] [--zone ZONE] [--backup]",
+		  "Makes SERVER, a host and port, one of the pool's, or changes it. Changes are told to the edge's "
+		  "own admin port, and outlast a reload." },
+		{ "remove|reset POOL SERVER",
+		  "Takes it out, whoever lists it; or forgets all that was said of it by hand." },
+		{ "save",
+		  "Has the changes outlast a restart too, if the edge has a state_folder." }),
+	.run = run,
+};
+/* clang-format on */

@@ -10,7 +10,7 @@
 
 #include "core/clock.h"
 
-enum { PATH_MAX_BYTES = 16 * 1024, LOOK_MS = 100 };
+enum { LOOK_MS = 100 };
 
 struct wish {
 	const char *url, *prefix, *tag, *source, *number;
@@ -25,24 +25,15 @@ static unsigned n_said(const struct wish *wish)
 
 static void path_compose(const struct wish *wish, struct buf *path)
 {
-	const char *value = wish->url ? wish->url : wish->prefix ? wish->prefix : wish->tag;
-
-	buf_printf(path, "/purge?%s=",
-		   wish->url      ? "url"
-		   : wish->prefix ? "prefix"
-		   : wish->tag    ? "tag"
-				  : "all");
-	buf_add_percent(path, span_str(value ? value : "1"));
-	if (wish->soft)
-		buf_add_str(path, "&soft=1");
-	if (wish->source) {
-		buf_add_str(path, "&source=");
-		buf_add_percent(path, span_str(wish->source));
-		buf_add_str(path, "&number=");
-		buf_add_percent(path, span_str(wish->number));
-	}
-	if (wish->here)
-		buf_add_str(path, "&here=1");
+	buf_add_str(path, "/purge");
+	path_add(path, "url", wish->url);
+	path_add(path, "prefix", wish->prefix);
+	path_add(path, "tag", wish->tag);
+	path_add(path, "all", wish->all ? "1" : NULL);
+	path_add(path, "soft", wish->soft ? "1" : NULL);
+	path_add(path, "source", wish->source);
+	path_add(path, "number", wish->number);
+	path_add(path, "here", wish->here ? "1" : NULL);
 }
 
 /* What has come of it. */
@@ -107,43 +98,34 @@ static void print_laggards(struct buf *out, const json_t *answer)
 	}
 }
 
-/* Asks until all have confirmed, or patience ends. *answer is replaced. False: it was not
- * answered. */
-static bool wait_all(struct ctl *ctl, const char *admin, json_t **answer, char *reterr)
+/* Asks until all have confirmed, or patience ends; the answer is kept up to date. */
+static int wait_all(struct ctl *ctl, json_t *answer)
 {
 	const struct timespec pause = { .tv_nsec = LOOK_MS * NS_PER_MS };
 	mono_t until = mono_add_ms(mono_read(), ctl->patience_ms);
 	char path[64];
 
-	snprintf(path, sizeof(path), "/purge?number=%lld",
-		 (long long)json_integer_value(json_object_get(*answer, "number")));
-	while (!progress_of(*answer).is_complete) {
-		const struct ask ask = { .admin = admin, .path = path };
-		json_t *next = NULL;
+	snprintf(path, sizeof(path), "/purge?number=%lld", number_at(answer, "number"));
+	while (!progress_of(answer).is_complete) {
+		CLEANUP(json_drop) json_t *next = NULL;
 
 		nanosleep(&pause, NULL);
-		if (ctl->ask(&ask, &next, reterr) < 0)
-			return false;
-		json_decref(*answer);
-		*answer = next;
+		int status = command_ask(ctl, &(struct ask){ .path = path }, &next);
+		if (status != COMMAND_OK)
+			return status;
+		json_object_update(answer, next);
 		if (!mono_before(mono_read(), until))
 			break;
 	}
-	return true;
+	return progress_of(answer).is_complete ? COMMAND_OK : COMMAND_FAILED;
 }
 
-static int ask_purge(struct ctl *ctl, const struct wish *wish, const char *admin, const char *path)
+static void print_outcome(struct ctl *ctl, const struct wish *wish, const json_t *answer)
 {
-	const struct ask ask = { .admin = admin, .path = path, .method = "POST" };
-	char reterr[ASK_ERROR_MAX];
-	json_t *answer = NULL;
-
-	if (ctl->ask(&ask, &answer, reterr) < 0)
-		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
-	buf_printf(&ctl->out, "%s: %s", admin, outcome(wish, answer));
-	bool heard = !wish->wait || wait_all(ctl, admin, &answer, reterr);
 	const struct progress progress = progress_of(answer);
 	size_t n = progress.n;
+
+	buf_printf(&ctl->out, "%s: %s", ctl->door.admin, outcome(wish, answer));
 	if (n > 0 && wish->wait) {
 		buf_printf(&ctl->out, "; confirmed %zu/%zu", progress.n_confirmed, n);
 		print_laggards(&ctl->out, answer);
@@ -153,24 +135,43 @@ static int ask_purge(struct ctl *ctl, const struct wish *wish, const char *admin
 		buf_printf(&ctl->out, "; told to %zu other edge%s", n - 1, n > 2 ? "s" : "");
 	}
 	buf_add_byte(&ctl->out, '\n');
-	json_decref(answer);
-	if (!heard)
-		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
-	return wish->wait && !progress.is_complete ? COMMAND_FAILED : COMMAND_OK;
 }
 
-int cmd_purge(struct ctl *ctl, int argc, char **argv)
+static int purge(struct ctl *ctl, const struct wish *wish)
 {
-	const char *admin = NULL;
+	CLEANUP(json_drop) json_t *answer = NULL;
+	CLEANUP(buf_fini) struct buf path;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	path_compose(wish, &path);
+	int status = command_ask(
+		ctl, &(struct ask){ .path = buf_text(&path), .method = "POST", .at = "@edge" },
+		&answer);
+	if (status != COMMAND_OK)
+		return status;
+	if (wish->wait)
+		status = wait_all(ctl, answer);
+	if (ctl->as_json)
+		command_print_json(ctl, answer);
+	else
+		print_outcome(ctl, wish, answer);
+	return status;
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
 	struct wish wish = { .url = NULL };
 	const struct command_option options[] = {
-		{ "admin", &admin, NULL },        { "prefix", &wish.prefix, NULL },
-		{ "tag", &wish.tag, NULL },       { "all", NULL, &wish.all },
-		{ "soft", NULL, &wish.soft },     { "source", &wish.source, NULL },
-		{ "number", &wish.number, NULL }, { "here", NULL, &wish.here },
-		{ "wait", NULL, &wish.wait },     { .name = NULL },
+		{ "prefix", &wish.prefix, NULL },
+		{ "tag", &wish.tag, NULL },
+		{ "all", NULL, &wish.all },
+		{ "soft", NULL, &wish.soft },
+		{ "source", &wish.source, NULL },
+		{ "number", &wish.number, NULL },
+		{ "here", NULL, &wish.here },
+		{ "wait", NULL, &wish.wait },
+		{ .name = NULL },
 	};
-	struct buf path;
 
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
@@ -178,12 +179,22 @@ int cmd_purge(struct ctl *ctl, int argc, char **argv)
 		wish.url = argv[1];
 	if (argc > 2 || n_said(&wish) != 1 || !wish.source != !wish.number ||
 	    wish.wait + wish.here + (wish.source != NULL) > 1)
-		return command_fail(ctl, COMMAND_USAGE,
-				    "usage: meridianctl purge URL | --prefix URL | --tag TAG | "
-				    "--all [--soft] [--wait | --here | --source NAME --number N]");
-	buf_init(&path, PATH_MAX_BYTES);
-	path_compose(&wish, &path);
-	int r = ask_purge(ctl, &wish, command_admin(admin), buf_text(&path));
-	buf_fini(&path);
-	return r;
+		return command_usage(ctl);
+	return purge(ctl, &wish);
 }
+
+/* clang-format off */
+const struct command command_purge = {
+	.name = "purge",
+	.summary = "has all edges forget what they have stored",
+	.forms = COMMAND_FORMS(
+		{ "URL | --prefix URL | --tag TAG | --all [--soft] [--wait | --here | --source NAME --number N]",
+		  "Told to one edge, makes all forget a URL, all that begins with one, all that came with a tag "
+		  "(Surrogate-Key, Cache-Tag), or everything. With --soft it is stale instead, and its origin is "
+		  "asked. A URL is written with its scheme, or as //host/path for both. With --wait it waits 10 "
+		  "seconds for all edges, and names those that have not done it. With --here it means the edge that"
+		  " is asked alone. So does a purge with --source and --number, which is done once however often it"
+		  " is sent, and refused if the number before it has not come." }),
+	.run = run,
+};
+/* clang-format on */

@@ -317,20 +317,22 @@ static int print_status(struct buf *out, const json_t *root)
 static const struct command_view status_view = { print_status,
 						 "its answer has no view of a cluster" };
 
-int cmd_status(struct ctl *ctl, int argc, char **argv)
+static int run(struct ctl *ctl, int argc, char **argv)
 {
-	const char *admin = NULL;
-	bool as_json = false;
-	const struct command_option options[] = {
-		{ "admin", &admin, NULL },
-		{ "json", NULL, &as_json },
-		{ .name = NULL },
-	};
-
-	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (argc != 1)
-		return command_fail(ctl, COMMAND_USAGE, "usage: meridianctl status [--json]");
-	const struct ask ask = { .admin = command_admin(admin), .path = "/status" };
-	return command_show(ctl, &ask, as_json, &status_view);
+		return command_usage(ctl);
+	return command_show(ctl, &(struct ask){ .path = "/status" }, &status_view);
 }
+
+/* clang-format off */
+const struct command command_status = {
+	.name = "status",
+	.summary = "members, regions, services, health and load",
+	.forms = COMMAND_FORMS(
+		{ "",
+		  "Shows the cluster as one member sees it. The member that was asked has an asterisk." }),
+	.run = run,
+};
+/* clang-format on */

@@ -11,42 +11,19 @@
 
 #include "core/error.h"
 #include "core/obj.h"
+#include "ctl/table.h"
 
 static const char default_admin[] = "127.0.0.1:9101";
 
-const struct command commands[] = {
-	{ "status", "[--json] [--admin ADDRESS]",
-	  "shows members, regions, services, health and load", cmd_status },
-	{ "explain", "NAME --client PREFIX [--json] [--admin ADDRESS]",
-	  "says which region a GTM gives a client, and why", cmd_explain },
-	{ "dnssec", "[ds-seen ZONE KEY] [--json] [--admin ADDRESS]",
-	  "shows the keys of a GTM's signed zones, and the DS records for their parents; or says "
-	  "that a parent has one",
-	  cmd_dnssec },
-	{ "drain", "on|off [--admin ADDRESS]", "takes an edge out of the answers, or back in",
-	  cmd_drain },
-	{ "override",
-	  "[REGION up|down|drain|clear [--service NAME] [--share PERCENT] [--for TIME] [--ramp "
-	  "TIME] [--reason TEXT]] [--json] [--admin ADDRESS]",
-	  "tells all GTMs, through one, what a region is to get; or shows what they were told",
-	  cmd_override },
-	{ "purge",
-	  "URL | --prefix URL | --tag TAG | --all [--soft] [--wait | --here | --source NAME "
-	  "--number N] [--admin ADDRESS]",
-	  "makes all edges forget what they have stored (--here: the one that is asked)",
-	  cmd_purge },
-	{ "pool",
-	  "list [POOL] | add|set|drain|ready|reset|remove POOL SERVER [--weight N] "
-	  "[--max-connections N] [--zone ZONE] [--backup] | save [--admin ADDRESS]",
-	  "shows and changes the servers of an edge's pools", cmd_pool },
-	{ "cluster",
-	  "init FOLDER | admit FOLDER --name NAME --region REGION --role edge|gtm --out DIR | "
-	  "evict FOLDER MEMBER [--admin ADDRESS]",
-	  "makes a cluster's keys; admits a member; throws one out", cmd_cluster },
-	{ "keyring", "list | install | use N | remove N [--force] [--json] [--admin ADDRESS]",
-	  "shows and replaces the secrets that members greet each other with", cmd_keyring },
-	{ .name = NULL },
+const struct command *const commands[] = {
+#define X(name) &command_##name,
+#include "ctl/commands.def"
+#undef X
+	NULL
 };
+const struct command_option command_no_options[] = { { .name = NULL } };
+
+/* ---- what is said ---- */
 
 int command_fail(struct ctl *ctl, int status, const char *fmt, ...)
 {
@@ -62,41 +39,40 @@ int command_fail(struct ctl *ctl, int status, const char *fmt, ...)
 	return status;
 }
 
-void command_help(struct buf *out)
+int command_usage(struct ctl *ctl)
 {
-	buf_add_str(out, "usage: meridianctl COMMAND\n\n");
-	for (const struct command *command = commands; command->name; command++)
-		buf_printf(out, "  %s %s\n      %s\n", command->name, command->usage,
-			   command->help);
-	buf_printf(out,
-		   "\nADDRESS is a member's admin port: 127.0.0.1:9101 or "
-		   "unix:/run/meridian/admin.sock; "
-		   "without\nit, $MERIDIAN_ADMIN, else %s. Changes need the unix socket.\n",
-		   default_admin);
-}
-
-int command_run(struct ctl *ctl, int argc, char **argv)
-{
-	const char *name = argc > 1 ? argv[1] : "";
-
-	if (strcmp(name, "--help") == 0 || strcmp(name, "help") == 0) {
-		command_help(&ctl->out);
-		return COMMAND_OK;
-	}
-	if (strcmp(name, "--version") == 0) {
-		buf_add_str(&ctl->out, "meridianctl " MERIDIAN_VERSION "\n");
-		return COMMAND_OK;
-	}
-	for (const struct command *command = commands; command->name; command++) {
-		if (strcmp(command->name, name) == 0)
-			return command->run(ctl, argc - 1, argv + 1);
-	}
-	if (name[0] != '\0')
-		return command_fail(ctl, COMMAND_USAGE, "no command '%s'; try meridianctl --help",
-				    name);
-	command_help(&ctl->err);
+	for (const struct command_form *form = ctl->command->forms; form->usage; form++)
+		buf_printf(&ctl->err, "%6s meridianctl %s %s\n",
+			   form == ctl->command->forms ? "usage:" : "", ctl->command->name,
+			   form->usage);
 	return COMMAND_USAGE;
 }
+
+static bool flush(struct buf *buf, FILE *to)
+{
+	if (!to)
+		return true;
+	bool is_written = buf->len == 0 || fwrite(buf->at, 1, buf->len, to) == buf->len;
+	buf_empty(buf);
+	return fflush(to) == 0 && is_written;
+}
+
+bool command_flush(struct ctl *ctl)
+{
+	bool is_written = flush(&ctl->out, ctl->out_file);
+
+	(void)flush(&ctl->err, ctl->err_file);
+	return is_written;
+}
+
+void command_print_json(struct ctl *ctl, const json_t *json)
+{
+	if (json)
+		json_into(&ctl->out, json);
+	buf_add_str(&ctl->out, json ? "\n" : "{}\n");
+}
+
+/* ---- the command line ---- */
 
 static const struct command_option *find(const struct command_option *options, struct span name)
 {
@@ -107,64 +83,173 @@ static const struct command_option *find(const struct command_option *options, s
 	return NULL;
 }
 
-int command_options(struct ctl *ctl, const struct command_option *options, int *argc, char **argv)
+/* Others stay, as does all behind a "--". */
+static int take_options(struct ctl *ctl, const struct command_option *options, int *argc,
+			char **argv)
 {
+	bool has_ended = false;
 	int n = 1;
 
 	for (int i = 1; i < *argc; i++) {
-		struct span word = span_str(argv[i]), name = SPAN_NONE;
+		struct span word = span_str(argv[i]), rest = SPAN_NONE, name = SPAN_NONE;
 
-		if (!span_starts(word, SPAN_LIT("--")) || word.len == 2) {
-			argv[n++] = argv[i];
-			continue;
-		}
-		struct span rest = span_from(word, 2);
-		(void)span_cut(&rest, '=', &name);
-		const struct command_option *option = find(options, name);
+		has_ended |= span_eq(word, SPAN_LIT("--"));
+		if (!has_ended && span_starts(word, SPAN_LIT("--")))
+			rest = span_from(word, 2);
+		const struct command_option *option =
+			span_cut(&rest, '=', &name) ? find(options, name) : NULL;
 		if (!option)
-			return command_fail(ctl, COMMAND_USAGE, "%s: no option %s", argv[0],
-					    argv[i]);
-		if (option->flag)
+			argv[n++] = argv[i];
+		else if (option->flag && rest.at)
+			return command_fail(ctl, COMMAND_USAGE, "--%s takes no value",
+					    option->name);
+		else if (option->flag)
 			*option->flag = true;
 		else if (rest.at)
 			*option->value = (const char *)rest.at;
 		else if (i + 1 < *argc)
 			*option->value = argv[++i];
 		else
-			return command_fail(ctl, COMMAND_USAGE, "%s: --%s needs a value", argv[0],
-					    option->name);
+			return command_fail(ctl, COMMAND_USAGE, "--%s needs a value", option->name);
 	}
 	*argc = n;
 	return COMMAND_OK;
 }
 
-int command_show(struct ctl *ctl, const struct ask *ask, bool as_json,
-		 const struct command_view *view)
+int command_options(struct ctl *ctl, const struct command_option *options, int *argc, char **argv)
 {
-	char reterr[ASK_ERROR_MAX];
-	json_t *got = NULL;
+	if (take_options(ctl, options, argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	for (int i = 1; i < *argc; i++) {
+		if (strncmp(argv[i], "--", 2) == 0 && argv[i][2])
+			return command_fail(ctl, COMMAND_USAGE, "%s: no option %s", argv[0],
+					    argv[i]);
+	}
+	return COMMAND_OK;
+}
 
-	if (ctl->ask(ask, &got, reterr) < 0)
-		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
-	CLEANUP(json_drop) json_t *root = got;
-	if (as_json) {
-		json_into(&ctl->out, root);
-		buf_add_byte(&ctl->out, '\n');
+static const char *or_variable(const char *given, const char *variable)
+{
+	const char *set = given ? given : getenv(variable);
+
+	return set && set[0] ? set : NULL;
+}
+
+static int door_complete(struct ctl *ctl)
+{
+	struct ask_door *door = &ctl->door;
+
+	if (door->at && !door->at[0]) /* a script's empty variable must not mean another member */
+		return command_fail(ctl, COMMAND_USAGE, "--at needs a value");
+#define X(field, option, value, variable, help) door->field = or_variable(door->field, variable);
+#include "ctl/doors.def"
+#undef X
+	if (!door->admin)
+		door->admin = default_admin;
+	const char *const files[] = { door->token_file, door->ca, door->certificate, door->key };
+	for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+		if (files[i] && access(files[i], R_OK) < 0)
+			return command_fail(ctl, COMMAND_USAGE, "%s: %s", files[i],
+					    err_text(-errno));
+	}
+	return COMMAND_OK;
+}
+
+const struct command *command_find(const char *name)
+{
+	const struct command *const *command = commands;
+
+	while (*command && strcmp((*command)->name, name) != 0)
+		command++;
+	return *command;
+}
+
+int command_run(struct ctl *ctl, int argc, char **argv)
+{
+	bool help = false, version = false;
+	const struct command_option options[] = {
+#define X(field, option, value, variable, help) { option, &ctl->door.field, NULL },
+#include "ctl/doors.def"
+#undef X
+		{ "json", NULL, &ctl->as_json },
+		{ "help", NULL, &help },
+		{ "version", NULL, &version },
+		{ .name = NULL },
+	};
+
+	if (take_options(ctl, options, &argc, argv) != COMMAND_OK ||
+	    door_complete(ctl) != COMMAND_OK)
+		return COMMAND_USAGE;
+	if (version) {
+		buf_add_str(&ctl->out, "meridianctl " MERIDIAN_VERSION "\n");
+		return COMMAND_OK;
+	}
+	if (help || argc == 1)
+		return command_help.run(ctl, argc, argv) == COMMAND_OK && help ? COMMAND_OK
+									       : COMMAND_USAGE;
+	ctl->command = command_find(argv[1]);
+	if (!ctl->command)
+		return command_fail(ctl, COMMAND_USAGE, "no command '%s'; try meridianctl --help",
+				    argv[1]);
+	return ctl->command->run(ctl, argc - 1, argv + 1);
+}
+
+/* ---- asking ---- */
+
+int command_ask(struct ctl *ctl, const struct ask *ask, json_t **ret_json)
+{
+	struct ask_answer answer;
+
+	if (!ask->path)
+		return command_fail(ctl, COMMAND_USAGE, "that is too long");
+	ctl->ask(&ctl->door, ask, &answer);
+	if (answer.r == 0) {
+		*ret_json = answer.json;
+		return COMMAND_OK;
+	}
+	json_decref(answer.json);
+	buf_add_str(&ctl->err, "meridianctl: ");
+	text_add_plain(&ctl->err, answer.error);
+	buf_add_byte(&ctl->err, '\n');
+	return answer.r == -EHOSTUNREACH ? COMMAND_UNREACHABLE
+	       : answer.r == -EACCES     ? COMMAND_FORBIDDEN
+					 : COMMAND_FAILED;
+}
+
+int command_do(struct ctl *ctl, const struct ask *ask, const char *fmt, ...)
+{
+	CLEANUP(json_drop) json_t *answer = NULL;
+	int status = command_ask(ctl, ask, &answer);
+	char text[1024];
+	va_list args;
+
+	if (status != COMMAND_OK)
+		return status;
+	va_start(args, fmt);
+	(void)vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	if (ctl->as_json)
+		command_print_json(ctl, answer);
+	else
+		buf_printf(&ctl->out, "%s\n", text);
+	return COMMAND_OK;
+}
+
+int command_show(struct ctl *ctl, const struct ask *ask, const struct command_view *view)
+{
+	CLEANUP(json_drop) json_t *root = NULL;
+	int status = command_ask(ctl, ask, &root);
+
+	if (status != COMMAND_OK)
+		return status;
+	if (ctl->as_json) {
+		command_print_json(ctl, root);
 		return COMMAND_OK;
 	}
 	int r = view->print(&ctl->out, root);
 	if (r == -ENOENT)
-		return command_fail(ctl, COMMAND_FAILED, "%s: %s", ask->admin, view->absent);
-	if (r < 0)
-		return command_fail(ctl, COMMAND_FAILED, "out of memory");
-	return COMMAND_OK;
-}
-
-const char *command_admin(const char *given)
-{
-	const char *set = given ? given : getenv("MERIDIAN_ADMIN");
-
-	return set && set[0] != '\0' ? set : default_admin;
+		return command_fail(ctl, COMMAND_FAILED, "%s: %s", ctl->door.admin, view->absent);
+	return r < 0 ? command_fail(ctl, COMMAND_FAILED, "out of memory") : COMMAND_OK;
 }
 
 const char *string_at(const json_t *object, const char *key)

@@ -4,60 +4,75 @@
  */
 #pragma once
 
+#include <stdio.h>
+
 #include "core/buf.h"
 #include "ctl/ask.h"
 
-enum { COMMAND_MAX_OUTPUT_BYTES = 64 * 1024 * 1024 };
+enum { COMMAND_MAX_OUTPUT_BYTES = 64 * 1024 * 1024, COMMAND_MAX_PATH_BYTES = 7000 };
 
 enum command_exit {
-	COMMAND_OK = 0,
-	COMMAND_FAILED = 1,
-	COMMAND_USAGE = 64, /* EX_USAGE */
+#define X(NAME, status, meaning) COMMAND_##NAME = (status),
+#include "ctl/exits.def"
+#undef X
 };
 
 struct ctl {
-	struct buf out; /* standard output, when the command has ended */
-	struct buf err; /* standard error */
+	struct buf out, err;
+	FILE *out_file, *err_file; /* where command_flush() takes them; NULL: they stay */
+	const struct command *command;
+	struct ask_door door;
+	bool as_json;
 	ask_fn ask;
 	int64_t patience_ms; /* of what waits until others have done something */
 };
 
+/* One way to call a command. Help, manual and completion are made of these. */
+struct command_form {
+	/* What follows the name: words and PLACES, a|b, [what may be left out]; options last. */
+	const char *usage;
+	const char *help; /* sentences, in ASCII */
+};
+#define COMMAND_FORMS(...) ((const struct command_form[]){ __VA_ARGS__, { NULL, NULL } })
+
 struct command {
 	const char *name;
-	const char *usage; /* what follows the name */
-	const char *help;  /* one line */
+	const char *summary; /* half a line */
+	const struct command_form *forms;
 	/* argv[0] is the command's own name. Returns enum command_exit. */
 	int (*run)(struct ctl *ctl, int argc, char **argv);
 };
-/* Ends with .name NULL. */
-extern const struct command commands[];
+#define X(name) extern const struct command command_##name;
+#include "ctl/commands.def"
+#undef X
+extern const struct command *const commands[];        /* ends with NULL */
+const struct command *command_find(const char *name); /* NULL: there is none */
 
-int cmd_cluster(struct ctl *ctl, int argc, char **argv);
-int cmd_status(struct ctl *ctl, int argc, char **argv);
-int cmd_explain(struct ctl *ctl, int argc, char **argv);
-int cmd_dnssec(struct ctl *ctl, int argc, char **argv);
-int cmd_drain(struct ctl *ctl, int argc, char **argv);
-int cmd_keyring(struct ctl *ctl, int argc, char **argv);
-int cmd_override(struct ctl *ctl, int argc, char **argv);
-int cmd_pool(struct ctl *ctl, int argc, char **argv);
-int cmd_purge(struct ctl *ctl, int argc, char **argv);
-
-/* Runs the command that argv[1] names. */
+/* Runs the command that the first word names, without the options that all have. */
 int command_run(struct ctl *ctl, int argc, char **argv);
 /* "meridianctl: …" on standard error. Returns `status`. */
 __attribute__((format(printf, 3, 4))) int command_fail(struct ctl *ctl, int status, const char *fmt,
 						       ...);
-/* All commands, one a line. */
-void command_help(struct buf *out);
+int command_usage(struct ctl *ctl);  /* the command's forms there; COMMAND_USAGE */
+bool command_flush(struct ctl *ctl); /* false: the output cannot be written */
+void command_print_json(struct ctl *ctl, const json_t *json); /* a line */
 
 struct command_option {
 	const char *name;   /* without "--" */
 	const char **value; /* what was given; NULL: a flag */
 	bool *flag;
 };
+extern const struct command_option command_no_options[];
 /* Reads "--name value" and "--name" anywhere, leaves the rest in argv[1..*argc), in order.
  * `options` ends with .name NULL. COMMAND_OK, or COMMAND_USAGE with the reason said. */
 int command_options(struct ctl *ctl, const struct command_option *options, int *argc, char **argv);
+
+/* Asks a member; what fails is said, as is a path that is NULL for its length. The JSON is the
+ * caller's. Returns enum command_exit. */
+int command_ask(struct ctl *ctl, const struct ask *ask, json_t **ret_json);
+/* Asks, and says that it is done: by this line, or by the answer's JSON. */
+__attribute__((format(printf, 3, 4))) int command_do(struct ctl *ctl, const struct ask *ask,
+						     const char *fmt, ...);
 /* What a member says, in a form for people. */
 struct command_view {
 	/* 0; -ENOENT: the answer has no such thing, and nothing was written; -ENOMEM */
@@ -66,10 +81,7 @@ struct command_view {
 };
 /* Asks a member, and shows its answer: by the view, or as the JSON that it is. Returns enum
  * command_exit. */
-int command_show(struct ctl *ctl, const struct ask *ask, bool as_json,
-		 const struct command_view *view);
-/* `--admin`, else $MERIDIAN_ADMIN, else the usual one. */
-const char *command_admin(const char *given);
+int command_show(struct ctl *ctl, const struct ask *ask, const struct command_view *view);
 
 /* Of what a member has answered; "-" and 0 where it has no such thing. */
 const char *string_at(const json_t *object, const char *key);

@@ -118,6 +118,7 @@ target_sources(edge-lib PRIVATE
 	control_logs.c
 	control_purge.c
 	control_certs.c
+	control_drains.c
 	control_events.c
 	control_guards.c
 	control_origins.c

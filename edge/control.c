@@ -118,7 +118,7 @@ static void on_stop(void *arg, bool at_once)
 		return;
 	process_notify("STOPPING=1");
 	phase_goto(control, CONTROL_NOTICE);
-	control_set_drain(control, true);
+	control_set_drain(control, DRAIN_TO_STOP, true);
 	phase_wait(control, control->plan->edge->timeouts.drain_notice_ms);
 }
 
@@ -308,10 +308,6 @@ static int workers_make(struct control *control)
 /* All that can be busy, and all that root is needed for. */
 static int sockets_bind(struct control *control)
 {
-	const struct admin_section *section = &control->first->edge->admin;
-	const struct admin_conf admin = { .listen = section->listen,
-					  .socket = section->socket,
-					  .token_file = section->token_file };
 	CLEANUP(free_drop) int *fds = NULL;
 	int r = process_sockets(&control->first->edge->process, &control->socks, &control->heir);
 
@@ -319,7 +315,13 @@ static int sockets_bind(struct control *control)
 		return err_pass(r);
 	r = control_sockets(control, control->first, &fds);
 	if (r == 0)
-		r = admin_open(control->loop, control->socks, &admin, &control->admin);
+		r = admin_open(control->loop, control->socks, &control->first->edge->admin,
+			       &control->admin);
+	if (r == 0)
+		r = calls_new(&(struct calls_setup){ control->loop, control->admin,
+						     &control->first->edge->node, ROLE_EDGE,
+						     &control->cluster, &control->view },
+			      &control->calls);
 	if (r == 0)
 		r = edge_admin_pages(control->admin, control);
 	control->keyring_pages =
@@ -373,6 +375,8 @@ static int control_make(struct control *control, enum process_exit *ret_exit)
 		r = control_ejector_new(control);
 	if (r == 0)
 		r = control_origins_recall(control);
+	if (r == 0)
+		r = control_drains_start(control);
 	if (r == 0)
 		r = control_watch(control, control->plan);
 	if (r == 0)
@@ -428,9 +432,10 @@ void control_free(struct control *control)
 	loop_timer_stop(&control->sweep);
 	loop_timer_stop(&control->remember);
 	prober_free(TAKE(control->prober));
+	control_drains_stop(control);
 	control_certs_stop(control);
 	control_guards_stop(control);
-	cluster_stop(control->cluster);
+	cluster_stop(TAKE(control->cluster));
 	for (size_t i = 0; i < control->n_workers; i++)
 		worker_stop(control->workers[i]);
 	if (control->mailbox.fd >= 0)
@@ -452,6 +457,7 @@ void control_free(struct control *control)
 	sock_offer_close(control->offer);
 	sock_heir_give_up(control->heir, control->socks);
 	admin_close(control->admin);
+	calls_free(control->calls);
 	sock_registry_free(control->socks);
 	process_free(control->process);
 	metric_block_free(control->metrics);
@@ -501,5 +507,5 @@ const struct outlier *control_outlier(const struct control *control, uint64_t id
 
 bool control_is_draining(const struct control *control)
 {
-	return control->draining;
+	return control->drain_causes != 0;
 }

@@ -79,7 +79,9 @@ int control_save_origins(const struct control *control);
 const struct origin_edits *control_edits(const struct control *control);
 json_t *control_rescue_json(const struct control *control); /* the caller's; null: it has no part */
 bool control_is_draining(const struct control *control);
-void control_set_drain(struct control *control, bool draining);
+/* It drains while there is any cause. */
+enum drain_cause { DRAIN_BY_OPERATOR = 1, DRAIN_TO_STOP = 2 };
+void control_set_drain(struct control *control, enum drain_cause cause, bool holds);
 struct control_purged {
 	unsigned n_records; /* as of edge_purge() */
 	/* 0: it lasts, on every disk; else it holds for this life alone; -ETIMEDOUT: perhaps.

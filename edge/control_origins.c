@@ -25,7 +25,7 @@ const char *origin_change_name(enum origin_change change)
 	return names[change];
 }
 
-static bool has_pool(const struct control *control, const char *name)
+bool control_has_pool(const struct control *control, const char *name)
 {
 	const struct edge_conf *edge = control->plan->edge;
 
@@ -65,7 +65,7 @@ static struct origin_edit next_edit(enum origin_change change, const struct orig
 int control_change_origin(struct control *control, enum origin_change change,
 			  const struct origin_edit *edit)
 {
-	if (!has_pool(control, edit->pool))
+	if (!control_has_pool(control, edit->pool))
 		return ORIGIN_NO_POOL;
 	const char *lister = origin_watch_lister(control->watch, edit->pool, edit->address);
 	if (change == ORIGIN_ADD && lister)
@@ -74,7 +74,9 @@ int control_change_origin(struct control *control, enum origin_change change,
 		origin_edits_find(control->edits, edit->pool, edit->address);
 	if (change != ORIGIN_ADD && !lister && !(change == ORIGIN_RESET && before))
 		return ORIGIN_NO_SERVER;
-	const struct origin_edit next = next_edit(change, before, edit, lister);
+	struct origin_edit next = next_edit(change, before, edit, lister);
+	next.draining = next.says[ORIGIN_DRAINING] =
+		before && before->draining; /* until undrained */
 	int r = origin_edits_put(control->edits, &next);
 	if (r < 0)
 		return err_pass(r);

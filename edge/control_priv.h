@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "cluster/admin/calls.h"
 #include "cluster/cluster.h"
 #include "cluster/keyring_page.h"
 #include "cluster/outside/prober.h"
@@ -33,6 +34,7 @@ struct control {
 	struct sock_heir *heir;   /* the old process, until we serve; NULL: none */
 	struct sock_offer *offer; /* for the next one; NULL: none */
 	struct admin *admin;
+	struct calls *calls;
 	struct edge_plan *first; /* what node, cluster and admin were started from */
 	struct edge_plan *plan;
 	struct metric_block *metrics;
@@ -53,7 +55,7 @@ struct control {
 	struct view *view;
 	struct keyring_pages keyring_pages;
 	struct prober *prober; /* NULL when `cluster` is */
-	bool draining;         /* as the cluster hears it */
+	unsigned drain_causes; /* who only stops serves to the end; else requests are rescued */
 	struct loop_timer report;
 	uint64_t n_requests; /* at the last report */
 	double requests_per_s;
@@ -71,11 +73,14 @@ struct control {
 	LIST_HEAD(, deed) deeds;              /* what the cluster has us do: control_events.c */
 	TAILQ_HEAD(, purge_wait) purge_waits; /* the oldest first: control_purge.c */
 
+	/* control_drains.c. */
+	json_t *drains;
+	struct loop_timer drains_timer;
+
 	/* control_rescue.c. */
 	struct control_rescue {
 		struct buf heard;    /* for ways_find() */
 		struct chart *chart; /* a reference: the workers' */
-		bool is_drained;     /* by the operator: who only stops serves to the end */
 		bool speaks;         /* our wards have the ways from us */
 	} rescue;
 
@@ -141,8 +146,17 @@ void control_logs_end(struct control *control);
 /* What an earlier process has left: changes by hand, and addresses. Before the first watch. Errors:
  * -ENOMEM, -ENAMETOOLONG. */
 int control_origins_recall(struct control *control);
+bool control_has_pool(const struct control *control, const char *name);
 /* Leaves it to the next one, if there is something new. */
 void control_origins_remember(struct control *control);
+
+/* ---- control_drains.c --------------------------------------------------------------------------
+ */
+
+/* The page /drain, and what an earlier process was told. Before the first watch. Errors: -ENOMEM.
+ */
+int control_drains_start(struct control *control);
+void control_drains_stop(struct control *control);
 
 /* ---- control_certs.c ---------------------------------------------------------------------------
  */

@@ -167,13 +167,15 @@ void control_report_start(struct control *control)
 /* ---- the door to the cluster -------------------------------------------------------------------
  */
 
-void control_set_drain(struct control *control, bool draining)
+void control_set_drain(struct control *control, enum drain_cause cause, bool holds)
 {
-	if (control->draining == draining)
+	if (holds == ((control->drain_causes & cause) != 0))
 		return;
-	control->draining = draining;
+	control->drain_causes ^= cause;
+	bool draining = control_is_draining(control);
 	LOG_INFO("edge.drain", kv_bool("draining", draining));
-	admin_set_unhealthy(control->admin, draining ? "draining" : NULL);
+	if (control->admin)
+		admin_set_unhealthy(control->admin, draining ? "draining" : NULL);
 	control_rescue_renew(control);
 	int r = control->cluster ? cluster_report_drain(control->cluster, draining) : 0;
 	if (r < 0)
@@ -227,8 +229,10 @@ int control_cluster_start(struct control *control, enum process_exit *ret_exit)
 		.role = ROLE_EDGE,
 		.rescue_addr = edge_conf_rescue_addr(edge),
 		.socks = control->socks,
+		.is_draining = control_is_draining(control),
 		.doer = &doer,
 		.keeper = &keeper,
+		.reader = { &control->mailbox, calls_read, control->calls },
 		.ret_view = &control->view,
 	};
 

@@ -82,7 +82,7 @@ static int chart_renew(struct control *control, struct span ways)
 	const struct chart_source source = {
 		.ways = !ways.len && rescue->chart ? rescue->chart->source.ways : ways,
 		.evicted = control->view->evicted,
-		.is_drained = rescue->is_drained,
+		.is_drained = (control->drain_causes & ~(unsigned)DRAIN_TO_STOP) != 0,
 	};
 
 	if (rescue->chart && chart_is_of(rescue->chart, &source))
@@ -128,8 +128,6 @@ void control_rescue_renew(struct control *control)
 
 	if (!control->cluster || !control->view)
 		return;
-	if (control->phase == CONTROL_SERVING)
-		control->rescue.is_drained = control->draining;
 	buf_init(&ways, NOTE_MAX_BYTES);
 	int found = ways_find(control->view, &control->rescue.heard, &ways);
 	int r = chart_renew(control, found < 0 ? SPAN_NONE : buf_span(&ways));

@@ -86,20 +86,6 @@ static void on_status(struct admin_request *request, void *arg)
 	json_into(request->out, root);
 }
 
-static void on_drain(struct admin_request *request, void *arg)
-{
-	struct control *control = arg;
-	const char *on = admin_query(request, "on");
-
-	if (!on || (strcmp(on, "0") != 0 && strcmp(on, "1") != 0)) {
-		admin_fail(request, 400, "expected ?on=1 or ?on=0");
-		return;
-	}
-	control_set_drain(control, on[0] == '1');
-	request->content_type = "application/json";
-	buf_printf(request->out, "{\"draining\":%s}", on[0] == '1' ? "true" : "false");
-}
-
 /* Exactly one of url, prefix, tag, all. */
 static bool purge_read(const struct admin_request *request, struct edge_purge *ret_purge)
 {
@@ -316,14 +302,16 @@ int edge_admin_pages(struct admin *admin, struct control *control)
 			   "this edge, its origins and the cluster, as JSON");
 
 	if (r == 0)
-		r = admin_page(admin, "/drain", ADMIN_POST, on_drain, control,
-			       "?on=1: the GTMs send no more clients here; ?on=0: they do again");
-	if (r == 0)
 		r = edge_admin_pools(admin, control);
 	if (r == 0)
 		r = admin_page(admin, "/purge", ADMIN_GET | ADMIN_POST, on_purge_page, control,
 			       "?url=, ?prefix=, ?tag= or ?all=1, and &soft=1: all edges forget "
 			       "what they have stored, or take it for stale; &here=1: this one; "
 			       "&source= and &number=: once, here. GET ?number=: who has done it");
-	return err_pass(r);
+	if (r < 0)
+		return err_pass(r);
+	admin_share(admin, "/status", 0);
+	admin_share(admin, "/pools", 0);
+	admin_share(admin, "/purge", ROLE_EDGE);
+	return 0;
 }

@@ -130,10 +130,9 @@ static void edit_text(const struct admin_request *request, struct buf *text)
 {
 	static const struct {
 		const char *query, *key;
-	} words[] = { { "pool", "pool" },        { "server", "address" },
-		      { "weight", "weight" },    { "max_connections", "max_connections" },
-		      { "backup", "backup" },    { "zone", "zone" },
-		      { "draining", "draining" } };
+	} words[] = { { "pool", "pool" },     { "server", "address" },
+		      { "weight", "weight" }, { "max_connections", "max_connections" },
+		      { "backup", "backup" }, { "zone", "zone" } };
 	CLEANUP(json_drop) json_t *edit = json_object();
 
 	for (size_t i = 0; edit && i < ARRAY_LEN(words); i++) {
@@ -228,7 +227,7 @@ int edge_admin_pools(struct admin *admin, struct control *control)
 	int r = admin_page(admin, "/pools", ADMIN_GET | ADMIN_POST | ADMIN_PUT | ADMIN_DELETE,
 			   on_pools, control,
 			   "pools and their servers; POST adds ?pool=&server=, PUT changes its "
-			   "weight, max_connections, backup, zone and draining, or by reset=1 "
+			   "weight, max_connections, backup and zone, or by reset=1 "
 			   "forgets that they were changed; DELETE removes it");
 
 	if (r == 0)

@@ -164,15 +164,16 @@ static int make_workers(struct control *control)
 static int bind_all(struct control *control)
 {
 	const struct gtm_conf *gtm = control->first->gtm;
-	const struct admin_conf admin = { .listen = gtm->admin.listen,
-					  .socket = gtm->admin.socket,
-					  .token_file = gtm->admin.token_file };
 	int r = process_sockets(&gtm->process, &control->socks, &control->heir);
 
 	if (r == 0)
 		r = make_workers(control);
 	if (r == 0)
-		r = admin_open(control->loop, control->socks, &admin, &control->admin);
+		r = admin_open(control->loop, control->socks, &gtm->admin, &control->admin);
+	if (r == 0)
+		r = calls_new(&(struct calls_setup){ control->loop, control->admin, &gtm->node,
+						     ROLE_GTM, &control->cluster, &control->view },
+			      &control->calls);
 	if (r == 0)
 		r = gtm_admin_pages(control->admin, control);
 	control->keyring_pages =
@@ -209,6 +210,7 @@ static int join_cluster(struct control *control)
 		.role = ROLE_GTM,
 		.socks = control->socks,
 		.keeper = &keeper,
+		.reader = { &control->mailbox, calls_read, control->calls },
 		.surveyor = &surveyor,
 		.ret_view = &control->view,
 	};
@@ -321,7 +323,7 @@ void control_free(struct control *control)
 	control->ending = true;
 	errands_free(control->toil);
 	control_close_logbook(control);
-	cluster_stop(control->cluster);
+	cluster_stop(TAKE(control->cluster));
 	sock_offer_close(control->offer);
 	notifier_free(control->notifier);
 	for (size_t i = 0; i < control->n_workers; i++)
@@ -338,6 +340,7 @@ void control_free(struct control *control)
 	zone_changes_free(control->changes);
 	crowd_counts_free(control->counts);
 	admin_close(control->admin);
+	calls_free(control->calls);
 	if (control->heir)
 		sock_heir_give_up(control->heir, control->socks);
 	sock_registry_free(control->socks);

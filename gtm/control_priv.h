@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "cluster/admin/calls.h"
 #include "cluster/keyring_page.h"
 #include "core/errands.h"
 #include "core/error.h"
@@ -46,6 +47,7 @@ struct control {
 	struct sock_heir *heir;
 	struct sock_offer *offer;
 	struct admin *admin;
+	struct calls *calls;
 	struct cluster *cluster;
 	struct keyring_pages keyring_pages;
 	struct gtm_plan *first; /* what cannot change without a restart is read from it */

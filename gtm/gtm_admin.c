@@ -139,5 +139,11 @@ int gtm_admin_pages(struct admin *admin, struct control *control)
 		r = dnssec_page(admin, control);
 	if (r == 0)
 		r = override_page(admin, control);
-	return err_pass(r);
+	if (r < 0)
+		return err_pass(r);
+	admin_share(admin, "/status", 0);
+	admin_share(admin, "/explain", 0);
+	admin_share(admin, "/dnssec", 0);
+	admin_share(admin, "/override", ROLE_GTM);
+	return 0;
 }

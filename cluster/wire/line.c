@@ -229,7 +229,7 @@ static void line_opened(struct tcp_line *line, const struct proven_member *other
 	line->state = LINE_OPEN;
 	line->id = other->certificate.id;
 	line->knows_id = true;
-	line->not_after_s = other->certificate.not_after_s;
+	line->certificate = other->certificate;
 	tcp->out->met(tcp->arg, other, &line->addr);
 	if (!line->dialled)
 		thin_out(line);

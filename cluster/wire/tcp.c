@@ -182,6 +182,17 @@ int tcp_send(struct tcp *tcp, const struct member_id *to, const struct addr *add
 	return line_say(line, plain);
 }
 
+const struct certificate *tcp_certificate(const struct tcp *tcp, const struct member_id *member)
+{
+	const struct tcp_line *line;
+
+	TAILQ_FOREACH (line, &tcp->lines, entry) {
+		if (line->state == LINE_OPEN && member_id_equal(&line->id, member))
+			return &line->certificate;
+	}
+	return NULL;
+}
+
 void tcp_keep(struct tcp *tcp, const struct tcp_keep *keep, size_t n)
 {
 	struct kept old[TCP_MAX_KEPT];
@@ -231,7 +242,7 @@ static void tend(struct tcp_line *line)
 
 	if (line->state != LINE_OPEN)
 		return; /* the conn's deadline watches it */
-	if (loop_wall_s(line->tcp->loop) > line->not_after_s) {
+	if (loop_wall_s(line->tcp->loop) > line->certificate.not_after_s) {
 		line_reject(line, REJECT_CERTIFICATE);
 		return;
 	}

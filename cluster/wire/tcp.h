@@ -56,6 +56,9 @@ void tcp_free(struct tcp *tcp); /* closes all lines without a word to `out`; NUL
 int tcp_send(struct tcp *tcp, const struct member_id *to, const struct addr *addr,
 	     struct span plain);
 
+/* As he has proven it on a line that stands, in whatever group he is; NULL: none stands. */
+const struct certificate *tcp_certificate(const struct tcp *tcp, const struct member_id *member);
+
 struct tcp_keep {
 	struct member_id id;
 	struct addr addr;

@@ -25,10 +25,10 @@ struct tcp_line {
 	bool dialled;
 	bool knows_id; /* `id`: as proven, or as we expect */
 	bool kept;
-	struct member_id id;        /* zeros: nobody's */
-	int64_t not_after_s;        /* OPEN: of its certificate */
-	struct handshake handshake; /* dialled: until OPEN */
-	size_t nth_secret;          /* that it is under */
+	struct member_id id;            /* zeros: nobody's */
+	struct certificate certificate; /* OPEN: the other's */
+	struct handshake handshake;     /* dialled: until OPEN */
+	size_t nth_secret;              /* that it is under */
 	struct session session;
 	struct proven_member *other; /* PROVE: who it is, if it has the session's key; owned */
 	struct buf in, out;

@@ -253,8 +253,11 @@ class Cluster:
         assert answer.status == "NOERROR" and len(answer.addresses) == 1, answer.text
         return self.region_of(answer.addresses[0])
 
+    def ctl(self, member: str, *words: object, status: int = 0) -> str:
+        return run_tool("meridianctl", *words, "--admin", f"unix:{self.folder / member / 'admin.sock'}", status=status)
+
     def override(self, gtm: str, *words: object, status: int = 0) -> str:
-        return run_tool("meridianctl", "override", *words, "--admin", f"unix:{self.folder / gtm / 'admin.sock'}", status=status)
+        return self.ctl(gtm, "override", *words, status=status)
 
     def edges_of(self, region: str) -> list[Program]:
         return [edge for edge in self.edges.values() if edge.config["node"]["region"] == region]

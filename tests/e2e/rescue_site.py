@@ -60,9 +60,6 @@ class Rescuing(Cluster):
     def counted(self, edge: str, what: str) -> int:
         return self.status(edge)["rescue"]["requests"][what]
 
-    def ctl(self, member: str, *words: object) -> str:
-        return run_tool("meridianctl", *words, "--admin", f"unix:{self.folder}/{member}/admin.sock")
-
     def reload(self, edge: str) -> None:
         before = self.metric(edge, "meridian_config_reloads_total")
         self.edges[edge].write_config()

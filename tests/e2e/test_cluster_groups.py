@@ -64,9 +64,6 @@ class Large(Cluster):
     def pages(self) -> set[int]:
         return {int(curl(f"http://{self.http(edge)}/page", "-H", f"Host: {WWW}").body) for edge in self.edges}
 
-    def ctl(self, member: str, *words: str, status: int = 0) -> str:
-        return run_tool("meridianctl", *words, "--admin", f"unix:{self.folder}/{member}/admin.sock", status=status)
-
 
 @pytest.fixture(scope="module")
 def started(tmp_path_factory):
@@ -90,11 +87,18 @@ def test_a_gtm_knows_all_and_a_ward_its_region(cluster):
     assert [member.get("post") for member in cluster.members() if member["region"] == "ap-southeast"] == [None]
 
 
+def test_a_ward_is_reached_from_a_gtm_and_reads_through_his_speaker(cluster):
+    ward = cluster.posted("eu-west", "ward")[0]
+    assert f"{ward}: nothing is drained" in cluster.ctl("gtm-1", "undrain", "edge", ward)
+    assert "eu-west" in cluster.ctl(ward, "explain", WWW, "--client", "193.1.0.0/24")
+    assert "ask a GTM" in cluster.ctl(ward, "drain", "region", "eu-west", status=69)
+
+
 def test_a_wards_drain_and_load_reach_the_gtm(cluster):
     ward = cluster.posted("eu-west", "ward")[0]
-    cluster.ctl(ward, "drain", "on")
+    cluster.ctl(ward, "drain", "edge")
     until(lambda: ward not in cluster.answered(), "nobody is sent there")
-    cluster.ctl(ward, "drain", "off")
+    cluster.ctl(ward, "undrain", "edge")
 
     def load_is_seen():
         curl(f"http://{cluster.http(ward)}/", "-H", f"Host: {WWW}")

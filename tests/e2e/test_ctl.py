@@ -43,15 +43,15 @@ def test_drain_takes_an_edge_out_and_back(cluster):
         return {dig(cluster.dns("gtm-1"), WWW, subnet=subnet).addresses[0] for subnet in subnets}
     both = {cluster.address["ap-southeast-1"], cluster.address["ap-southeast-2"]}
     assert chosen() == both
-    run_tool("meridianctl", "drain", "on", "--admin", f"unix:{socket_path}")
+    run_tool("meridianctl", "drain", "edge", "--admin", f"unix:{socket_path}")
     until(lambda: chosen() == {cluster.address["ap-southeast-2"]}, "the drained edge leaves the answers")
     assert curl(f"http://{cluster.http('ap-southeast-1')}/", "-H", f"Host: {WWW}").status == 200, "it still serves"
-    run_tool("meridianctl", "drain", "off", "--admin", f"unix:{socket_path}")
+    run_tool("meridianctl", "undrain", "edge", "--admin", f"unix:{socket_path}")
     until(lambda: chosen() == both, "it is used again")
 
 
 def test_a_member_that_cannot_be_reached_is_said(tmp_path):
-    out = run_tool("meridianctl", "status", "--admin", "127.0.0.1:1", status=1)
+    out = run_tool("meridianctl", "status", "--admin", "127.0.0.1:1", status=69)
     assert "127.0.0.1:1" in out
 
 

@@ -23,8 +23,8 @@ class ByHand(Site):
         self.program.config["state_folder"] = str(folder)
         self.program.write_config()
 
-    def ctl(self, *words: object, status: int = 0) -> str:
-        return run_tool("meridianctl", "pool", *words, "--admin", "unix:" + self.program.config["admin"]["socket"],
+    def ctl(self, *words: object, status: int = 0, command: str = "pool") -> str:
+        return run_tool("meridianctl", command, *words, "--admin", "unix:" + self.program.config["admin"]["socket"],
                         status=status)
 
     def tell(self, *servers: Origin) -> None:
@@ -48,20 +48,20 @@ def test_no_request_fails_while_an_operator_changes_servers(by_hand):
     come_and_go(by_hand, by_hand.tell)
 
 
-def test_a_drained_server_gets_nobody_until_it_is_ready(by_hand):
+def test_a_drained_server_gets_nobody_until_it_is_undrained(by_hand):
     one, two = by_hand.server(), by_hand.server()
     by_hand.tell(one, two)
     load = Load(by_hand.at)
     try:
         is_asked(one, load)
-        by_hand.ctl("drain", "app", one.address)
+        by_hand.ctl("origin", "app", one.address, command="drain")
         until(lambda: "draining" in by_hand.ctl("list"), "it is drained")
         done = load.done
         until(lambda: load.done > done + 20, "all workers know")
         seen, done = len(one.seen), load.done
         until(lambda: load.done > done + 100, "others are asked")
         assert len(one.seen) == seen
-        by_hand.ctl("ready", "app", one.address)
+        by_hand.ctl("origin", "app", one.address, command="undrain")
         is_asked(one, load)
     finally:
         _, failed = load.end()

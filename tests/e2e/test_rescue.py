@@ -273,7 +273,7 @@ def test_the_last_response_from_before_a_reload_may_break_off(cluster):
 
 
 def test_a_drained_edge_turns_to_its_own_region_and_a_probe_sees_it_as_it_is(cluster):
-    cluster.ctl(EU, "drain", "on")
+    cluster.ctl(EU, "drain", "edge")
     try:
         until(lambda: cluster.served_by("/here") == "eu-west" and cluster.counted(EU, "drained"), "it passes them on")
         logs(cluster, "eu-west-2", "/here 200 127.0.0.1 from:eu-west-1")
@@ -281,7 +281,7 @@ def test_a_drained_edge_turns_to_its_own_region_and_a_probe_sees_it_as_it_is(clu
         assert cluster.served_by("/far/x", Meridian_Probe="1") == 502
         assert "rescued elsewhere: " in cluster.ctl(EU, "status")
     finally:
-        cluster.ctl(EU, "drain", "off")
+        cluster.ctl(EU, "undrain", "edge")
 
 
 # -- what is not ---------------------------------------------------------------------------------------

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "core/admin.h"
+#include "core/common_conf.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -89,7 +90,7 @@ static void file_write(const char *path, const char *text)
 
 static int setup(void **state)
 {
-	struct admin_conf conf = { 0 };
+	struct admin_section conf = { 0 };
 
 	(void)state;
 	memset(&fix, 0, sizeof(fix));
@@ -534,7 +535,7 @@ static void closing_takes_open_connections_along(void **state)
 	assert_false(is_open(half));
 
 	/* The sockets are the registry's and still there: whoever is next opens them again. */
-	struct admin_conf conf = { .socket = fix.socket };
+	struct admin_section conf = { .socket = fix.socket };
 	assert_true(addr_parse(SPAN_LIT("127.0.0.1:0"), &conf.listen)); /* as it was asked for */
 	assert_int_equal(admin_open(fix.loop, fix.socks, &conf, &fix.admin), 0);
 	assert_true(addr_eq(admin_addr(fix.admin), &addr));
@@ -559,7 +560,8 @@ static void other_users_are_refused_on_the_unix_socket(void **state)
 
 static void bad_token_file_opens_nothing(void **state)
 {
-	struct admin_conf conf = { .listen = *admin_addr(fix.admin), .token_file = fix.token_file };
+	struct admin_section conf = { .listen = *admin_addr(fix.admin),
+				      .token_file = fix.token_file };
 	struct admin *other = NULL;
 
 	(void)state;
@@ -574,7 +576,7 @@ static void taken_port_and_long_path_are_errors(void **state)
 {
 	struct sock_registry *socks;
 	char path[200];
-	struct admin_conf conf = { .listen = *admin_addr(fix.admin) };
+	struct admin_section conf = { .listen = *admin_addr(fix.admin) };
 	struct admin *other = NULL;
 
 	(void)state;
@@ -590,7 +592,7 @@ static void taken_port_and_long_path_are_errors(void **state)
 	assert_int_equal(admin_open(fix.loop, socks, &conf, &other), -EADDRINUSE);
 	memset(path, 'x', sizeof(path) - 1);
 	path[sizeof(path) - 1] = 0;
-	conf = (struct admin_conf){ .socket = path };
+	conf = (struct admin_section){ .socket = path };
 	assert_int_equal(admin_open(fix.loop, socks, &conf, &other), -ENAMETOOLONG);
 	assert_null(other);
 	sock_registry_free(socks);

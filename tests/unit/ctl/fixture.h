@@ -25,19 +25,19 @@ static struct {
 	char asked[2048];
 } fixture;
 
-static inline int fixture_ask(const struct ask *ask, json_t **ret_json, char *reterr)
+static inline void fixture_ask(const struct ask_door *door, const struct ask *ask,
+			       struct ask_answer *ret_answer)
 {
-	char parse_error[160];
+	char why[160];
 
 	snprintf(fixture.asked, sizeof(fixture.asked), "%s %s %s",
-		 ask->method ? ask->method : "GET", ask->admin, ask->path);
-	if (!fixture.answer) {
-		snprintf(reterr, ASK_ERROR_MAX, "%s", fixture.error);
-		return -EIO;
-	}
-	*ret_json = json_from(span_str(fixture.answer), ASK_MAX_BYTES, parse_error,
-			      sizeof(parse_error));
-	return 0;
+		 ask->method ? ask->method : "GET", door->admin, ask->path);
+	*ret_answer = (struct ask_answer){ .r = fixture.answer ? 0 : -EIO };
+	if (fixture.answer)
+		ret_answer->json =
+			json_from(span_str(fixture.answer), ASK_MAX_BYTES, why, sizeof(why));
+	else
+		snprintf(ret_answer->error, ASK_ERROR_MAX, "%s", fixture.error);
 }
 
 /* Words after "meridianctl", separated by one space. The caller frees ret_output: both streams. */

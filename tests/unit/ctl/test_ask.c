@@ -57,13 +57,15 @@ static void server_end(struct server *server)
 static int ask_server(struct server *server, bool post, json_t **ret_json, char *reterr)
 {
 	char text[ADDR_TEXT_MAX];
-	const struct ask ask = { .admin = addr_text(&server->addr, text),
-				 .path = "/status",
-				 .method = post ? "POST" : NULL };
-	int r = ask_admin(&ask, ret_json, reterr);
+	struct ask_answer answer;
 
+	ask_admin(&(struct ask_door){ .admin = addr_text(&server->addr, text) },
+		  &(struct ask){ .path = "/status", .method = post ? "POST" : NULL }, &answer);
 	server_end(server);
-	return r;
+	memcpy(reterr, answer.error, ASK_ERROR_MAX);
+	json_decref(*ret_json);
+	*ret_json = answer.json;
+	return answer.r;
 }
 
 static void answer_comes_over_tcp(void **state)
@@ -106,7 +108,7 @@ static void refusal_is_told_in_its_own_words(void **state)
 	(void)state;
 	server_start(&server, "127.0.0.1:0",
 		     "HTTP/1.1 403 No\r\nContent-Length: 22\r\n\r\n{\"error\":\"not by TCP\"}");
-	assert_int_equal(ask_server(&server, true, &json, reterr), -EIO);
+	assert_int_equal(ask_server(&server, true, &json, reterr), -EACCES);
 	assert_non_null(strstr(reterr, "not by TCP"));
 	server_start(&server, "127.0.0.1:0", "HTTP/1.1 500 No\r\nContent-Length: 2\r\n\r\nxx");
 	assert_int_equal(ask_server(&server, false, &json, reterr), -EIO);
@@ -118,13 +120,13 @@ static void refusal_is_told_in_its_own_words(void **state)
 
 static void nobody_there_is_said_with_the_address(void **state)
 {
-	const struct ask ask = { .admin = "127.0.0.1:1", .path = "/status" };
-	char reterr[ASK_ERROR_MAX];
-	json_t *json = NULL;
+	struct ask_answer answer;
 
 	(void)state;
-	assert_int_equal(ask_admin(&ask, &json, reterr), -EIO);
-	assert_non_null(strstr(reterr, "127.0.0.1:1: "));
+	ask_admin(&(struct ask_door){ .admin = "127.0.0.1:1" }, &(struct ask){ .path = "/status" },
+		  &answer);
+	assert_int_equal(answer.r, -EHOSTUNREACH);
+	assert_non_null(strstr(answer.error, "127.0.0.1:1: "));
 }
 
 int main(void)

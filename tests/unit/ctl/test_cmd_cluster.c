@@ -58,7 +58,7 @@ static void member_is_evicted_by_name_or_id(void **state)
 static void wrong_words_are_named(void **state)
 {
 	(void)state;
-	EXPECT("cluster", COMMAND_USAGE, "expected init, admit or evict");
+	EXPECT("cluster", COMMAND_USAGE, "usage: meridianctl cluster init");
 	EXPECT("cluster init", COMMAND_USAGE, "usage");
 	EXPECT("cluster admit /nonexistent --name a", COMMAND_USAGE, "usage");
 	EXPECT("cluster admit /nonexistent --name a --region r --role x --out /y", COMMAND_USAGE,

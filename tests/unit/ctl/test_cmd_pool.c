@@ -16,10 +16,6 @@ static void each_change_is_one_request(void **state)
 		  "app: a.b:80 is one of its servers" },
 		{ "pool set app a.b:80 --weight 0",
 		  "PUT unix:/s /pools?pool=app&server=a.b%3A80&weight=0", "changed" },
-		{ "pool drain app a.b:80",
-		  "PUT unix:/s /pools?pool=app&server=a.b%3A80&draining=true", "no new clients" },
-		{ "pool ready app a.b:80",
-		  "PUT unix:/s /pools?pool=app&server=a.b%3A80&draining=false", "clients again" },
 		{ "pool reset app a.b:80", "PUT unix:/s /pools?pool=app&server=a.b%3A80&reset=1",
 		  "as its list says" },
 		{ "pool remove app a.b:80", "DELETE unix:/s /pools?pool=app&server=a.b%3A80",
@@ -62,7 +58,7 @@ static void odd_words_are_usage_and_refusals_are_shown(void **state)
 	EXPECT("pool paint app a:1", COMMAND_USAGE, "usage");
 	fixture.answer = NULL;
 	fixture.error = "the pool has no such server";
-	EXPECT("pool drain app a:1", COMMAND_FAILED, "no such server");
+	EXPECT("pool remove app a:1", COMMAND_FAILED, "no such server");
 }
 
 int main(void)

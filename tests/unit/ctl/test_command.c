@@ -8,6 +8,7 @@ static void help_names_every_command(void **state)
 {
 	(void)state;
 	EXPECT("--help", COMMAND_OK, "status", "explain", "drain", "cluster", "unix:");
+	EXPECT("drain region x --help", COMMAND_OK, "drain origin POOL SERVER");
 	EXPECT("help", COMMAND_OK, "usage");
 	EXPECT("", COMMAND_USAGE, "usage");
 	EXPECT("--version", COMMAND_OK, MERIDIAN_VERSION);
@@ -44,11 +45,12 @@ static void wrong_options_are_named(void **state)
 static void admin_is_taken_from_option_environment_or_default(void **state)
 {
 	(void)state;
-	assert_string_equal(command_admin("x:1"), "x:1");
+	fixture.answer = "{}";
 	assert_int_equal(setenv("MERIDIAN_ADMIN", "y:2", 1), 0);
-	assert_string_equal(command_admin(NULL), "y:2");
+	EXPECT("--admin x:1 dnssec", COMMAND_FAILED, "x:1");
+	EXPECT("dnssec", COMMAND_FAILED, "y:2");
 	assert_int_equal(unsetenv("MERIDIAN_ADMIN"), 0);
-	assert_string_equal(command_admin(NULL), "127.0.0.1:9101");
+	EXPECT("dnssec", COMMAND_FAILED, "127.0.0.1:9101");
 }
 
 int main(void)

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * calls_priv: what calls.c (those that we make) and calls_serve.c (those that we get, or pass on)
+ * share.
+ */
+#pragma once
+
+#include "cluster/admin/calls.h"
+#include "cluster/identity/certificate.h"
+#include "cluster/wire/call_wire.h"
+
+#define CALLS_KIND OBJ_KIND('c', 'a', 'l', 'l')
+
+struct calls {
+	uint32_t kind;
+	struct calls_setup home; /* admin NULL: it is closed */
+	struct certificate
+		self; /* for calls to ourselves: name, region and role; the id is zeros */
+	LIST_HEAD(, call) waiting;
+	size_t n_waiting;
+	uint64_t next_number;
+	mono_t owed_until; /* the time that others' calls have taken, paid off */
+};
+
+bool calls_mean_us(const struct calls *calls, const char *at);
+/* As call_start(), on somebody's behalf: fn runs for certain, at the latest in calls_hang_up(). */
+int call_pass_on(struct calls *calls, const struct call_request *request,
+		 const struct admin_caller *caller, call_fn fn, void *arg);
+void calls_hang_up(void *calls); /* the admin is being closed */
+void calls_take_answer(struct calls *calls, const struct member_id *from,
+		       const struct call_message *answer);
+
+bool calls_relay(struct admin_request *request, const char *at, void *calls);

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * meridianctl audit: who has changed what, and whether the file that says so is as it was written.
+ */
+#include "core/audit.h"
+#include "core/error.h"
+#include "core/small_file.h"
+#include "ctl/command.h"
+#include "ctl/table.h"
+
+enum { MAX_FILE_BYTES = 1 << 30 };
+
+static int print_changes(struct buf *out, const json_t *root)
+{
+	static const char *const headings[] = { "TIME", "WHO", ">STATUS", "CHANGE" };
+	const json_t *changes = json_object_get(root, "changes");
+	struct grid *table = NULL;
+	int r = changes ? grid_new(headings, ARRAY_LEN(headings), &table) : err_new(-ENOENT);
+
+	if (r < 0)
+		return err_pass(r);
+	for (size_t i = 0; i < json_array_size(changes); i++) {
+		const json_t *change = json_array_get(changes, i);
+
+		grid_cell(table, "%s", string_at(change, "time"));
+		grid_cell(table, "%s", string_at(change, "who"));
+		grid_cell(table, "%lld", number_at(change, "status"));
+		grid_cell(table, "%s %s", string_at(change, "method"), string_at(change, "target"));
+	}
+	r = grid_print(table, out);
+	grid_free(table);
+	return err_pass(r);
+}
+
+static int verify(struct ctl *ctl, const char *file)
+{
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, MAX_FILE_BYTES);
+	int r = small_file_read(file, &text);
+	if (r < 0)
+		return command_fail(ctl, COMMAND_FAILED, "%s: %s", file, err_text(r));
+	const struct audit_proof proof = audit_verify(buf_span(&text));
+	CLEANUP(json_drop)
+	json_t *json = json_pack("{s:b, s:I, s:s}", "whole", proof.is_whole, "lines",
+				 (json_int_t)proof.n_lines, "hash", proof.last);
+	if (ctl->as_json)
+		command_print_json(ctl, json);
+	else if (proof.is_whole)
+		buf_printf(&ctl->out,
+			   "%s: %zu changes, each after the other; the last has hash=%s\n", file,
+			   proof.n_lines, proof.last);
+	else
+		buf_printf(&ctl->out,
+			   "%s:%zu: does not follow the line before it: one of them was altered, "
+			   "or some between are gone\n",
+			   file, proof.n_lines + 1);
+	return proof.is_whole ? COMMAND_OK : COMMAND_NO;
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	static const struct command_view view = { print_changes, "it has no audit log" };
+
+	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	if (argc == 3 && strcmp(argv[1], "verify") == 0)
+		return verify(ctl, argv[2]);
+	return argc == 1 ? command_show(ctl, &(struct ask){ .path = "/audit" }, &view)
+			 : command_usage(ctl);
+}
+
+/* clang-format off */
+const struct command command_audit = {
+	.name = "audit",
+	.summary = "who has changed what",
+	.forms = COMMAND_FORMS(
+		{ "",
+		  "Shows the latest changes that were made at a member, or through it." },
+		{ "verify FILE",
+		  "Follows the chain of hashes through an audit log. The last hash must be that of the member's "
+		  "last admin.change in its log: else the end was cut off, or all was written anew." }),
+	.run = run,
+};
+/* clang-format on */
