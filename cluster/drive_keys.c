@@ -273,7 +273,8 @@ static void watch_certificate(struct cluster *cluster)
 		cluster->identity->certificate.not_after_s - loop_wall_s(cluster->thread.loop);
 
 	left_s = MAX(left_s, INT64_C(0));
-	metric_set(cluster->metrics.block, CLUSTER_METRIC_CERTIFICATE_LEFT, left_s);
+	metric_set(cluster->metrics.block, CLUSTER_METRIC_CERTIFICATE_END,
+		   cluster->identity->certificate.not_after_s);
 	if (left_s > ENDS_SOON_S || mono_before(now, cluster->certificate_said_at))
 		return;
 	cluster->certificate_said_at = mono_add_ms(now, (int64_t)SECONDS_A_DAY * 1000);

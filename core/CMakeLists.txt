@@ -28,8 +28,10 @@ target_sources(core PRIVATE
 	loop_thread.c
 	mailbox.c
 	metrics.c
+	metrics_text.c
 	must.c
 	process.c
+	process_metrics.c
 	program.c
 	rights.c
 	rng.c

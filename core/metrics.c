@@ -6,7 +6,6 @@
  */
 #include "core/metrics.h"
 
-#include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -14,37 +13,31 @@
 #include <bsd/sys/queue.h>
 
 #include "core/error.h"
+#include "core/metrics_priv.h"
 #include "core/obj.h"
 #include "core/table.h"
 
 /* A group's key begins with the address of its table of definitions. */
 enum { CACHE_LINE_BYTES = 64, KEY_PLACE_BYTES = sizeof(uintptr_t) };
 
-/* Upper bounds of a histogram's buckets: 1, 2, 5 a decade. One bucket more takes what is above. */
+/* 1, 2, 5 a decade; closer where round trips over the Internet and objectives for latency lie. */
 /* clang-format off */
-static const struct {
-	uint64_t us;
-	const char *seconds;
-} bounds[] = {
-	{ 50, "0.00005" }, { 100, "0.0001" }, { 200, "0.0002" }, { 500, "0.0005" },
-	{ 1000, "0.001" }, { 2000, "0.002" }, { 5000, "0.005" },
-	{ 10000, "0.01" }, { 20000, "0.02" }, { 50000, "0.05" },
-	{ 100000, "0.1" }, { 200000, "0.2" }, { 500000, "0.5" },
-	{ 1000000, "1" }, { 2000000, "2" }, { 5000000, "5" },
-	{ 10000000, "10" }, { 20000000, "20" }, { 60000000, "60" },
+const uint64_t metric_bounds_us[N_BOUNDS] = {
+	50, 100, 200, 500, 1000, 2000, 5000,
+	10000, 20000, 30000, 50000, 75000, 100000, 150000, 200000, 300000, 500000, 750000,
+	1000000, 2000000, 5000000, 10000000, 20000000, 60000000,
 };
 /* clang-format on */
-
-enum { N_BOUNDS = ARRAY_LEN(bounds), SUM_CELL = N_BOUNDS + 1, HISTOGRAM_CELLS = N_BOUNDS + 2 };
 
 struct metric_group {
 	UT_hash_handle hh;
 	const struct metric_def *defs; /* borrowed for ever */
 	size_t n_defs, n_cells;
-	char *labels;      /* owned; "" for none */
-	uint8_t *key;      /* owned: the table's place, then the labels */
-	uint32_t *cell_of; /* owned: where each definition's cells begin */
-	uint64_t *retired; /* owned: what freed blocks have counted */
+	char *labels;                      /* owned; "" for none */
+	uint8_t *key;                      /* owned: the table's place, then the labels */
+	uint32_t *cell_of;                 /* owned: where each definition's cells begin */
+	uint64_t *retired;                 /* owned: what freed blocks have counted */
+	struct metric_exemplar *exemplars; /* owned: one a cell; NULL: none yet */
 	LIST_HEAD(, metric_block) blocks;
 };
 
@@ -62,12 +55,8 @@ struct metric_block {
 static struct {
 	pthread_mutex_t lock;
 	struct metric_group *groups;
+	struct metric_source *sources;
 } registry = { .lock = PTHREAD_MUTEX_INITIALIZER };
-
-static size_t kind_cells(enum metric_kind kind)
-{
-	return kind == METRIC_HISTOGRAM ? HISTOGRAM_CELLS : 1;
-}
 
 /* ---- counting ---- */
 
@@ -123,16 +112,41 @@ void metric_move(struct metric_block *block, size_t which, int64_t delta)
 	cell_add(cell, (uint64_t)delta);
 }
 
+static size_t bucket_of(uint64_t us)
+{
+	size_t bucket = 0;
+
+	while (bucket < N_BOUNDS && us > metric_bounds_us[bucket])
+		bucket++;
+	return bucket;
+}
+
 void metric_observe_us(struct metric_block *block, size_t which, uint64_t us)
 {
 	_Atomic uint64_t *cells = cell_at(block, which);
-	size_t bucket = 0;
 
 	MUST(is_kind(block, which, METRIC_HISTOGRAM)); /* it writes more than one cell */
-	while (bucket < N_BOUNDS && us > bounds[bucket].us)
-		bucket++;
-	cell_add(&cells[bucket], 1);
+	cell_add(&cells[bucket_of(us)], 1);
 	cell_add(&cells[SUM_CELL], us);
+}
+
+struct metric_series metric_series_of(const struct metric_block *block, size_t which)
+{
+	MUST(is_kind(block, which, METRIC_HISTOGRAM));
+	return (struct metric_series){ block->group, which };
+}
+
+void metric_exemplify(struct metric_series series, const struct metric_exemplar *exemplar)
+{
+	struct metric_group *group = series.group;
+
+	pthread_mutex_lock(&registry.lock);
+	if (!group->exemplars)
+		group->exemplars = calloc(group->n_cells, sizeof(*group->exemplars));
+	if (group->exemplars)
+		group->exemplars[group->cell_of[series.which] + bucket_of(exemplar->us)] =
+			*exemplar;
+	pthread_mutex_unlock(&registry.lock);
 }
 
 /* ---- the registry ---- */
@@ -143,6 +157,7 @@ static void group_free(struct metric_group *group)
 	free(group->key);
 	free(group->cell_of);
 	free(group->retired);
+	free(group->exemplars);
 	free(group);
 }
 
@@ -245,6 +260,17 @@ int metric_block_new(const struct metric_def *defs, size_t n_defs, const char *l
 	return 0;
 }
 
+int metric_block_new_for(const struct metric_def *defs, size_t n_defs, const char *label,
+			 const char *value, struct metric_block **ret_block)
+{
+	CLEANUP(buf_fini) struct buf labels;
+
+	buf_init(&labels, MAX_LABELS_BYTES);
+	metric_label(&labels, label, value);
+	const char *text = buf_text(&labels);
+	return text ? err_pass(metric_block_new(defs, n_defs, text, ret_block)) : err_new(-ENOMEM);
+}
+
 void metric_block_free(struct metric_block *block)
 {
 	if (!block)
@@ -280,215 +306,119 @@ void metrics_reset(void)
 	pthread_mutex_unlock(&registry.lock);
 }
 
+void metric_source_add(struct metric_source *source)
+{
+	source->next = registry.sources;
+	registry.sources = source;
+}
+
+void metric_source_remove(struct metric_source *source)
+{
+	struct metric_source **at = &registry.sources;
+
+	while (*at && *at != source)
+		at = &(*at)->next;
+	if (*at)
+		*at = source->next;
+}
+
 /* ---- reading ---- */
 
-/* All cells of a group, summed into `ret_cells`. The lock is held. */
-static void group_sum(const struct metric_group *group, uint64_t *ret_cells)
+/* Adds what all blocks of a group have of one definition to `cells`. The lock is held. */
+static void series_add(const struct metric_group *group, size_t which, uint64_t *cells)
 {
 	const struct metric_block *block;
+	size_t first = group->cell_of[which];
 
-	memcpy(ret_cells, group->retired, group->n_cells * sizeof(*ret_cells));
-	LIST_FOREACH (block, &group->blocks, link) {
-		for (size_t i = 0; i < group->n_cells; i++)
-			ret_cells[i] += cell_read(&block->cells[i]);
+	for (size_t i = 0; i < kind_cells(group->defs[which].kind); i++) {
+		cells[i] += group->retired[first + i];
+		LIST_FOREACH (block, &group->blocks, link)
+			cells[i] += cell_read(&block->cells[first + i]);
 	}
 }
 
-static uint64_t histogram_count(const uint64_t *cells)
+/* Takes from the front of `wanted` what stands in `labels`. */
+static void labels_tick_off(struct span labels, struct span *wanted)
 {
-	uint64_t count = 0;
+	struct span label;
 
-	for (size_t i = 0; i <= N_BOUNDS; i++)
-		count += cells[i];
-	return count;
+	while (span_cut(&labels, ',', &label)) {
+		if (span_eq(label, span_first(*wanted, span_find(*wanted, ','))))
+			*wanted = span_from(*wanted, MIN(label.len + 1, wanted->len));
+	}
 }
 
-/* One definition of one group. */
-struct row {
-	const struct metric_def *def;
-	const char *labels; /* the group's */
-	uint64_t *cells;    /* of struct rows */
-};
-
-struct rows {
-	struct row *rows; /* owned */
-	uint64_t *cells;  /* owned */
-	size_t n;
-};
-
-static void rows_fini(struct rows *rows)
+static bool series_is(const struct metric_group *group, size_t which, const char *name,
+		      struct span labels)
 {
-	free(rows->rows);
-	free(rows->cells);
+	if (!span_eq(def_name(&group->defs[which]), span_str(name)))
+		return false;
+	labels_tick_off(span_str(group->labels), &labels);
+	labels_tick_off(def_label(&group->defs[which]), &labels);
+	return labels.len == 0;
 }
 
-/* The registry as it is now, in copies, so that the lock is not held while text is made. */
-static int rows_read(struct rows *ret_rows)
-{
-	struct metric_group *group, *next;
-	size_t n_rows = 0, n_cells = 0;
-
-	TABLE_FOREACH (registry.groups, group, next) {
-		n_rows += group->n_defs;
-		n_cells += group->n_cells;
-	}
-	struct rows all = { .rows = calloc(n_rows + 1, sizeof(*all.rows)),
-			    .cells = calloc(n_cells + 1, sizeof(*all.cells)) };
-	if (!all.rows || !all.cells) {
-		rows_fini(&all);
-		return err_new(-ENOMEM);
-	}
-	uint64_t *cells = all.cells;
-	TABLE_FOREACH (registry.groups, group, next) {
-		group_sum(group, cells);
-		for (size_t i = 0; i < group->n_defs; i++)
-			all.rows[all.n++] = (struct row){ .def = &group->defs[i],
-							  .labels = group->labels,
-							  .cells = cells + group->cell_of[i] };
-		cells += group->n_cells;
-	}
-	*ret_rows = all;
-	return 0;
-}
-
-int64_t metric_read(const char *name, const char *labels)
-{
-	CLEANUP(rows_fini) struct rows all = { 0 };
-	uint64_t sum = 0;
-
-	pthread_mutex_lock(&registry.lock);
-	int r = rows_read(&all);
-	pthread_mutex_unlock(&registry.lock);
-	if (r < 0)
-		return 0;
-	for (size_t i = 0; i < all.n; i++) {
-		const struct row *row = &all.rows[i];
-		if (strcmp(row->def->name, name) != 0 ||
-		    (labels && strcmp(row->labels, labels) != 0))
-			continue;
-		sum += row->def->kind == METRIC_HISTOGRAM ? histogram_count(row->cells)
-							  : row->cells[0];
-	}
-	return (int64_t)sum;
-}
-
-bool metric_kind_of(const char *name, const char *labels, enum metric_kind *ret_kind)
+/* Adds all series that fit to `cells`. One of their definitions; NULL: none fits. */
+static const struct metric_def *series_sum(const char *name, const char *labels,
+					   uint64_t cells[HISTOGRAM_CELLS])
 {
 	struct metric_group *group, *next;
 	const struct metric_def *def = NULL;
 
 	pthread_mutex_lock(&registry.lock);
 	TABLE_FOREACH (registry.groups, group, next) {
-		if (labels && strcmp(group->labels, labels) != 0)
-			continue;
-		for (size_t i = 0; !def && i < group->n_defs; i++)
-			def = strcmp(group->defs[i].name, name) == 0 ? &group->defs[i] : NULL;
+		for (size_t i = 0; i < group->n_defs; i++) {
+			if (!series_is(group, i, name, span_str(labels)))
+				continue;
+			def = &group->defs[i];
+			series_add(group, i, cells);
+		}
 	}
 	pthread_mutex_unlock(&registry.lock);
+	return def;
+}
+
+int64_t metric_read(const char *name, const char *labels)
+{
+	uint64_t cells[HISTOGRAM_CELLS] = { 0 }, sum = 0;
+
+	series_sum(name, labels, cells);
+	for (size_t i = 0; i < SUM_CELL; i++)
+		sum += cells[i];
+	return (int64_t)sum;
+}
+
+bool metric_kind_of(const char *name, const char *labels, enum metric_kind *ret_kind)
+{
+	uint64_t cells[HISTOGRAM_CELLS] = { 0 };
+	const struct metric_def *def = series_sum(name, labels, cells);
+
 	if (def)
 		*ret_kind = def->kind;
 	return def != NULL;
 }
 
-static int row_compare(const void *a, const void *b)
+static void group_copy(const struct metric_group *group, struct metric_sheet *sheet)
 {
-	const struct row *left = a, *right = b;
-	int order = strcmp(left->def->name, right->def->name);
+	for (size_t i = 0; i < group->n_defs; i++) {
+		uint64_t cells[HISTOGRAM_CELLS] = { 0 };
 
-	return order ? order : strcmp(left->labels, right->labels);
-}
-
-static const char *kind_name(enum metric_kind kind)
-{
-	switch (kind) {
-	case METRIC_COUNTER:
-		return "counter";
-	case METRIC_GAUGE:
-		return "gauge";
-	case METRIC_HISTOGRAM:
-		return "histogram";
+		if (group->defs[i].kind == METRIC_GAUGE && LIST_EMPTY(&group->blocks))
+			continue; /* what is gone is not 0 */
+		series_add(group, i, cells);
+		metric_sheet_add(sheet, &group->defs[i], group->labels, cells,
+				 group->exemplars ? group->exemplars + group->cell_of[i] : NULL);
 	}
-	UNREACHABLE();
 }
 
-/* `name_suffix{labels} `, with braces only around something. */
-static void print_series(struct buf *out, const struct row *row, const char *suffix)
+void metrics_gather(struct metric_sheet *sheet)
 {
-	buf_printf(out, "%s%s", row->def->name, suffix);
-	if (*row->labels)
-		buf_printf(out, "{%s}", row->labels);
-	buf_add_byte(out, ' ');
-}
-
-static void print_histogram(struct buf *out, const struct row *row)
-{
-	uint64_t count = 0, sum_us = row->cells[SUM_CELL];
-
-	for (size_t i = 0; i <= N_BOUNDS; i++) {
-		count += row->cells[i];
-		buf_printf(out, "%s_bucket{%s%sle=\"%s\"} %" PRIu64 "\n", row->def->name,
-			   row->labels, *row->labels ? "," : "",
-			   i < N_BOUNDS ? bounds[i].seconds : "+Inf", count);
-	}
-	print_series(out, row, "_sum");
-	buf_printf(out, "%" PRIu64 ".%06" PRIu64 "\n", sum_us / 1000000, sum_us % 1000000);
-	print_series(out, row, "_count");
-	buf_printf(out, "%" PRIu64 "\n", count);
-}
-
-static void print_row(struct buf *out, const struct row *row)
-{
-	switch (row->def->kind) {
-	case METRIC_COUNTER:
-		print_series(out, row, "");
-		buf_printf(out, "%" PRIu64 "\n", row->cells[0]);
-		return;
-	case METRIC_GAUGE:
-		print_series(out, row, "");
-		buf_printf(out, "%" PRId64 "\n", (int64_t)row->cells[0]);
-		return;
-	case METRIC_HISTOGRAM:
-		print_histogram(out, row);
-		return;
-	}
-	UNREACHABLE();
-}
-
-/* Two tables may declare one name: then it is one series. Adds the rows that equal the one at `at`
- * to it; returns the index behind them. */
-static size_t rows_merge(struct rows *all, size_t at)
-{
-	struct row *row = &all->rows[at];
-	size_t next = at + 1;
-
-	for (; next < all->n && row_compare(row, &all->rows[next]) == 0; next++) {
-		MUST(row->def->kind == all->rows[next].def->kind);
-		for (size_t i = 0; i < kind_cells(row->def->kind); i++)
-			row->cells[i] += all->rows[next].cells[i];
-	}
-	return next;
-}
-
-void metrics_render(struct buf *out)
-{
-	CLEANUP(rows_fini) struct rows all = { 0 };
-	const char *name = NULL;
+	struct metric_group *group, *next;
 
 	pthread_mutex_lock(&registry.lock);
-	int r = rows_read(&all);
+	TABLE_FOREACH (registry.groups, group, next)
+		group_copy(group, sheet);
 	pthread_mutex_unlock(&registry.lock);
-	if (r < 0) {
-		out->failed = true;
-		return;
-	}
-	qsort(all.rows, all.n, sizeof(*all.rows), row_compare);
-	for (size_t i = 0, next; i < all.n; i = next) {
-		const struct row *row = &all.rows[i];
-		next = rows_merge(&all, i);
-		if (!name || strcmp(name, row->def->name) != 0)
-			buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", row->def->name,
-				   row->def->help, row->def->name, kind_name(row->def->kind));
-		name = row->def->name;
-		print_row(out, row);
-	}
+	for (const struct metric_source *source = registry.sources; source; source = source->next)
+		source->fn(sheet, source->arg);
 }

@@ -7,7 +7,8 @@
 #include <getopt.h>
 #include <stdio.h>
 
-#include "core/metrics.h"
+#include "core/obj.h"
+#include "core/process_metrics.h"
 #include "core/rights.h"
 
 enum { MAX_TEXT_BYTES = 4 << 20, MAX_FD = 1 << 20 };
@@ -133,7 +134,9 @@ static int serve(const struct program *program, const struct options *options, v
 				       .plan = plan,
 				       .ready_fd = options->ready_fd };
 	int status = PROCESS_EXIT_FAILED;
+	CLEANUP(process_metrics_stop) struct process_metrics metrics;
 
+	process_metrics_start(&metrics, program->name);
 	int r = log_section_open(log, program->name);
 	if (r < 0)
 		LOG_ERROR("log.open", kv_str("file", log->file), kv_err(r));

@@ -115,6 +115,7 @@ target_sources(edge-lib PRIVATE
 	busy.c
 	control.c
 	control_cache.c
+	control_gauges.c
 	control_logs.c
 	control_purge.c
 	control_certs.c

@@ -25,7 +25,6 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 	[CONTROL_METRIC_ORIGINS]        = { "meridian_edge_origins",                METRIC_GAUGE,   "origins of all pools" },
 	[CONTROL_METRIC_ORIGINS_UP]     = { "meridian_edge_origins_up",             METRIC_GAUGE,   "of them those that may be used" },
 	[CONTROL_METRIC_POOLS_OLD]      = { "meridian_edge_pools_old",              METRIC_GAUGE,   "pools whose servers may be out of date: their source does not answer, or is not believed" },
-	[CONTROL_METRIC_BUSY]           = { "meridian_edge_busy_permille",          METRIC_GAUGE,   "of the fullest limit of node.capacity besides requests, as the cluster hears it" },
 	[CONTROL_METRIC_CACHE_OBJECTS]  = { "meridian_edge_cache_objects",          METRIC_GAUGE,   "responses in the memory of all stores" },
 	[CONTROL_METRIC_CACHE_BYTES]    = { "meridian_edge_cache_bytes",            METRIC_GAUGE,   "bytes that they take" },
 	[CONTROL_METRIC_CACHE_FLIGHTS]  = { "meridian_edge_cache_flights",          METRIC_GAUGE,   "responses being fetched for a store now" },
@@ -346,6 +345,7 @@ static int process_make(struct control *control)
 	if (r == 0)
 		r = process_new(control->loop, &handlers, &control->process);
 	process_raise_fd_limit();
+	control_gauges_start(control);
 	return err_pass(r);
 }
 
@@ -460,6 +460,7 @@ void control_free(struct control *control)
 	calls_free(control->calls);
 	sock_registry_free(control->socks);
 	process_free(control->process);
+	metric_source_remove(&control->gauges);
 	metric_block_free(control->metrics);
 	edge_plan_unref(control->plan);
 	edge_plan_unref(control->first);

@@ -38,6 +38,7 @@ struct control {
 	struct edge_plan *first; /* what node, cluster and admin were started from */
 	struct edge_plan *plan;
 	struct metric_block *metrics;
+	struct metric_source gauges; /* control_gauges.c */
 
 	/* Origins: control_plan.c. */
 	uint8_t secret[CRYPTO_KEY_BYTES]; /* of cookies, where the configuration has none */
@@ -60,6 +61,7 @@ struct control {
 	uint64_t n_requests; /* at the last report */
 	double requests_per_s;
 	struct busy busy;
+	uint32_t busy_permille;
 
 	struct access_log_writer **logs; /* control_logs.c */
 	size_t n_logs;
@@ -103,7 +105,6 @@ enum control_metric {
 	CONTROL_METRIC_ORIGINS,
 	CONTROL_METRIC_ORIGINS_UP,
 	CONTROL_METRIC_POOLS_OLD,
-	CONTROL_METRIC_BUSY,
 	CONTROL_METRIC_CACHE_OBJECTS,
 	CONTROL_METRIC_CACHE_BYTES,
 	CONTROL_METRIC_CACHE_FLIGHTS,
@@ -129,6 +130,10 @@ int control_ejector_new(struct control *control);
 void control_origins_taken(struct control *control);
 /* SIGHUP. */
 void control_reload(struct control *control);
+
+/* ---- control_gauges.c ----------------------------------------------------------------------- */
+
+void control_gauges_start(struct control *control);
 
 /* ---- control_logs.c ----------------------------------------------------------------------------
  */

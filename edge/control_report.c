@@ -113,9 +113,9 @@ static uint32_t take_busy(struct control *control, uint32_t n_open)
 	for (size_t i = 0; i < control->n_workers; i++)
 		sample.cpu_ns += worker_cpu_ns(control->workers[i]) /
 				 (int64_t)MIN(control->n_workers, n_processors);
-	uint32_t permille = busy_take(&control->busy, &control->plan->edge->node.capacity, &sample);
-	metric_set(control->metrics, CONTROL_METRIC_BUSY, permille);
-	return permille;
+	control->busy_permille =
+		busy_take(&control->busy, &control->plan->edge->node.capacity, &sample);
+	return control->busy_permille;
 }
 
 json_t *control_busy_json(const struct control *control)

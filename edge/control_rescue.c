@@ -160,10 +160,10 @@ static json_t *targets_json(const struct chart *chart, const struct rescue_row *
 
 json_t *control_rescue_json(const struct control *control)
 {
-	static const char *const counts[][2] = {
-		{ "no_origin", "meridian_edge_rescued_no_origin_total" },
-		{ "drained", "meridian_edge_rescued_drained_total" },
-		{ "excess", "meridian_edge_rescued_excess_total" },
+	static const char *const counts[][3] = {
+		{ "no_origin", "meridian_edge_rescued_total", "cause=\"no-origin\"" },
+		{ "drained", "meridian_edge_rescued_total", "cause=\"drained\"" },
+		{ "excess", "meridian_edge_rescued_total", "cause=\"excess\"" },
 		{ "missed", "meridian_edge_rescue_missed_total" },
 		{ "taken", "meridian_edge_rescue_taken_total" },
 		{ "declined", "meridian_edge_rescue_declined_total" },
@@ -176,7 +176,7 @@ json_t *control_rescue_json(const struct control *control)
 	json_t *services = json_array(), *requests = json_object();
 	for (size_t i = 0; i < ARRAY_LEN(counts); i++)
 		json_object_set_new(requests, counts[i][0],
-				    json_integer(metric_read(counts[i][1], NULL)));
+				    json_integer(metric_read(counts[i][1], counts[i][2])));
 	for (size_t i = 0; chart && i < plan->edge->n_services; i++) {
 		const struct service_conf *service = &plan->edge->services[i];
 		const struct rescue_row *row = chart_row(chart, service->name);

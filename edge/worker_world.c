@@ -7,6 +7,7 @@
 
 #include "core/error.h"
 #include "core/obj.h"
+#include "edge/report/edge_metrics.h"
 #include "edge/rescue/havens.h"
 
 #define WORLD_KIND OBJ_KIND('w', 'r', 'l', 'd')
@@ -29,6 +30,9 @@ static void world_free(struct exchange_world *base)
 		origin_set_free(base->pools[i].origins);
 	}
 	free(base->pools);
+	for (size_t i = 0; i < base->n_service_metrics; i++)
+		metric_block_free(base->service_metrics[i]);
+	free(base->service_metrics);
 	havens_free(base->havens);
 	regex_scratch_free(base->scratch);
 	access_logs_free(base->logs);
@@ -104,6 +108,20 @@ static int havens_make(const struct exchange_env *env, const struct edge_plan *p
 	return err_pass(havens_new(&setup, &world->havens));
 }
 
+static int service_metrics_make(const struct edge_conf *edge, struct exchange_world *world)
+{
+	size_t n = MIN(edge->n_services, (size_t)EDGE_METRICS_MAX_SERVICES);
+	int r = 0;
+
+	world->service_metrics = calloc(n + 1, sizeof(struct metric_block *));
+	if (!world->service_metrics)
+		return err_new(-ENOMEM);
+	world->n_service_metrics = n;
+	for (size_t i = 0; r == 0 && i < n; i++)
+		r = edge_metrics_new_for(edge->services[i].name, &world->service_metrics[i]);
+	return err_pass(r);
+}
+
 int worker_world_new(const struct exchange_env *env, struct edge_plan *plan,
 		     struct exchange_world **ret_world)
 {
@@ -134,6 +152,8 @@ int worker_world_new(const struct exchange_env *env, struct edge_plan *plan,
 		world->world.n_pools = i + 1;
 		r = pool_make(env, plan, i, &rng, &world->world.pools[i]);
 	}
+	if (r == 0)
+		r = service_metrics_make(edge, &world->world);
 	if (r == 0 && plan->rescue.budget)
 		r = havens_make(env, plan, &world->world);
 	if (r == 0)

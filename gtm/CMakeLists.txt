@@ -4,6 +4,7 @@ target_sources(gtm-lib PRIVATE
 	arrival.c
 	control.c
 	control_book.c
+	control_gauges.c
 	control_logbook.c
 	control_probes.c
 	control_reload.c

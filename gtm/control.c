@@ -258,6 +258,7 @@ static int make(struct control *control)
 	if (r == 0)
 		r = process_new(control->loop, &handlers, &control->process);
 	process_raise_fd_limit();
+	control_gauges_start(control);
 	if (r == 0)
 		r = gtm_plan_begin(control->plan);
 	if (r == 0)
@@ -345,6 +346,7 @@ void control_free(struct control *control)
 		sock_heir_give_up(control->heir, control->socks);
 	sock_registry_free(control->socks);
 	process_free(control->process);
+	metric_source_remove(&control->gauges);
 	metric_block_free(control->metrics);
 	loop_undefer(control->loop, &control->steer_task);
 	loop_timer_stop(&control->steer_timer);

@@ -42,6 +42,7 @@ struct control {
 	enum process_exit exit;
 	struct mailbox mailbox;
 	struct metric_block *metrics;
+	struct metric_source gauges; /* control_gauges.c */
 	struct process *process;
 	struct sock_registry *socks;
 	struct sock_heir *heir;
@@ -100,6 +101,10 @@ int control_renew_pilot(struct control *control);
 void control_on_view(struct view *view, void *arg);
 void control_on_digest(const char *region, const struct member_id *from,
 		       const struct digest_row *rows, size_t n, void *arg);
+
+/* ---- control_gauges.c ----------------------------------------------------------------------- */
+
+void control_gauges_start(struct control *control);
 
 /* ---- control_logbook.c ---------------------------------------------------------------------- */
 

@@ -19,6 +19,7 @@ struct refresher {
 	struct loop_timer timer;
 	struct gtm_plan *plan; /* a reference; NULL: none yet */
 	bool is_looking;
+	int64_t *until_s;        /* owned; of each of the plan's zones; NULL: not known yet */
 	int64_t signatures_at_s; /* since 1970; before, keys alone are looked at */
 };
 
@@ -35,6 +36,7 @@ struct look {
 	bool is_first;        /* of this plan */
 	bool with_signatures; /* all of them are read then */
 	struct zone **fresh;  /* owned, with the zones */
+	int64_t *until_s;     /* owned; of each, with_signatures */
 };
 
 int64_t refresh_period_s(uint32_t validity_s)
@@ -105,6 +107,13 @@ static void keep_signatures(const struct look *look, size_t i)
 		ledger_keep(look->plan->gtm->state_folder, zone, &signing->keys.keys);
 }
 
+static int64_t find_end(const struct look *look, size_t i)
+{
+	const struct zone *zone = look->fresh[i] ? look->fresh[i] : zone_set_at(look->zones, i);
+
+	return gtm_signing_of(zone) ? zone_signed_until(zone, look->now_s) : INT64_MAX;
+}
+
 static void run_look(struct errand *errand)
 {
 	const struct look *look = CONTAINER_OF(errand, struct look, errand);
@@ -112,6 +121,8 @@ static void run_look(struct errand *errand)
 	for (size_t i = 0; i < zone_set_n_zones(look->zones) && !*look->ending; i++) {
 		refresh_zone(look, i, &look->fresh[i]);
 		keep_signatures(look, i);
+		if (look->with_signatures)
+			look->until_s[i] = find_end(look, i);
 	}
 }
 
@@ -159,6 +170,7 @@ static void free_look(struct look *look)
 	for (size_t i = 0; look->fresh && i < zone_set_n_zones(look->zones); i++)
 		zone_free(look->fresh[i]);
 	free(look->fresh);
+	free(look->until_s);
 	snapshot_unref(zone_set_snapshot(look->zones));
 	gtm_plan_unref(look->plan);
 	free(look);
@@ -171,6 +183,10 @@ static void on_looked(struct mail *mail, bool dropped)
 	if (!dropped) {
 		struct refresher *refresher = look->refresher;
 		refresher->is_looking = false;
+		if (look->with_signatures && look->plan == refresher->plan) {
+			free(refresher->until_s);
+			refresher->until_s = TAKE(look->until_s);
+		}
 		refresher->setup.on_look(look->plan, look->fresh, refresher->setup.arg);
 		memset(look->fresh, 0, zone_set_n_zones(look->zones) * sizeof(struct zone *));
 		look_in(refresher,
@@ -197,7 +213,9 @@ static int begin_look(struct refresher *refresher, int64_t now_s)
 		.is_first = refresher->signatures_at_s == 0,
 	};
 	look->fresh = calloc(zone_set_n_zones(look->zones) + 1, sizeof(struct zone *));
-	int r = look->fresh ? errands_send(refresher->setup.toil, &look->errand) : err_new(-ENOMEM);
+	look->until_s = calloc(zone_set_n_zones(look->zones) + 1, sizeof(*look->until_s));
+	int r = look->fresh && look->until_s ? errands_send(refresher->setup.toil, &look->errand)
+					     : err_new(-ENOMEM);
 	if (r < 0)
 		free_look(look);
 	return err_pass(r);
@@ -224,7 +242,13 @@ void refresher_watch(struct refresher *refresher, struct gtm_plan *plan)
 	gtm_plan_unref(refresher->plan);
 	refresher->plan = gtm_plan_ref(plan);
 	refresher->signatures_at_s = 0;
+	free(TAKE(refresher->until_s));
 	look_in(refresher, 0);
+}
+
+int64_t refresher_signed_until(const struct refresher *refresher, size_t i)
+{
+	return refresher->until_s ? refresher->until_s[i] : INT64_MAX;
 }
 
 int refresher_new(const struct refresher_setup *setup, struct refresher **ret_refresher)
@@ -245,5 +269,6 @@ void refresher_free(struct refresher *refresher)
 		return;
 	loop_timer_stop(&refresher->timer);
 	gtm_plan_unref(refresher->plan);
+	free(refresher->until_s);
 	OBJ_FREE(refresher);
 }

@@ -28,6 +28,9 @@ struct refresher_setup {
 int refresher_new(const struct refresher_setup *setup, struct refresher **ret_refresher);
 /* From now on it looks after the zones of this plan alone: at once, and then again and again. */
 void refresher_watch(struct refresher *refresher, struct gtm_plan *plan);
+/* When the first signature of the plan's i-th zone ends, as it was last seen: to find out takes
+ * long. INT64_MAX: it has none, or was not looked at yet. */
+int64_t refresher_signed_until(const struct refresher *refresher, size_t i);
 /* After the errands' mailbox was closed. NULL is fine. */
 void refresher_free(struct refresher *refresher);
 

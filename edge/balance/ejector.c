@@ -13,7 +13,7 @@
 
 #define EJECTOR_KIND OBJ_KIND('e', 'j', 'c', 't')
 
-enum { LOOK_MS = 200, LABELS_BYTES = 1024 };
+enum { LOOK_MS = 200 };
 
 enum ejector_metric {
 	EJECTOR_METRIC_EJECTIONS,
@@ -298,17 +298,10 @@ static void pools_free(struct ejector *ejector)
 
 static int metrics_make(struct ejector_pool *pool, const struct pool_conf *conf)
 {
-	struct buf labels;
-
 	if (!pool_ejects(conf) && !conf->panic_below_pct)
 		return 0;
-	buf_init(&labels, LABELS_BYTES);
-	metric_label(&labels, "pool", conf->name);
-	const char *text = buf_text(&labels);
-	int r = text ? metric_block_new(metric_defs, EJECTOR_METRIC_N, text, &pool->metrics)
-		     : err_new(-ENOMEM);
-	buf_fini(&labels);
-	return err_pass(r);
+	return err_pass(metric_block_new_for(metric_defs, EJECTOR_METRIC_N, "pool", conf->name,
+					     &pool->metrics));
 }
 
 static int pools_make(struct ejector *ejector, const struct pool_conf *confs, size_t n)

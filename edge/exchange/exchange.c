@@ -396,11 +396,11 @@ static enum exchange_step step_tunnel(struct exchange *x)
 
 static void count(const struct exchange *x, int64_t duration_us)
 {
-	struct metric_block *metrics = x->env->metrics;
+	struct metric_block *metrics = x->env->metrics, *of_service = exchange_service_metrics(x);
 	unsigned status = x->begun ? x->response->status : 0;
 
 	if (status >= 200 && status < 600 && !x->guest)
-		metric_add(metrics, (size_t)EDGE_METRIC_RESPONSES_2XX + status / 100 - 2, 1);
+		metric_add(of_service, (size_t)EDGE_METRIC_RESPONSES_2XX + status / 100 - 2, 1);
 	metric_move(metrics, EDGE_METRIC_REQUESTS_OPEN, -1);
 	metric_add(metrics, EDGE_METRIC_REQUEST_BODY_BYTES, x->request_bytes);
 	metric_add(metrics, EDGE_METRIC_RESPONSE_BODY_BYTES, x->response_bytes);
@@ -408,7 +408,7 @@ static void count(const struct exchange *x, int64_t duration_us)
 	if (status == 101) /* how long it stood says nothing of how fast we are */
 		metric_move(metrics, EDGE_METRIC_TUNNELS_OPEN, -1);
 	else
-		metric_observe_us(metrics, EDGE_METRIC_REQUEST_TIME, (uint64_t)duration_us);
+		metric_observe_us(of_service, EDGE_METRIC_REQUEST_TIME, (uint64_t)duration_us);
 	edge_metrics_ended(metrics, x->reason);
 	if (x->guest) /* it is demand where its client has come */
 		guest_count(x);

@@ -71,6 +71,13 @@ static inline size_t exchange_service_at(const struct exchange *x)
 {
 	return (size_t)(x->service->conf - x->world->service_confs);
 }
+/* Where its response and its time are counted. */
+static inline struct metric_block *exchange_service_metrics(const struct exchange *x)
+{
+	size_t at = x->service ? exchange_service_at(x) : SIZE_MAX;
+
+	return at < x->world->n_service_metrics ? x->world->service_metrics[at] : x->env->metrics;
+}
 /* What routes are chosen by. */
 struct match_request exchange_match_request(const struct exchange *x);
 void exchange_goto(struct exchange *x, enum exchange_state next);

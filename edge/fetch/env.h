@@ -53,9 +53,12 @@ struct exchange_world {
 	struct error_pages *const *error_pages; /* of the edge, then of each service; NULL: none */
 	const struct service_conf *service_confs; /* in that order */
 	_Atomic uint32_t *demand;                 /* likewise: edge/report/demand.h */
-	const struct map_set *maps;               /* NULL: none */
-	struct access_logs *logs;                 /* owned; NULL: none */
-	int64_t total_timeout_ms;                 /* of an exchange; 0: none */
+	struct metric_block **service_metrics;    /* owned; of the first so many: */
+	size_t n_service_metrics;
+	const struct tracer *tracer; /* NULL: requests are not traced */
+	const struct map_set *maps;  /* NULL: none */
+	struct access_logs *logs;    /* owned; NULL: none */
+	int64_t total_timeout_ms;    /* of an exchange; 0: none */
 	int64_t tunnel_idle_ms;
 	int64_t max_lag_us; /* over it requests are turned away; 0: never */
 	struct exchange_pool *pools;

@@ -20,6 +20,11 @@ enum edge_metric {
 
 /* A worker's block. Errors: -ENOMEM. Any thread. */
 int edge_metrics_new(struct metric_block **ret_block);
+/* Its block for one service: responses and their time alone. Likewise. */
+int edge_metrics_new_for(const char *service, struct metric_block **ret_block);
+
+/* Each costs a monitor some 30 series. Further ones are counted with the requests of no service. */
+enum { EDGE_METRICS_MAX_SERVICES = 256 };
 
 /* An exchange, or a connection without one, has ended for this reason. */
 static inline void edge_metrics_ended(struct metric_block *block, enum close_reason reason)

@@ -38,27 +38,14 @@ struct tally {
 	size_t n_zones, n_regions;
 };
 
-static int make_block(const struct metric_def *defs, size_t n, const char *label, const char *value,
-		      struct metric_block **ret_block)
-{
-	struct buf labels;
-
-	buf_init(&labels, 4096);
-	metric_label(&labels, label, value);
-	int r = labels.failed ? err_new(-ENOMEM)
-			      : metric_block_new(defs, n, buf_text(&labels), ret_block);
-	buf_fini(&labels);
-	return err_pass(r);
-}
-
 static int make_types(struct tally *tally)
 {
-	int r = make_block(&type_def, 1, "type", "other", &tally->types[OTHER_TYPES]);
+	int r = metric_block_new_for(&type_def, 1, "type", "other", &tally->types[OTHER_TYPES]);
 
 	memset(tally->type_index, OTHER_TYPES, sizeof(tally->type_index));
 	for (uint8_t i = 0; r == 0 && i < OTHER_TYPES; i++) {
 		tally->type_index[types[i].type] = i;
-		r = make_block(&type_def, 1, "type", types[i].word, &tally->types[i]);
+		r = metric_block_new_for(&type_def, 1, "type", types[i].word, &tally->types[i]);
 	}
 	return err_pass(r);
 }
@@ -74,7 +61,7 @@ static int make_zones(struct tally *tally, const struct zone_set *zones)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < tally->n_zones; i++) {
 		zone_name_to_text(zone_name(zone_set_at(zones, i)), name, sizeof(name));
-		r = make_block(zone_defs, ZONE_N, "zone", name, &tally->zones[i]);
+		r = metric_block_new_for(zone_defs, ZONE_N, "zone", name, &tally->zones[i]);
 	}
 	return err_pass(r);
 }
@@ -88,9 +75,9 @@ static int make_regions(struct tally *tally, const struct steer_conf *steer)
 	if (!tally->regions)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < tally->n_regions; i++)
-		r = make_block(&region_def, 1, "region",
-			       i < steer->n_regions ? steer->regions[i].name : "all",
-			       &tally->regions[i]);
+		r = metric_block_new_for(&region_def, 1, "region",
+					 i < steer->n_regions ? steer->regions[i].name : "all",
+					 &tally->regions[i]);
 	return err_pass(r);
 }
 

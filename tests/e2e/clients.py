@@ -67,8 +67,9 @@ def raw(address: str, data: bytes, timeout_s: float = 10, tls_ca: str | None = N
 
 
 def metric(admin: str, name: str) -> float:
-    """The sum over all labels of one metric, from a program's admin port."""
+    """The sum over all series of one metric, from a program's admin port; `name{a="b"}`: over those with that label."""
     text = curl(f"http://{admin}/metrics").body
-    found = re.findall(rf"^{re.escape(name)}(?:\{{[^}}]*\}})? (\S+)$", text, re.M)
+    family, _, label = name.rstrip("}").partition("{")
+    found = [value for labels, value in re.findall(rf"^{family}(\{{.*\}})? (\S+)$", text, re.M) if label in labels]
     assert found, f"{name} is not among the metrics at {admin}"
     return sum(map(float, found))

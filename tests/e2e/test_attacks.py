@@ -16,14 +16,14 @@ from wait import until
 SECONDS, PLACES, BUFFERS_MIB = 12, 500, 32
 KIB_EACH = 60  # a connection under the address sanitizer, as in test_idle.py
 ATTACKS = {  # kind: how many at a time, and the counter that moves
-    "idle": (1500, "client_crowded"),
-    "rapid reset (CVE-2023-44487)": (2, "client_abuse"),
-    "continuations (CVE-2024-27316)": (2, "client_abuse"),
-    "settings (CVE-2019-9515)": (2, "client_abuse"),
-    "pings (CVE-2019-9512)": (2, "client_abuse"),
-    "endless heads": (2, "client_head_large"),
-    "long lines": (2, "client_uri_long"),
-    "many fields": (2, "client_head_large"),
+    "idle": (1500, "client-crowded"),
+    "rapid reset (CVE-2023-44487)": (2, "client-abuse"),
+    "continuations (CVE-2024-27316)": (2, "client-abuse"),
+    "settings (CVE-2019-9515)": (2, "client-abuse"),
+    "pings (CVE-2019-9512)": (2, "client-abuse"),
+    "endless heads": (2, "client-head-large"),
+    "long lines": (2, "client-uri-long"),
+    "many fields": (2, "client-head-large"),
 }
 
 
@@ -68,11 +68,11 @@ def test_good_clients_are_served_while_others_attack(tmp_path, monkeypatch):
         results = [load.end() for load in loads]
         assert not any(failed for _, failed in results), results
         for kind, (_, reason) in ATTACKS.items():
-            assert edge.metric(f"meridian_edge_ended_{reason}_total") > 0, kind
+            assert edge.metric(f'meridian_edge_ended_total{{reason="{reason}"}}') > 0, kind
         grown_kib = peak_kib(edge.program.pid) - calm_kib
         print(f"{sum(done for done, _ in results)} good requests; {grown_kib} KiB more at the most")
         assert grown_kib < BUFFERS_MIB * 1024 + PLACES * KIB_EACH
-        assert edge.metric("meridian_edge_ended_memory_total") == 0
+        assert edge.metric('meridian_edge_ended_total{reason="memory"}') == 0
     finally:
         for load in loads:
             load.end()

@@ -96,7 +96,7 @@ def test_idle_connections_make_room_and_of_those_who_have_most(tmp_path, visit):
         new = [visit(edge, OTHER) for _ in range(10)]
         assert all(visitor.ask() for visitor in new)
         assert good.ask(), "who has one connection keeps it"
-        assert edge.metric("meridian_edge_ended_client_crowded_total") == 10
+        assert edge.metric('meridian_edge_ended_total{reason="client-crowded"}') == 10
         assert edge.metric("meridian_edge_connections_refused_total") == 0
         assert edge.metric("meridian_edge_connections_open") == 40
         assert sum(visitor.ask() for visitor in idle) == 29
@@ -125,5 +125,5 @@ def test_when_descriptors_run_out_origins_and_the_admin_port_have_some(tmp_path,
         assert visit(edge, OTHER).ask()
         edge.origin.answers["/app"] = b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhere\n"
         assert visit(edge, OTHER).ask(GET.replace(b"/", b"/app", 1)), "there is a descriptor for its origin"
-        assert edge.metric("meridian_edge_ended_client_crowded_total") > 100
+        assert edge.metric('meridian_edge_ended_total{reason="client-crowded"}') > 100
         assert not edge.program.says("listener.cannot-accept")

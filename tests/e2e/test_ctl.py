@@ -60,5 +60,5 @@ def test_metrics_are_prometheus_text(cluster):
         answer = curl(f"http://{cluster.admin(member)}/metrics")
         assert answer.status == 200
         names = [line.split()[2] for line in answer.body.splitlines() if line.startswith("# TYPE ")]
-        assert names and len(names) == len(set(names)) and all(name.startswith("meridian_") for name in names)
+        assert names and len(names) == len(set(names)) and all(name.startswith(("meridian_", "process_")) for name in names)
     assert curl(f"http://{cluster.admin('gtm-1')}/healthz").body.strip() == "ok"

@@ -40,7 +40,7 @@ def test_who_trusts_the_authority_gets_padded_answers(site, pki):
     assert answer.addresses == ["192.0.2.80"] and re.search(r"MSG SIZE +rcvd: 468", answer.text), answer.text
     with pytest.raises(AssertionError):
         _over_tls(site, pki, name="other.example.test")
-    assert site.metric("meridian_gtm_queries_tls_total") == 1
+    assert site.metric('meridian_gtm_queries_total{transport="tls"}') == 1
 
 
 def test_kdig_gets_all_it_asks_for_on_one_connection(site, pki):

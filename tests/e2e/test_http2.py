@@ -39,7 +39,7 @@ class H2Edge(OneEdge):
         return H2(self.at, **words)
 
     def abuse(self) -> float:
-        return self.metric("meridian_edge_ended_client_abuse_total")
+        return self.metric('meridian_edge_ended_total{reason="client-abuse"}')
 
     def rss_kb(self) -> int:
         with open(f"/proc/{self.program.pid}/status", encoding="ascii") as status:
@@ -539,13 +539,13 @@ def test_hundreds_of_shut_windows_do_not_starve_others(tmp_path):
                 clients[-1].ask("/together")
         until(lambda: len(edge.origin.requests("/together")) >= 400, "all have been asked for")
         go_on.set()
-        until(lambda: edge.metric("meridian_edge_ended_client_write_timeout_total") > 0, "who blocks others is let go")
+        until(lambda: edge.metric('meridian_edge_ended_total{reason="client-write-timeout"}') > 0, "who blocks others is let go")
         until(lambda: curl(f"{edge.url}/large", "-H", f"Host: {WWW}", "-o", "/dev/null").status == 200, "others get on")
         assert edge.h2(timeout_s=60).get("/large").status == 200
         for client in clients:
             client.sock.settimeout(60)
             client.ping()
-        assert edge.metric("meridian_edge_ended_memory_total") == 0
+        assert edge.metric('meridian_edge_ended_total{reason="memory"}') == 0
     finally:
         go_on.set()
         for client in clients:
@@ -560,12 +560,12 @@ def test_a_connection_window_that_stays_shut_ends_the_connection(strict):
 
 
 def test_a_client_that_reads_nothing_is_let_go(strict):
-    before = strict.metric("meridian_edge_ended_client_write_timeout_total")
+    before = strict.metric('meridian_edge_ended_total{reason="client-write-timeout"}')
     with strict.h2(window=1 << 30, receive_buffer=4096) as client:
         client.say(window_update(0, 1 << 30))
         for _ in range(50):
             client.ask("/large")
-        until(lambda: strict.metric("meridian_edge_ended_client_write_timeout_total") > before, "it is let go")
+        until(lambda: strict.metric('meridian_edge_ended_total{reason="client-write-timeout"}') > before, "it is let go")
 
 
 def test_a_body_that_does_not_come_gets_408(strict):

@@ -3,6 +3,7 @@
 import json
 import shutil
 import signal
+import time
 
 import pytest
 
@@ -205,9 +206,9 @@ def test_a_certificate_that_ends_soon_is_told(empty_cluster):
              "edge", "--out", cluster.folder / "eu-west-1/identity", "--days", "7")
     cluster.start()
     until(lambda: cluster.edges["eu-west-1"].says("cluster.certificate_ends"), "the log says so")
-    left_s = cluster.metric("eu-west-1", "meridian_cluster_certificate_left_seconds")
+    left_s = cluster.metric("eu-west-1", "meridian_cluster_certificate_expiry_timestamp_seconds") - time.time()
     assert 6 * 86400 < left_s <= 7 * 86400
-    until(lambda: cluster.metric("eu-west-2", "meridian_cluster_certificate_left_seconds") > 365 * 86400, "a long one")
+    until(lambda: cluster.metric("eu-west-2", "meridian_cluster_certificate_expiry_timestamp_seconds") - time.time() > 365 * 86400, "a long one")
     assert not cluster.edges["eu-west-2"].says("cluster.certificate_ends")
 
 

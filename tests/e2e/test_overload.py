@@ -43,7 +43,7 @@ def test_low_priority_is_turned_away_and_high_is_served(edge):
     finally:
         done, failed = load.end()
     assert done > 10 and not failed
-    assert edge.metric("meridian_edge_ended_overloaded_total") >= answers["5xx"]
+    assert edge.metric('meridian_edge_ended_total{reason="overloaded"}') >= answers["5xx"]
     until(lambda: curl(edge.url, "-H", f"Host: {WWW}").status == 200, "all are let in again")
 
 

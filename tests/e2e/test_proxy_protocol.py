@@ -150,7 +150,7 @@ def test_from_others_no_header_is_read(edge):
 
 @pytest.mark.parametrize("begin", [b"", b"PROXY TCP4 1.1", b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c"])
 def test_a_header_that_does_not_end_is_not_waited_for_for_ever(edge, begin):
-    counter = "meridian_edge_ended_client_proxy_total"
+    counter = 'meridian_edge_ended_total{reason="client-proxy"}'
     before = edge.metric(counter)
     with contextlib.closing(socket.create_connection(reach(edge.plain), timeout=20)) as sock:
         sock.sendall(begin)

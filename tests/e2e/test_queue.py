@@ -107,10 +107,10 @@ def test_many_share_one_seat_and_all_are_served(site):
 
 @pytest.mark.parametrize("full", ["hasty"], indirect=True)
 def test_who_waits_too_long_gets_503_with_a_reason(site, full, way):
-    before = site.metric("meridian_edge_ended_queue_timeout_total")
+    before = site.metric('meridian_edge_ended_total{reason="queue-timeout"}')
     assert site.get("/hasty/late", *way).status == 503
     assert "queue-timeout" in site.log_line("/hasty/late")
-    assert site.metric("meridian_edge_ended_queue_timeout_total") == before + 1
+    assert site.metric('meridian_edge_ended_total{reason="queue-timeout"}') == before + 1
     assert site.metric("meridian_edge_queue_duration_seconds_count") > 0
     assert site.asked("/hasty/late") == 0
 

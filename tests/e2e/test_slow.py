@@ -21,9 +21,9 @@ CONNECTIONS, SECONDS = 200, 15
 BIG = b"x" * 2_000_000
 
 ATTACKS = {  # its options, and the counters of ours that must have moved
-    "slow heads": (["-H", "-i", "2", "-x", "24"], ["client_head_timeout"]),
-    "slow bodies": (["-B", "-i", "5", "-s", "8192", "-x", "10", "-t", "POST"], ["client_body_timeout"]),
-    "slow readers": (["-X", "-w", "512", "-y", "1024", "-n", "5", "-z", "32", "-k", "3"], ["client_write_timeout"]),
+    "slow heads": (["-H", "-i", "2", "-x", "24"], ["client-head-timeout"]),
+    "slow bodies": (["-B", "-i", "5", "-s", "8192", "-x", "10", "-t", "POST"], ["client-body-timeout"]),
+    "slow readers": (["-X", "-w", "512", "-y", "1024", "-n", "5", "-z", "32", "-k", "3"], ["client-write-timeout"]),
 }
 
 
@@ -83,7 +83,7 @@ def test_slow_clients_do_not_stop_others(edge, attack, tls):
     options, reasons = ATTACKS[attack]
     at = edge.cluster.https("eu-west-1") if tls else edge.at
     url = f"{'https' if tls else 'http'}://{at}/big"
-    before = {reason: edge.metric(f"meridian_edge_ended_{reason}_total") for reason in reasons}
+    before = {reason: edge.metric(f'meridian_edge_ended_total{{reason="{reason}"}}') for reason in reasons}
     good = GoodClient(at, tls_context(edge.cluster.authority.ca) if tls else None)
     good.start()
     try:
@@ -100,7 +100,7 @@ def test_slow_clients_do_not_stop_others(edge, attack, tls):
     print(f"{attack}, {'TLS' if tls else 'plain'}: {len(times)} good pairs of requests, "
           f"p50 {times[len(times) // 2]:.1f} ms, p99 {times[int(len(times) * 0.99)]:.1f} ms, worst {times[-1]:.1f} ms")
     for reason in reasons:
-        assert edge.metric(f"meridian_edge_ended_{reason}_total") > before[reason], f"{reason} is counted"
+        assert edge.metric(f'meridian_edge_ended_total{{reason="{reason}"}}') > before[reason], f"{reason} is counted"
     until(lambda: edge.metric("meridian_edge_connections_open") == 0, "they are all gone")
     until(lambda: edge.metric("meridian_edge_requests_open") == 0, "nothing is left under way")
 
@@ -130,5 +130,5 @@ def test_readers_of_nothing_do_not_keep_the_buffers(small):
         answer = curl(small.url + "/big", "-H", f"Host: {WWW}", "-o", "/dev/null", "-w", "%{size_download}\n%{http_code}")
         assert (answer.status, answer.body) == (200, str(3 * len(BIG)))
         assert curl(small.url + "/small", "-H", f"Host: {WWW}").body == "loaded"
-        until(lambda: small.metric("meridian_edge_ended_client_write_timeout_total") > 0, "who takes nothing goes")
-        assert small.metric("meridian_edge_ended_memory_total") == 0
+        until(lambda: small.metric('meridian_edge_ended_total{reason="client-write-timeout"}') > 0, "who takes nothing goes")
+        assert small.metric('meridian_edge_ended_total{reason="memory"}') == 0

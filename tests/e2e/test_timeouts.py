@@ -55,7 +55,7 @@ def reason(edge, path: str) -> str:
 
 
 def counter(word: str) -> str:
-    return f"meridian_edge_ended_{word.replace('-', '_')}_total"
+    return f'meridian_edge_ended_total{{reason="{word}"}}'
 
 
 @contextlib.contextmanager

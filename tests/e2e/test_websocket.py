@@ -232,7 +232,7 @@ def test_a_tunnel_that_idles_is_closed(edge):
         client.until(b"\r\n\r\n")
         with pytest.raises((EOFError, ConnectionResetError)):
             client.exactly(1)
-    until(lambda: edge.metric("meridian_edge_ended_tunnel_idle_total") >= 1, "the reason is counted")
+    until(lambda: edge.metric('meridian_edge_ended_total{reason="tunnel-idle"}') >= 1, "the reason is counted")
 
 
 def test_a_slow_reader_holds_the_other_side_back(edge):

@@ -14,7 +14,6 @@
 enum {
 	STAGING_BYTES = 1024 * 1024,
 	DROPS_MAX = 64 * 1024,
-	LABELS_BYTES = 1024,
 	OP_CHARGE_BYTES = 1024, /* of a queued operation, beside its bytes: bounds their number */
 };
 
@@ -80,15 +79,8 @@ static int conf_complete(const struct disk_conf *from, struct disk_conf *to)
 
 static int metrics_make(struct disk *disk)
 {
-	struct buf labels;
-
-	buf_init(&labels, LABELS_BYTES);
-	metric_label(&labels, "store", disk->conf.name);
-	const char *text = buf_text(&labels);
-	int r = text ? metric_block_new(metric_defs, DISK_METRIC_N, text, &disk->metrics)
-		     : err_new(-ENOMEM);
-	buf_fini(&labels);
-	return err_pass(r);
+	return err_pass(metric_block_new_for(metric_defs, DISK_METRIC_N, "store", disk->conf.name,
+					     &disk->metrics));
 }
 
 static void locks_init(struct disk *disk)

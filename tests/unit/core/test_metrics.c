@@ -135,7 +135,7 @@ static void histogram_counts_up_to_each_bound(void **state)
 		metric_observe_us(block, DURATION, seen_us[i]);
 	const char *text = render(&buf);
 	assert_non_null(strstr(text, "# TYPE test_duration_seconds histogram\n"
-				     "test_duration_seconds_bucket{le=\"0.00005\"} 2\n"
+				     "test_duration_seconds_bucket{le=\"5e-05\"} 2\n"
 				     "test_duration_seconds_bucket{le=\"0.0001\"} 3\n"));
 	assert_non_null(strstr(text, "{le=\"0.001\"} 3\n"
 				     "test_duration_seconds_bucket{le=\"0.002\"} 4\n"));
@@ -156,7 +156,7 @@ static void labelled_histogram_puts_the_bound_behind_the_labels(void **state)
 	(void)state;
 	const char *text = render(&buf);
 	assert_non_null(strstr(text, "test_duration_seconds_bucket{pool=\"a\",le=\"0.05\"} 0\n"));
-	assert_non_null(strstr(text, "test_duration_seconds_sum{pool=\"a\"} 0.000000\n"));
+	assert_non_null(strstr(text, "test_duration_seconds_sum{pool=\"a\"} 0\n"));
 	buf_fini(&buf);
 	metric_block_free(block);
 }
@@ -226,6 +226,70 @@ static void labels_are_escaped(void **state)
 	buf_fini(&labels);
 }
 
+static void family_is_read_whole_or_by_any_of_its_labels(void **state)
+{
+	static const struct metric_def family[] = {
+		{ "test_total{class=\"a\"}", METRIC_COUNTER, "h" },
+		{ "test_total{class=\"b\"}", METRIC_COUNTER, "h" },
+	};
+	struct metric_block *block;
+	CLEANUP(buf_fini) struct buf buf = { 0 };
+
+	(void)state;
+	assert_int_equal(metric_block_new_for(family, 2, "pool", "x,y", &block), 0);
+	metric_add(block, 0, 1);
+	metric_add(block, 1, 2);
+	assert_int_equal(metric_read("test_total", "pool=\"x,y\""), 3);
+	assert_int_equal(metric_read("test_total", "class=\"b\""), 2);
+	assert_int_equal(metric_read("test_total", "pool=\"x,y\",class=\"a\""), 1);
+	assert_int_equal(metric_read("test_total", "pool=\"x\",class=\"a\""), 0);
+	assert_string_equal(render(&buf), "# HELP test_total h\n# TYPE test_total counter\n"
+					  "test_total{pool=\"x,y\",class=\"a\"} 1\n"
+					  "test_total{pool=\"x,y\",class=\"b\"} 2\n");
+	metric_block_free(block);
+}
+
+static void say_a_quarter(struct metric_sheet *sheet, void *arg)
+{
+	(void)arg;
+	metric_say(sheet, &defs[IN_FLIGHT], METRIC_LABELS("a", "1", "b", "2"), 0.25);
+}
+
+static void gauges_go_with_their_block_or_source(void **state)
+{
+	struct metric_source source = { .fn = say_a_quarter };
+	CLEANUP(buf_fini) struct buf before = { 0 }, after = { 0 };
+
+	(void)state;
+	metric_block_free(block_of(NULL));
+	metric_source_add(&source);
+	assert_non_null(strstr(render(&before), "test_in_flight{a=\"1\",b=\"2\"} 0.25\n"));
+	metric_source_remove(&source);
+	metric_source_remove(&source);
+	assert_null(strstr(render(&after), "test_in_flight"));
+}
+
+static void exemplar_stands_at_its_bucket_in_open_metrics_alone(void **state)
+{
+	struct metric_block *block = block_of(NULL);
+	struct metric_series series = metric_series_of(block, DURATION);
+	CLEANUP(buf_fini) struct buf buf = { 0 };
+
+	(void)state;
+	metric_observe_us(block, DURATION, 1500);
+	metric_block_free(block);
+	metric_exemplify(series, &(struct metric_exemplar){ { 0xab }, 1500, 7250000 });
+	assert_null(strstr(render(&buf), "trace_id"));
+	buf_empty(&buf);
+	metrics_render_open(&buf);
+	assert_non_null(strstr(buf_text(&buf),
+			       "{le=\"0.002\"} 1 # {trace_id=\"ab000000000000000000000000000000\"} "
+			       "0.001500 7.250\n"));
+	assert_true(span_ends(
+		buf_span(&buf),
+		SPAN_LIT("# TYPE test_requests counter\ntest_requests_total 0\n# EOF\n")));
+}
+
 #define METRIC_TEST(test) cmocka_unit_test_teardown(test, reset)
 
 int main(void)
@@ -239,6 +303,9 @@ int main(void)
 		METRIC_TEST(text_that_does_not_fit_is_said_to_fail),
 		METRIC_TEST(threads_count_while_others_read),
 		METRIC_TEST(labels_are_escaped),
+		METRIC_TEST(family_is_read_whole_or_by_any_of_its_labels),
+		METRIC_TEST(gauges_go_with_their_block_or_source),
+		METRIC_TEST(exemplar_stands_at_its_bucket_in_open_metrics_alone),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

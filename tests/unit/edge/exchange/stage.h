@@ -493,10 +493,10 @@ static inline void stage_sent(struct stage *stage)
 
 static inline int64_t stage_ended(const char *reason)
 {
-	char name[96];
+	char label[96];
 
-	snprintf(name, sizeof(name), "meridian_edge_ended_%s_total", reason);
-	return metric_read(name, NULL);
+	snprintf(label, sizeof(label), "reason=\"%s\"", reason);
+	return metric_read("meridian_edge_ended_total", label);
 }
 
 static inline void stage_close(struct stage *stage)

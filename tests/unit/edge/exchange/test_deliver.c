@@ -141,7 +141,7 @@ static void response_that_breaks_off_is_aborted(void **state)
 	stage_fail(&stage, REASON_ORIGIN_CLOSED, false);
 	assert_int_equal(stage.client.n_aborts, 1);
 	assert_int_equal(stage.client.abort_reason, REASON_ORIGIN_CLOSED);
-	assert_int_equal(stage_ended("origin_closed"), 1);
+	assert_int_equal(stage_ended("origin-closed"), 1);
 	stage_close(&stage);
 }
 

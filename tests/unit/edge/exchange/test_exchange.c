@@ -25,10 +25,10 @@ static void request_that_nobody_serves_is_refused(void **state)
 		enum http_method method;
 		unsigned status;
 	} rows[] = {
-		{ "other.example", "/app", "no_service", HTTP_METHOD_GET, 421 },
-		{ "", "/app", "no_service", HTTP_METHOD_GET, 421 },
-		{ "www.example", "/nowhere", "no_route", HTTP_METHOD_GET, 404 },
-		{ "www.example", "/app", "method_refused", HTTP_METHOD_CONNECT, 405 },
+		{ "other.example", "/app", "no-service", HTTP_METHOD_GET, 421 },
+		{ "", "/app", "no-service", HTTP_METHOD_GET, 421 },
+		{ "www.example", "/nowhere", "no-route", HTTP_METHOD_GET, 404 },
+		{ "www.example", "/app", "method-refused", HTTP_METHOD_CONNECT, 405 },
 	};
 
 	(void)state;
@@ -97,7 +97,7 @@ static void request_goes_to_an_origin_and_back(void **state)
 	stage_done(&stage);
 	stage_sent(&stage);
 	assert_int_equal(stage_ended("done"), 1);
-	assert_int_equal(metric_read("meridian_edge_responses_2xx_total", NULL), 1);
+	assert_int_equal(metric_read("meridian_edge_responses_total", "class=\"2xx\""), 1);
 	assert_int_equal(metric_read("meridian_edge_requests_open", NULL), 0);
 	assert_int_equal(metric_read("meridian_edge_origin_connections_kept", NULL), 1);
 	stage_close(&stage);
@@ -115,7 +115,7 @@ static void client_that_goes_takes_its_fetch_along(void **state)
 	EDGE_LOOP_UNTIL(stage.loop, stage.origin.n_begun == 1);
 	stage.events->on_gone(TAKE(stage.exchange), REASON_CLIENT_GONE); /* waiting for the head */
 	assert_int_equal(stage.origin.n_cancelled, 1);
-	assert_int_equal(stage_ended("client_gone"), 2);
+	assert_int_equal(stage_ended("client-gone"), 2);
 	stage_close(&stage);
 }
 
@@ -224,7 +224,7 @@ static void head_with_a_fault_is_answered_and_counted(void **state)
 	assert_int_equal(stage.client.status, 414);
 	stage_sent(&stage);
 	assert_int_equal(stage.origin.n_begun, 0);
-	assert_int_equal(stage_ended("client_uri_long"), 1);
+	assert_int_equal(stage_ended("client-uri-long"), 1);
 	assert_int_equal(metric_read("meridian_edge_requests_total", NULL), 1);
 	stage_close(&stage);
 }
@@ -247,7 +247,7 @@ static void fault_in_a_body_is_answered_unless_an_answer_is_on_its_way(void **st
 		EDGE_LOOP_UNTIL(stage.loop, stage.client.ended);
 		assert_int_equal(stage.client.status, 408);
 		stage_sent(&stage);
-		assert_int_equal(stage_ended("client_body_timeout"), 1);
+		assert_int_equal(stage_ended("client-body-timeout"), 1);
 		stage_close(&stage);
 	}
 }
@@ -282,7 +282,7 @@ static void body_over_the_limit_of_its_route_gets_413(void **state)
 	assert_int_equal(stage.origin.body_len, 5);
 	assert_false(stage.origin.ended);
 	stage_sent(&stage);
-	assert_int_equal(stage_ended("client_body_large"), 2);
+	assert_int_equal(stage_ended("client-body-large"), 2);
 	stage_close(&stage);
 }
 
@@ -397,7 +397,7 @@ static void refusal_to_grpc_is_trailers_alone(void **state)
 	assert_int_equal(stage.client.body_len, 0);
 	assert_false(stage.client.head->has_length);
 	stage_sent(&stage);
-	assert_int_equal(stage_ended("no_service"), 1);
+	assert_int_equal(stage_ended("no-service"), 1);
 	stage_close(&stage);
 }
 
@@ -412,7 +412,7 @@ static void exchange_that_takes_too_long_gets_504(void **state)
 	EDGE_LOOP_UNTIL(stage.loop, stage.client.ended);
 	assert_int_equal(stage.client.status, 504);
 	stage_sent(&stage);
-	assert_int_equal(stage_ended("total_timeout"), 1);
+	assert_int_equal(stage_ended("total-timeout"), 1);
 	stage_close(&stage);
 }
 

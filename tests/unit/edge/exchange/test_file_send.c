@@ -186,7 +186,7 @@ static void change_breaks_it_off(void **state)
 	assert_int_equal(site.stage.client.abort_reason, REASON_FILE_CHANGED);
 	assert_false(site.stage.client.ended);
 	assert_true(site.stage.client.body_len < LARGE_BYTES);
-	assert_int_equal(stage_ended("file_changed"), 1);
+	assert_int_equal(stage_ended("file-changed"), 1);
 	site_close(&site);
 }
 

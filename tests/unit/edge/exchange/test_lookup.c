@@ -206,7 +206,7 @@ static void failure_of_the_origin_is_everybodys(void **state)
 	assert_int_equal(second.client.status, 502);
 	guest_ends(&first);
 	guest_ends(&second);
-	assert_int_equal(stage_ended("origin_closed"), 2);
+	assert_int_equal(stage_ended("origin-closed"), 2);
 	stage_end(&stage);
 }
 

@@ -76,7 +76,7 @@ static void nobody_left_gives_the_last_failure(void **state)
 	EDGE_LOOP_UNTIL(stage.loop, stage.client.ended);
 	assert_int_equal(stage.client.status, 502);
 	stage_sent(&stage);
-	assert_int_equal(stage_ended("origin_connect"), 1);
+	assert_int_equal(stage_ended("origin-connect"), 1);
 	assert_int_equal(metric_read("meridian_edge_origin_connect_failures_total", NULL), 2);
 	stage_close(&stage);
 }
@@ -93,7 +93,7 @@ static void nobody_up_gives_503(void **state)
 	EDGE_LOOP_UNTIL(stage.loop, stage.client.ended);
 	assert_int_equal(stage.client.status, 503);
 	stage_sent(&stage);
-	assert_int_equal(stage_ended("no_origin"), 1);
+	assert_int_equal(stage_ended("no-origin"), 1);
 	stage_close(&stage);
 }
 

@@ -231,8 +231,8 @@ static int play_teardown(void **state)
 
 static inline int64_t play_ended(const char *reason)
 {
-	char name[96];
+	char label[96];
 
-	snprintf(name, sizeof(name), "meridian_edge_ended_%s_total", reason);
-	return metric_read(name, NULL);
+	snprintf(label, sizeof(label), "reason=\"%s\"", reason);
+	return metric_read("meridian_edge_ended_total", label);
 }

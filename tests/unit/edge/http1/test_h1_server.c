@@ -102,7 +102,7 @@ static void malformed_head_gets_400_and_a_close(void **state)
 	assert_true(wire_has(&play->wire, "\r\nConnection: close\r\n"));
 	assert_int_equal(play->n_begun, 0);
 	EDGE_LOOP_UNTIL(play->wire.loop, play->n_closed == 1);
-	assert_int_equal(play_ended("client_malformed"), 1);
+	assert_int_equal(play_ended("client-malformed"), 1);
 }
 
 static void refused_heads_get_the_status_of_their_reason(void **state)
@@ -514,13 +514,13 @@ static void deadlines_have_their_reasons(void **state)
 	play_open(play);
 	WIRE_EXPECT_END(&play->wire);
 	assert_int_equal(play->wire.n_got, 0);
-	assert_int_equal(play_ended("client_head_timeout"), 1);
+	assert_int_equal(play_ended("client-head-timeout"), 1);
 
 	play_open(play);
 	wire_say(&play->wire, "GET / HT");
 	WIRE_EXPECT(&play->wire, "HTTP/1.1 408 ");
 	WIRE_EXPECT_END(&play->wire);
-	assert_int_equal(play_ended("client_head_timeout"), 2);
+	assert_int_equal(play_ended("client-head-timeout"), 2);
 
 	play_open(play);
 	play->wants_at_once = true;
@@ -533,7 +533,7 @@ static void deadlines_have_their_reasons(void **state)
 	wire_say(&play->wire, GET);
 	WIRE_EXPECT_END(&play->wire);
 	assert_true(wire_has(&play->wire, "200 OK"));
-	assert_int_equal(play_ended("client_idle"), 1);
+	assert_int_equal(play_ended("client-idle"), 1);
 }
 
 static void waiting_for_the_exchange_has_no_deadline(void **state)
@@ -564,7 +564,7 @@ static void nothing_more_comes_after_the_client_has_gone(void **state)
 	wire_idle(&play->wire);
 	wire_hang_up(&play->wire);
 	EDGE_LOOP_UNTIL(play->wire.loop, play->n_closed == 2);
-	assert_int_equal(play_ended("client_gone"), 1);
+	assert_int_equal(play_ended("client-gone"), 1);
 }
 
 static void exchange_without_memory_is_a_500(void **state)

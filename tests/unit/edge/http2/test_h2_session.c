@@ -228,14 +228,15 @@ static void end_for_abuse_is_counted(void **state)
 	struct h2_limits limits = h2_limits_usual;
 	limits.controls = (struct h2_budget_conf){ .burst = 10, .per_s = 1 };
 	struct h2_play *play = h2_play_new(&limits);
-	int64_t before = metric_read("meridian_edge_ended_client_abuse_total", NULL);
+	int64_t before = metric_read("meridian_edge_ended_total", "reason=\"client-abuse\"");
 
 	(void)state;
 	h2_play_greet(play);
 	for (int i = 0; i < 20; i++)
 		h2_play_frame(play, H2_PING, 0, 0, SPAN_LIT("12345678"));
 	h2_play_expect(play, "GOAWAY 0 11; ");
-	assert_int_equal(metric_read("meridian_edge_ended_client_abuse_total", NULL), before + 1);
+	assert_int_equal(metric_read("meridian_edge_ended_total", "reason=\"client-abuse\""),
+			 before + 1);
 	h2_play_free(play);
 }
 

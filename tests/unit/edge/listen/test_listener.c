@@ -374,7 +374,7 @@ static void proxy_without_a_header_is_closed(void **state)
 	EXPECT_END(world, gone);
 	assert_int_equal(world->n_begun, 0);
 	assert_int_equal(listener_n_conns(world->listener), 0);
-	assert_int_equal(metric_read("meridian_edge_ended_client_proxy_total", NULL), 3);
+	assert_int_equal(metric_read("meridian_edge_ended_total", "reason=\"client-proxy\""), 3);
 	close(wrong);
 	close(silent);
 	close(gone);

@@ -24,7 +24,7 @@ static void blocks_of_workers_are_summed(void **state)
 	metrics_reset();
 }
 
-static void each_reason_has_a_counter_named_after_its_word(void **state)
+static void each_reason_has_a_counter_labelled_with_its_word(void **state)
 {
 	struct metric_block *block;
 	struct buf text;
@@ -33,12 +33,13 @@ static void each_reason_has_a_counter_named_after_its_word(void **state)
 	assert_int_equal(edge_metrics_new(&block), 0);
 	edge_metrics_ended(block, REASON_ORIGIN_CLOSED);
 	edge_metrics_ended(block, REASON_SHUTDOWN);
-	assert_int_equal(metric_read("meridian_edge_ended_origin_closed_total", NULL), 1);
-	assert_int_equal(metric_read("meridian_edge_ended_shutdown_total", NULL), 1);
-	assert_int_equal(metric_read("meridian_edge_ended_done_total", NULL), 0);
+	assert_int_equal(metric_read("meridian_edge_ended_total", "reason=\"origin-closed\""), 1);
+	assert_int_equal(metric_read("meridian_edge_ended_total", "reason=\"shutdown\""), 1);
+	assert_int_equal(metric_read("meridian_edge_ended_total", "reason=\"done\""), 0);
 	buf_init(&text, 1 << 20);
 	metrics_render(&text);
-	assert_non_null(strstr(buf_text(&text), "meridian_edge_ended_client_tls_total 0\n"));
+	assert_non_null(
+		strstr(buf_text(&text), "meridian_edge_ended_total{reason=\"client-tls\"} 0\n"));
 	buf_fini(&text);
 	metric_block_free(block);
 	metrics_reset();
@@ -48,7 +49,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(blocks_of_workers_are_summed),
-		cmocka_unit_test(each_reason_has_a_counter_named_after_its_word),
+		cmocka_unit_test(each_reason_has_a_counter_labelled_with_its_word),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -116,10 +116,10 @@ static void say(int fd, const char *words)
 
 static int64_t n_ended(const char *word)
 {
-	char name[100];
+	char label[100];
 
-	snprintf(name, sizeof(name), "meridian_edge_ended_%s_total", word);
-	return metric_read(name, NULL);
+	snprintf(label, sizeof(label), "reason=\"%s\"", word);
+	return metric_read("meridian_edge_ended_total", label);
 }
 
 static void either_side_may_finish_first(void **state)
@@ -186,8 +186,8 @@ static void refused_clients_of_tls_are_told(void **state)
 		uint8_t name;
 		const char *alert, *word;
 	} rows[] = {
-		{ 'b', "\x15\x03\x01\0\x02\x02\x70", "no_route" },    /* unrecognized_name */
-		{ '\0', "\x15\x03\x01\0\x02\x02\x32", "client_tls" }, /* decode_error */
+		{ 'b', "\x15\x03\x01\0\x02\x02\x70", "no-route" },    /* unrecognized_name */
+		{ '\0', "\x15\x03\x01\0\x02\x02\x32", "client-tls" }, /* decode_error */
 	};
 
 	(void)state;
@@ -233,7 +233,7 @@ static void another_origin_is_tried_when_one_refuses(void **state)
 	begin(&play);
 	EDGE_LOOP_UNTIL(play.stage.loop, play.n_closed == 1);
 	assert_true(has_ended(play.stage.client_peer));
-	assert_int_equal(n_ended("origin_connect"), 1);
+	assert_int_equal(n_ended("origin-connect"), 1);
 	assert_int_equal(metric_read("meridian_edge_origin_connect_failures_total", NULL), 2);
 	play_close(&play);
 }
@@ -266,7 +266,7 @@ static void silence_ends_it_in_time(void **state)
 	play.conf.idle_timeout_ms = 20;
 	begin_and_accept(&play);
 	EDGE_LOOP_UNTIL(play.stage.loop, play.n_closed == 1);
-	assert_int_equal(n_ended("tunnel_idle"), 1);
+	assert_int_equal(n_ended("tunnel-idle"), 1);
 	assert_true(was_reset(play.origin));
 	play_close(&play);
 }
@@ -281,7 +281,7 @@ static void half_closed_one_has_a_time_of_its_own(void **state)
 	begin_and_accept(&play);
 	assert_int_equal(shutdown(play.stage.client_peer, SHUT_WR), 0);
 	EDGE_LOOP_UNTIL(play.stage.loop, play.n_closed == 1);
-	assert_int_equal(n_ended("tunnel_idle"), 1);
+	assert_int_equal(n_ended("tunnel-idle"), 1);
 	play_close(&play);
 }
 
@@ -296,7 +296,7 @@ static void client_that_takes_nothing_is_given_up(void **state)
 	begin_and_accept(&play);
 	EDGE_LOOP_UNTIL(play.stage.loop, send(play.origin, much, sizeof(much), MSG_NOSIGNAL) < 0 &&
 						 play.n_closed == 1);
-	assert_int_equal(n_ended("client_write_timeout"), 1);
+	assert_int_equal(n_ended("client-write-timeout"), 1);
 	play_close(&play);
 }
 
