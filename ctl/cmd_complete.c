@@ -139,7 +139,7 @@ static void offer_next(struct line *line, const struct grammar *grammar)
 		offer_values(line, next->value);
 		return;
 	}
-	for (size_t i = 0; n_placed && i < grammar->n; i++)
+	for (size_t i = 0; i < grammar->n; i++)
 		offer(line, grammar->parts[i].option);
 }
 

@@ -16,7 +16,6 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cluster import WWW, Cluster
 from member_peer import Peer, field, fields
 from ports import free_port
-from program import run_tool
 from wait import until
 
 EU, US, AP = "eu-west-1", "us-east-1", "ap-southeast-1"

@@ -10,7 +10,6 @@ import pytest
 from clients import curl
 from cluster import CLIENTS, WWW, Cluster
 from origin import plain
-from program import run_tool
 from wait import until
 
 SIZES = {"eu-west": 7, "us-east": 6, "ap-southeast": 1}

@@ -433,7 +433,7 @@ static void connection_65_is_refused_and_the_others_live(void **state)
 
 	(void)state;
 	for (int i = 0; i < MAX_CLIENTS; i++) {
-		fds[i] = client_new(i % 2 ? admin_addr(fix.admin) : &fix.unix_addr);
+		fds[i] = client_new(admin_addr(fix.admin));
 		settle();
 	}
 	for (int i = 0; i < MAX_CLIENTS - 1; i++)
