@@ -31,7 +31,7 @@ static void on_asked(struct metric_sheet *sheet, void *arg)
 	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
 	metric_say(sheet, &defs[BUSY], NULL, control->busy_permille / 1000.0);
-	metric_say(sheet, &defs[DRAINING], NULL, control->draining);
+	metric_say(sheet, &defs[DRAINING], NULL, control_is_draining(control));
 	metric_say(sheet, &defs[MAX_CONNECTIONS], NULL, control->plan->edge->limits.connections);
 	for (size_t i = 0; i < control->origins->n_pools; i++)
 		say_pool(sheet, &control->origins->pools[i]);
