@@ -5,6 +5,7 @@ target_sources(cluster PRIVATE
 	cluster_conf.c
 	cluster_metrics.c
 	drive.c
+	drive_cut.c
 	drive_keys.c
 	keyring_page.c
 	drive_events.c
@@ -22,6 +23,8 @@ target_sources(cluster PRIVATE
 	view_json.c
 	admin/calls.c
 	admin/calls_serve.c
+	drill/fault.c
+	drill/fault_point.c
 	events/event.c
 	events/event_log.c
 	events/events.c

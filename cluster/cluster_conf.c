@@ -93,6 +93,16 @@ const struct conf_section cluster_section = {
 	.name = "cluster", .struct_size = sizeof(struct cluster_conf), .keys = cluster_keys,
 	.help = "The gossip cluster that all edges and GTMs are members of.",
 };
+
+static const struct conf_key drills_keys[] = {
+	CONF_BOOL(struct drills_conf, allow, "false", "GTMs may have this member play a fault; a GTM may conduct drills"),
+	CONF_BOOL(struct drills_conf, supervised, "false", "something starts this program again when it dies, so a drill may really kill it"),
+	CONF_END
+};
+const struct conf_section drills_section = {
+	.name = "drills", .struct_size = sizeof(struct drills_conf), .keys = drills_keys,
+	.help = "Failover drills. A reload that forbids them ends a fault at once.",
+};
 /* clang-format on */
 
 void node_section_check(struct conf *conf, const struct node_conf *node)

@@ -11,6 +11,11 @@
 extern const struct conf_section node_section;    /* struct node_conf */
 extern const struct conf_section cluster_section; /* struct cluster_conf */
 
+struct drills_conf {
+	bool allow, supervised;
+};
+extern const struct conf_section drills_section;
+
 /* What a table cannot say: names of members and regions, addresses that others cannot reach. Adds
  * to conf's errors. */
 void node_section_check(struct conf *conf, const struct node_conf *node);

@@ -8,6 +8,7 @@
 
 #include "cluster/cluster.h"
 #include "cluster/cluster_metrics.h"
+#include "cluster/cut.h"
 #include "cluster/events/events.h"
 #include "cluster/groups/groups.h"
 #include "cluster/journal.h"
@@ -132,6 +133,7 @@ struct cluster {
 	} rejections[N_REJECTS];
 	bool has_met; /* a session with anybody */
 	bool leaving;
+	struct cluster_cut cut;
 };
 
 /* Opens transports and the core, sets timers: after this the loop may run. -ENOMEM, -EIO, -EINVAL.
@@ -152,6 +154,14 @@ struct cluster *drive_enter(void *arg);
 /* The first `len` of cluster->bytes; 0: they did not fit. `to` NULL: whoever is there. */
 void drive_send(struct cluster *cluster, const struct member_id *to, const struct addr *addr,
 		enum swim_transport via, size_t len);
+/* The same, whatever a drill has cut. */
+void drive_send_anyway(struct cluster *cluster, const struct member_id *to, const struct addr *addr,
+		       enum swim_transport via, size_t len);
+
+/* --- drive_cut.c ---------------------------------------------------------------------------- */
+
+/* Whom we do not know, or NULL, may be anywhere, and is. */
+bool drive_is_beyond_cut(const struct cluster *cluster, const struct member_id *id);
 
 /* --- drive_keys.c --------------------------------------------------------------------------- */
 

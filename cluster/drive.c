@@ -54,8 +54,8 @@ struct cluster *drive_enter(void *arg)
 
 /* --- what the core says --------------------------------------------------------------------- */
 
-void drive_send(struct cluster *cluster, const struct member_id *to, const struct addr *addr,
-		enum swim_transport via, size_t len)
+void drive_send_anyway(struct cluster *cluster, const struct member_id *to, const struct addr *addr,
+		       enum swim_transport via, size_t len)
 {
 	struct span plain = span_of(cluster->bytes, len);
 	int r = len == 0          ? err_new(-EMSGSIZE)
@@ -67,6 +67,13 @@ void drive_send(struct cluster *cluster, const struct member_id *to, const struc
 		count(cluster, CLUSTER_METRIC_SEND_FAILURES, 1);
 	else
 		count(cluster, CLUSTER_METRIC_MESSAGES_OUT, 1);
+}
+
+void drive_send(struct cluster *cluster, const struct member_id *to, const struct addr *addr,
+		enum swim_transport via, size_t len)
+{
+	if (!cluster->cut.is_mute || !drive_is_beyond_cut(cluster, to))
+		drive_send_anyway(cluster, to, addr, via, len);
 }
 
 static void send_one(struct cluster *cluster, const struct swim_send *send)
@@ -306,6 +313,10 @@ static bool decode(struct cluster *cluster, struct door *door, const struct memb
 {
 	int r = wire_decode(door, plain, message);
 
+	if (cluster->cut.is_deaf && drive_is_beyond_cut(cluster, from)) {
+		(void)drive_letters_hear(cluster, from, addr, plain);
+		return false;
+	}
 	if (r == WIRE_UNKNOWN && (drive_events_hear(cluster, from, addr, plain) ||
 				  drive_secrets_hear(cluster, from, addr, plain) ||
 				  drive_feed_hear(cluster, from, plain) ||

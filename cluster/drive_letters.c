@@ -40,8 +40,8 @@ static void on_out(struct mail *mail, bool dropped)
 	if (dropped)
 		return;
 	struct cluster *cluster = drive_enter(out->cluster);
-	drive_send(cluster, &out->letter.peer, &out->letter.addr, SWIM_TCP,
-		   letter_encode(out->letter.bytes, cluster->bytes, SWIM_MAX_STREAM_BYTES));
+	drive_send_anyway(cluster, &out->letter.peer, &out->letter.addr, SWIM_TCP,
+			  letter_encode(out->letter.bytes, cluster->bytes, SWIM_MAX_STREAM_BYTES));
 }
 
 int cluster_send_letter(struct cluster *cluster, const struct letter *letter)

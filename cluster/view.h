@@ -61,6 +61,7 @@ enum note {
 	NOTE_GATES,  /* how many of its clients each region is given */
 	NOTE_ORDERS, /* what operators have said */
 	NOTE_WAYS,   /* no GTM's, but a speaker's to his wards: where they take requests */
+	NOTE_DRILLS, /* drills, and the incident flag */
 	N_NOTES,
 };
 enum { NOTE_MAX_BYTES = 32 * 1024 };

@@ -39,6 +39,9 @@ struct admin_caller {
 	/* That member, as its certificate says, if it asks for itself; NULL if for somebody else.
 	 */
 	const char *member, *region;
+	/* Another member that has brought a change, for calling it back; else NULL. Borrowed for
+	 * the page's call. */
+	const struct call_peer *peer;
 };
 
 struct admin_request;

@@ -120,6 +120,7 @@ target_sources(edge-lib PRIVATE
 	control_purge.c
 	control_certs.c
 	control_drains.c
+	control_drill.c
 	control_events.c
 	control_guards.c
 	control_origins.c
@@ -148,6 +149,7 @@ target_sources(edge-lib PRIVATE
 	region_share.c
 	exchange/admission.c
 	exchange/alter.c
+	exchange/brownout.c
 	exchange/carry.c
 	exchange/choice.c
 	exchange/deliver.c

@@ -118,6 +118,7 @@ static void on_stop(void *arg, bool at_once)
 	process_notify("STOPPING=1");
 	phase_goto(control, CONTROL_NOTICE);
 	control_set_drain(control, DRAIN_TO_STOP, true);
+	control_drill_close(control);
 	phase_wait(control, control->plan->edge->timeouts.drain_notice_ms);
 }
 
@@ -130,6 +131,7 @@ static void on_taken(void *arg)
 
 	if (control->phase != CONTROL_SERVING && control->phase != CONTROL_NOTICE)
 		return;
+	control_drill_close(control);
 	if (control->cluster)
 		cluster_hand_over(TAKE(control->cluster));
 	prober_free(TAKE(control->prober));
@@ -323,6 +325,8 @@ static int sockets_bind(struct control *control)
 			      &control->calls);
 	if (r == 0)
 		r = edge_admin_pages(control->admin, control);
+	if (r == 0)
+		r = control_drill_open(control);
 	control->keyring_pages =
 		(struct keyring_pages){ .cluster = &control->cluster, .view = &control->view };
 	if (r == 0)
@@ -428,6 +432,7 @@ void control_free(struct control *control)
 	if (!control)
 		return;
 	loop_timer_stop(&control->timer);
+	control_drill_close(control);
 	loop_timer_stop(&control->report);
 	loop_timer_stop(&control->sweep);
 	loop_timer_stop(&control->remember);
@@ -458,6 +463,7 @@ void control_free(struct control *control)
 	sock_heir_give_up(control->heir, control->socks);
 	admin_close(control->admin);
 	calls_free(control->calls);
+	control_drill_free(control);
 	sock_registry_free(control->socks);
 	process_free(control->process);
 	metric_source_remove(&control->gauges);

@@ -80,7 +80,7 @@ const struct origin_edits *control_edits(const struct control *control);
 json_t *control_rescue_json(const struct control *control); /* the caller's; null: it has no part */
 bool control_is_draining(const struct control *control);
 /* It drains while there is any cause. */
-enum drain_cause { DRAIN_BY_OPERATOR = 1, DRAIN_TO_STOP = 2 };
+enum drain_cause { DRAIN_BY_OPERATOR = 1, DRAIN_TO_STOP = 2, DRAIN_FOR_DRILL = 4 };
 void control_set_drain(struct control *control, enum drain_cause cause, bool holds);
 struct control_purged {
 	unsigned n_records; /* as of edge_purge() */
@@ -104,5 +104,7 @@ bool control_has_cluster(const struct control *control);
 struct service_report control_service_report(const struct control *control, size_t i);
 /* What we see of other regions as a vantage point. Owned by the caller. */
 json_t *control_probes_json(const struct control *control);
+/* What a drill does to us, or null. Owned by the caller. */
+json_t *control_fault_json(const struct control *control);
 /* How full each limit of `node.capacity` is. Likewise. */
 json_t *control_busy_json(const struct control *control);

@@ -65,6 +65,7 @@ struct control {
 
 	struct access_log_writer **logs; /* control_logs.c */
 	size_t n_logs;
+	struct control_drill *drill; /* owned */
 	struct worker **workers;
 	_Atomic int64_t n_open;      /* clients' connections, of all workers */
 	struct crowd_counts *counts; /* the same by client */
@@ -195,6 +196,17 @@ void control_rescue_renew(struct control *control);
 /* Once a second, with the load of the plan's first n services. */
 void control_rescue_weigh(struct control *control, const struct service_load *loads, size_t n);
 
+/* ---- control_drill.c ------------------------------------------------------------------------ */
+
+int control_drill_open(struct control *control);   /* Errors: -ENOMEM. */
+void control_drill_close(struct control *control); /* as fault_point_close() */
+void control_drill_free(struct control *control);
+/* What the cluster is to hear of a service's capacity: less while a drill cuts it. */
+uint32_t control_drill_capacity_rps(const struct control *control,
+				    const struct service_conf *service);
+/* Of what a drill has left of the whole edge's; 0: it has cut none. */
+uint32_t control_drill_busy_permille(const struct control *control);
+
 /* ---- control_cache.c ---------------------------------------------------------------------------
  */
 
@@ -232,6 +244,7 @@ void control_events_stop(struct control *control);   /* when nothing can come an
 /* Errors were logged; *ret_exit says how to end. */
 int control_cluster_start(struct control *control, enum process_exit *ret_exit);
 void control_report_rtts(const struct rtt_sample *samples, size_t n, void *arg);
+bool service_uses_pool(const struct service_conf *service, const char *pool);
 void control_report_services(struct control *control);
 /* Once a second: how many requests, how many connections. */
 void control_report_start(struct control *control);

@@ -23,6 +23,17 @@ static bool proxies_to(const struct route_proxy_conf *proxy, const char *pool)
 	return false;
 }
 
+bool service_uses_pool(const struct service_conf *service, const char *pool)
+{
+	bool uses = false;
+
+	for (size_t i = 0; i < service->n_pools && !uses; i++)
+		uses = strcmp(service->pools[i], pool) == 0;
+	for (size_t i = 0; i < service->n_routes && !uses; i++)
+		uses = proxies_to(&service->routes[i].proxy, pool);
+	return uses;
+}
+
 /* The pools of a service, each once. */
 static struct origin_share share_of(const struct control *control,
 				    const struct service_conf *service)
@@ -31,13 +42,8 @@ static struct origin_share share_of(const struct control *control,
 
 	for (size_t i = 0; i < control->origins->n_pools; i++) {
 		const struct origin_pool_fact *pool = &control->origins->pools[i];
-		bool used = false;
-		for (size_t j = 0; j < service->n_pools && !used; j++)
-			used = strcmp(service->pools[j], pool->name) == 0;
-		for (size_t j = 0; j < service->n_routes && !used; j++) {
-			used = proxies_to(&service->routes[j].proxy, pool->name);
-		}
-		if (used)
+
+		if (service_uses_pool(service, pool->name))
 			origin_share_add(&share, pool);
 	}
 	return share;
@@ -67,7 +73,7 @@ struct service_report control_service_report(const struct control *control, size
 		.share_pct = share_pct,
 		.n_origins = (uint16_t)MIN(share.n_origins, UINT16_MAX),
 		.n_origins_up = (uint16_t)MIN(share.n_up, UINT16_MAX),
-		.capacity_rps = service->capacity.requests_per_second,
+		.capacity_rps = control_drill_capacity_rps(control, service),
 	};
 }
 
@@ -115,6 +121,7 @@ static uint32_t take_busy(struct control *control, uint32_t n_open)
 				 (int64_t)MIN(control->n_workers, n_processors);
 	control->busy_permille =
 		busy_take(&control->busy, &control->plan->edge->node.capacity, &sample);
+	control->busy_permille = MAX(control->busy_permille, control_drill_busy_permille(control));
 	return control->busy_permille;
 }
 

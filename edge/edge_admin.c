@@ -73,6 +73,7 @@ static void on_status(struct admin_request *request, void *arg)
 	if (root) {
 		json_object_set_new(root, "stores", stores_json(control));
 		json_object_set_new(root, "probes", control_probes_json(control));
+		json_object_set_new(root, "drill_fault", control_fault_json(control));
 		json_object_set_new(root, "busy_permille", control_busy_json(control));
 		json_object_set_new(root, "rescue", control_rescue_json(control));
 	}

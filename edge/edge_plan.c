@@ -11,6 +11,7 @@
 #include "core/log.h"
 #include "core/net/country_map.h"
 #include "core/obj.h"
+#include "edge/exchange/brownout.h"
 #include "edge/report/vars.h"
 #include "edge/rescue/budget.h"
 
@@ -48,6 +49,7 @@ static void plan_free(struct snapshot *snapshot)
 		guard_chain_free(plan->doors[i]);
 	free(plan->doors);
 	demand_free(plan->demand);
+	free(plan->brownouts);
 	map_set_free(plan->maps);
 	for (size_t i = 0; plan->guards && i < plan->edge->n_guards; i++)
 		guard_free(plan->guards[i]);
@@ -399,6 +401,8 @@ static int plan_fill(struct edge_plan *plan, const struct edge_plan *before)
 		r = maps_make(plan);
 	if (r == 0)
 		r = demand_new(plan->edge->n_services, &plan->demand);
+	if (r == 0)
+		r = brownouts_new(plan->edge->n_services, &plan->brownouts);
 	if (r == 0 && conf_n_errors(plan->conf) == 0)
 		r = services_make(plan);
 	if (r == 0 && plan->services)

@@ -21,6 +21,7 @@ struct edge_plan {
 	struct guard **guards;         /* of each of edge->guards */
 	struct guard_chain **doors;    /* of each listener; NULL: all may come */
 	struct service_map *services;
+	struct brownout *brownouts;       /* for its services: what a drill does to them */
 	struct demand *demand;            /* for its services: what workers count */
 	struct map_set *maps;             /* NULL: none */
 	struct error_pages **error_pages; /* of the edge, then of each service; NULL: none */

@@ -5,6 +5,7 @@ target_sources(gtm-lib PRIVATE
 	control.c
 	control_book.c
 	control_gauges.c
+	control_drill.c
 	control_logbook.c
 	control_probes.c
 	control_reload.c
@@ -73,6 +74,7 @@ target_sources(gtm-lib PRIVATE
 )
 target_link_libraries(gtm-lib PUBLIC cluster core PkgConfig::FSTRM PkgConfig::LDNS m)
 add_subdirectory(decide)
+add_subdirectory(drill)
 add_subdirectory(geo)
 add_subdirectory(near)
 add_subdirectory(sign)

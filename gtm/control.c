@@ -45,6 +45,7 @@ static void drain(struct control *control)
 	if (control->draining)
 		return;
 	control->draining = true;
+	control_close_drills(control);
 	for (size_t i = 0; i < control->n_workers; i++)
 		worker_drain(control->workers[i]);
 }
@@ -176,6 +177,8 @@ static int bind_all(struct control *control)
 			      &control->calls);
 	if (r == 0)
 		r = gtm_admin_pages(control->admin, control);
+	if (r == 0)
+		r = control_open_drills(control);
 	control->keyring_pages =
 		(struct keyring_pages){ .cluster = &control->cluster, .view = &control->view };
 	if (r == 0)
@@ -322,6 +325,7 @@ void control_free(struct control *control)
 	if (!control)
 		return;
 	control->ending = true;
+	control_close_drills(control);
 	errands_free(control->toil);
 	control_close_logbook(control);
 	cluster_stop(TAKE(control->cluster));
@@ -344,6 +348,7 @@ void control_free(struct control *control)
 	calls_free(control->calls);
 	if (control->heir)
 		sock_heir_give_up(control->heir, control->socks);
+	control_free_drills(control);
 	sock_registry_free(control->socks);
 	process_free(control->process);
 	metric_source_remove(&control->gauges);

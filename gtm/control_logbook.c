@@ -15,16 +15,22 @@ struct entry {
 	struct buf bytes;
 };
 
+bool control_state_path(const struct control *control, const char *name, char *ret_path)
+{
+	const struct gtm_conf *gtm = control->first->gtm;
+	const char *folder = gtm->state_folder ? gtm->state_folder : gtm->cluster.conf.identity;
+
+	return folder && !control->has_successor && small_file_path(folder, name, ret_path) == 0;
+}
+
 /* False: there is no place for it, or nothing to steer. */
 static bool find_path(const struct control *control, enum logbook_part part, char *ret_path)
 {
 	static const char *const names[N_LOGBOOK_PARTS] = { "steering.orders", "steering.gates",
 							    "steering.latency" };
-	const struct gtm_conf *gtm = control->first->gtm;
-	const char *folder = gtm->state_folder ? gtm->state_folder : gtm->cluster.conf.identity;
 
-	return folder && control->plan->steering.conf.n_names && !control->has_successor &&
-	       small_file_path(folder, names[part], ret_path) == 0;
+	return control->plan->steering.conf.n_names &&
+	       control_state_path(control, names[part], ret_path);
 }
 
 void control_read_logbook(struct control *control)

@@ -77,6 +77,7 @@ struct control {
 	struct parents *parents;       /* owned */
 	struct crowd_counts *counts;   /* owned; of clients' connections */
 	struct control_probes *probes; /* owned */
+	struct control_drill *drill;   /* owned */
 	struct worker **workers;
 	size_t n_workers, n_drained;
 	bool draining;
@@ -108,6 +109,9 @@ void control_gauges_start(struct control *control);
 
 /* ---- control_logbook.c ---------------------------------------------------------------------- */
 
+/* Of a file for our next life, into SMALL_FILE_PATH_MAX. False: there is no place, or it is our
+ * successor's. */
+bool control_state_path(const struct control *control, const char *name, char *ret_path);
 /* What goes wrong in these is logged. */
 void control_read_logbook(struct control *control);
 /* Writes what is due. */
@@ -119,6 +123,14 @@ void control_close_logbook(struct control *control);
 
 /* If it is time, the signatures of steered names are made anew; the answers follow. */
 void control_look_at_book(struct control *control);
+
+/* ---- control_drill.c ------------------------------------------------------------------------ */
+
+int control_open_drills(struct control *control);   /* Errors: -ENOMEM. */
+void control_close_drills(struct control *control); /* as fault_point_close() */
+void control_free_drills(struct control *control);
+/* With each view, and each second. */
+void control_review_drills(struct control *control);
 
 /* ---- control_probes.c ----------------------------------------------------------------------- */
 

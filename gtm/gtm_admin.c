@@ -43,6 +43,7 @@ static void on_status(struct admin_request *request, void *arg)
 		root, "overrides",
 		orders_to_json(pilot_orders(control_pilot(control)), control_moment(control).now));
 	json_object_set_new(root, "probes", control_probes_json(control));
+	json_object_set_new(root, "drill_fault", control_fault_json(control));
 	if (control_view(control))
 		json_object_set_new(root, "view", view_to_json(control_view(control)));
 	request->content_type = "application/json";

@@ -265,6 +265,7 @@ static const struct conf_key gtm_keys[] = {
 	CONF_SECTION(struct gtm_conf, node, &node_section, CONF_REQUIRED, "who this node is"),
 	{ .name = "cluster", .type = CONF_TYPE_SECTION, .offset = offsetof(struct gtm_conf, cluster.conf), .section = &cluster_section,
 	  .set_offset = offsetof(struct gtm_conf, cluster.set), .help = "the cluster whose edges are steered to; without it only static addresses are" },
+	CONF_SECTION(struct gtm_conf, drills, &drills_section, CONF_OPTIONAL, "whether it takes part in drills"),
 	CONF_SECTION_OPTIONAL(struct gtm_conf, admin, &admin_section, "the operator's port"),
 	CONF_SECTION(struct gtm_conf, log,       &log_section,       CONF_OPTIONAL, "where the program says what it does"),
 	CONF_SECTION(struct gtm_conf, process,   &process_section,   CONF_OPTIONAL, "the process itself"),

@@ -130,6 +130,7 @@ struct gtm_fallback_conf {
 
 struct gtm_conf {
 	struct node_conf node;
+	struct drills_conf drills;
 	struct gtm_cluster_part {
 		bool set;
 		struct cluster_conf conf;

@@ -56,13 +56,21 @@ static const struct view_member *find(const struct view *view, const char *at)
 }
 
 /* NULL, or why there is no way. */
-static const char *address(const struct calls *calls, const char *at, struct call_message *message,
-			   struct letter *letter)
+static const char *address(const struct calls *calls, const struct call_request *request,
+			   struct call_message *message, struct letter *letter)
 {
 	const struct view *view = *calls->home.view;
+	const char *at = request->at;
 
 	if (!view || !*calls->home.cluster)
 		return "cannot be asked: this member is in no cluster";
+	const struct view_member *self = view_member_by_id(view, &view->self);
+	if (self && message->method != ADMIN_GET)
+		message->sender = self->gossip_addr;
+	if (request->peer) {
+		*letter = (struct letter){ .peer = request->peer->id, .addr = request->peer->addr };
+		return NULL;
+	}
 	const struct view_member *to = find(view, at);
 	if (!to && view->is_regional) {
 		if (message->method != ADMIN_GET)
@@ -154,7 +162,7 @@ static int dispatch(struct call *call, const struct call_request *request,
 	wait_ms(call, 0);
 	if (calls_mean_us(call->calls, request->at))
 		return err_pass(call_encode(&message, &call->unread));
-	call->no_way = address(call->calls, request->at, &message, &letter);
+	call->no_way = address(call->calls, request, &message, &letter);
 	if (call->no_way)
 		return 0;
 	call->peer = letter.peer;

@@ -31,6 +31,13 @@ void calls_free(struct calls *calls); /* nobody is called back; NULL is fine */
 /* For struct cluster_reader. */
 void calls_read(const struct letter *letter, const struct certificate *from, void *calls);
 
+/* Who has called us can be called back, whatever our view has of him. */
+struct call_peer {
+	char name[VIEW_NAME_MAX];
+	struct member_id id;
+	struct addr addr;
+};
+
 struct call_request {
 	/* A member's name; "@gtm", "@edge": we if we are one, else one that lives. A ward reads
 	 * from those whom he does not know through his speaker, who sees all, and is nobody to
@@ -39,6 +46,7 @@ struct call_request {
 	enum admin_method method;
 	const char *target; /* "/path?query" */
 	struct span body;
+	const struct call_peer *peer; /* who `at` is; NULL: the view says it */
 };
 struct call_answer {
 	int status; /* the page's; 502: there is no way, 504: no answer; with {"error": …} */

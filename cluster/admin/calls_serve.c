@@ -45,7 +45,8 @@ static const struct call_answer *failure(int r)
 bool calls_relay(struct admin_request *request, const char *at, void *arg)
 {
 	struct calls *calls = OBJ_CAST(struct calls, arg, CALLS_KIND);
-	const struct call_request call = { at, request->method, request->target, request->body };
+	const struct call_request call = { at, request->method, request->target,
+					   .body = request->body };
 
 	if (calls_mean_us(calls, at))
 		return false;
@@ -129,10 +130,13 @@ static void serve(struct way_back *way, const struct certificate *from,
 			on_answer(failure(r), way);
 		return;
 	}
+	struct call_peer peer = { .id = from->id, .addr = message->sender };
+	snprintf(peer.name, sizeof(peer.name), "%s", from->name);
 	const struct admin_request request = {
 		.caller = { .who = who,
 			    .may_change = message->may_change,
 			    .roles = from->roles,
+			    .peer = peer.addr.len ? &peer : NULL,
 			    .member = for_itself ? from->name : NULL,
 			    .region = for_itself ? from->region : NULL },
 		.method = message->method,

@@ -39,6 +39,7 @@ int call_encode(const struct call_message *message, struct buf *letter)
 	uLongf n_deflated = MIN(compressBound(message->body.len), (uLong)LETTER_MAX_BYTES);
 	CLEANUP(free_drop) uint8_t *deflated = malloc(n_deflated);
 	Meridian__Call to = MERIDIAN__CALL__INIT;
+	uint8_t sender[DOOR_ADDR_BYTES];
 
 	if (!deflated)
 		return err_new(-ENOMEM);
@@ -52,6 +53,9 @@ int call_encode(const struct call_message *message, struct buf *letter)
 	to.onward = door_lend(span_str(message->onward));
 	to.who = door_lend(span_str(message->who));
 	to.may_change = message->may_change;
+	to.has_sender = message->sender.len > 0;
+	if (to.has_sender)
+		to.sender = door_lend_addr(&message->sender, sender);
 	to.status = (uint32_t)message->status;
 	to.is_json = message->is_json;
 	to.is_routine = message->is_routine;
@@ -104,5 +108,7 @@ bool call_decode(struct door *door, struct span letter, struct call_message *ret
 		.is_json = from->is_json,
 		.is_routine = from->is_routine,
 	};
+	if (from->has_sender && !door_read_addr(from->sender, &ret_message->sender))
+		return false;
 	return ret_message->target && ret_message->onward && ret_message->who;
 }

@@ -27,6 +27,7 @@ struct call_message {
 	const char *onward; /* a ward's, to his speaker: whom to ask. Empty: you */
 	const char *who;    /* on whose behalf. Empty: our own */
 	bool may_change;    /* he */
+	struct addr sender; /* where we can be called back; len 0: not said */
 
 	int status;
 	bool is_json, is_routine;

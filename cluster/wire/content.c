@@ -14,7 +14,8 @@
 bool content_is_urgent(uint32_t key)
 {
 	return key == CONTENT_DRAIN || key == CONTENT_POST || content_is_services(key) ||
-	       key == CONTENT_NOTES + NOTE_SIGHTS || key == CONTENT_NOTES + NOTE_ORDERS;
+	       key == CONTENT_NOTES + NOTE_SIGHTS || key == CONTENT_NOTES + NOTE_ORDERS ||
+	       key == CONTENT_NOTES + NOTE_DRILLS;
 }
 
 bool content_allowed(uint32_t key, unsigned roles)

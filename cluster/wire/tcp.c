@@ -108,7 +108,9 @@ static void on_listener(void *arg)
 				 SOCK_NONBLOCK | SOCK_CLOEXEC);
 
 		if (fd < 0) {
-			if (errno != EAGAIN && errno != ECONNABORTED && errno != EINTR)
+			if (errno == EINVAL) /* parked: until the next tick */
+				loop_io_stop(&tcp->listener);
+			else if (errno != EAGAIN && errno != ECONNABORTED && errno != EINTR)
 				LOG_WARN("cluster.accept_failed", kv_err(-errno));
 			return;
 		}
@@ -232,7 +234,7 @@ static void keep_one(struct tcp *tcp, struct kept *kept)
 
 static void dial_kept(struct tcp *tcp)
 {
-	for (size_t i = 0; i < tcp->n_kept; i++)
+	for (size_t i = 0; !tcp->has_hung_up && i < tcp->n_kept; i++)
 		keep_one(tcp, &tcp->kept[i]);
 }
 
@@ -263,11 +265,21 @@ void tcp_forget(struct tcp *tcp, const struct member_id *member)
 	}
 }
 
+void tcp_hang_up(struct tcp *tcp, bool hangs_up)
+{
+	struct tcp_line *line;
+
+	while (hangs_up && !tcp->has_hung_up && (line = TAILQ_FIRST(&tcp->lines)))
+		line_close(line);
+	tcp->has_hung_up = hangs_up;
+}
+
 void tcp_tick(struct tcp *tcp)
 {
 	struct tcp_line *line, *next;
 
 	MUST(tcp->kind == TCP_KIND);
+	(void)loop_io_want(&tcp->listener, true, false);
 	dial_kept(tcp);
 	TAILQ_FOREACH_SAFE (line, &tcp->lines, entry, next)
 		tend(line);

@@ -67,5 +67,7 @@ struct tcp_keep {
 void tcp_keep(struct tcp *tcp, const struct tcp_keep *keep, size_t n);
 /* Closes all lines with that member, without a word to `out`. */
 void tcp_forget(struct tcp *tcp, const struct member_id *member);
+/* True: closes all lines likewise, and keeps none until it is called with false. */
+void tcp_hang_up(struct tcp *tcp, bool hangs_up);
 /* Dials what is to be kept, closes what is idle. Every TCP_TICK_MS or so. */
 void tcp_tick(struct tcp *tcp);

@@ -49,6 +49,7 @@ struct tcp {
 	const struct tcp_out *out;
 	void *arg;
 	struct loop_io listener;
+	bool has_hung_up;
 	struct loop_task reaper;
 	TAILQ_HEAD(line_list, tcp_line) lines, ended;
 	size_t n_lines;

@@ -12,6 +12,7 @@ target_sources(core PRIVATE
 	resolver.c
 	sock.c
 	sock_holder.c
+	sock_park.c
 	sock_takeover.c
 	sock_wire.c
 	splice.c

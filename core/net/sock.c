@@ -16,9 +16,6 @@
 
 #define REGISTRY_KIND OBJ_KIND('s', 'o', 'c', 'r')
 
-/* The kernel cuts it to net.core.somaxconn. */
-enum { BACKLOG = 65535 };
-
 struct sock_registry *sock_registry_check(struct sock_registry *registry)
 {
 	return OBJ_CAST(struct sock_registry, registry, REGISTRY_KIND);
@@ -175,7 +172,7 @@ static int socket_tune(int fd, const struct sock_wish *wish)
 	return 0;
 }
 
-static int bound_read(int fd, struct addr *ret_addr)
+int sock_bound_read(int fd, struct addr *ret_addr)
 {
 	union {
 		struct sockaddr any;
@@ -223,9 +220,9 @@ static int socket_bind(const struct sock_registry *registry, const struct sock_w
 	if (is_unix && registry->owner != geteuid() &&
 	    lchown(addr.un.sun_path, registry->owner, (gid_t)-1) != 0)
 		return err_new(-errno);
-	if (fact->type == SOCK_TYPE_STREAM && listen(fd, BACKLOG) != 0)
+	if (fact->type == SOCK_TYPE_STREAM && listen(fd, SOCK_BACKLOG) != 0)
 		return err_new(-errno);
-	r = bound_read(fd, &fact->bound);
+	r = sock_bound_read(fd, &fact->bound);
 	if (r < 0)
 		return err_pass(r);
 	*ret_fd = TAKE_FD(fd);
@@ -262,6 +259,9 @@ int sock_get(struct sock_registry *registry, const struct sock_wish *wish, int *
 	if (wish->unsent_bytes)
 		setsockopt(entry->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &wish->unsent_bytes,
 			   sizeof(wish->unsent_bytes));
+	int woken = entry->claimed ? 0 : sock_unpark(entry); /* who had it may have played dead */
+	if (woken < 0)
+		return err_pass(woken);
 	entry->claimed = true;
 	*ret_fd = entry->fd;
 	*ret_addr = entry->fact.bound;

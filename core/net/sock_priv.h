@@ -15,6 +15,7 @@ enum {
 	SOCK_SOCKETS_MAX = 4096,
 	SOCK_MESSAGE_MAX = 128 * 1024,
 	SOCK_TALK_MS = 5000,
+	SOCK_BACKLOG = 65535, /* the kernel cuts it to net.core.somaxconn */
 };
 
 /* What is known of a socket, beside its descriptor: what travels in a take-over. */
@@ -39,13 +40,15 @@ struct sock_registry {
 	uid_t owner; /* of the files of unix sockets; who may take over, beside root */
 	struct sock_entries entries;
 	size_t n_entries;
-	uint64_t n_changes; /* so that an offer sees that its place in the list is void */
-	bool given;         /* another process has it all: socket files are its own now */
+	uint64_t n_changes;    /* so that an offer sees that its place in the list is void */
+	bool has_deaf_clients; /* by sock_park() */
+	bool given;            /* another process has it all: socket files are its own now */
 };
 
 struct sock_registry *sock_registry_check(struct sock_registry *registry);
 struct sock_entry *sock_find(const struct sock_entries *entries, const struct sock_fact *key);
 void sock_entries_close(struct sock_entries *entries);
+int sock_bound_read(int fd, struct addr *ret_addr);
 
 /* ---- sock_wire.c: a message is one packet of a SOCK_SEQPACKET socket ---- */
 
@@ -66,6 +69,11 @@ void sock_batch_write(struct buf *out, struct sock_batch batch);
 void sock_fact_write(struct buf *out, const struct sock_fact *fact);
 /* `message` whole, into room for SOCK_BATCH_MAX facts. False when anything in it is off. */
 bool sock_batch_read(struct span message, struct sock_batch *ret_batch, struct sock_fact *facts);
+
+/* ---- sock_park.c ---- */
+
+/* Errors: as sock_park(). */
+int sock_unpark(const struct sock_entry *entry);
 
 /* ---- sock_holder.c ---- */
 

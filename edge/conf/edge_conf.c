@@ -114,6 +114,7 @@ static const struct conf_key edge_keys[] = {
 	CONF_SECTION(struct edge_conf, node, &node_section, CONF_REQUIRED, "who this node is"),
 	{ .name = "cluster", .type = CONF_TYPE_SECTION, .offset = offsetof(struct edge_conf, cluster.conf), .section = &cluster_section,
 	  .set_offset = offsetof(struct edge_conf, cluster.set), .help = "the cluster it belongs to; without it the edge runs alone" },
+	CONF_SECTION(struct edge_conf, drills, &drills_section, CONF_OPTIONAL, "whether it takes part in drills"),
 	CONF_SECTION_OPTIONAL(struct edge_conf, admin, &admin_section, "the operator's port"),
 	CONF_SECTION(struct edge_conf, log,     &log_section,     CONF_OPTIONAL, "where the program says what it does"),
 	CONF_SECTION(struct edge_conf, process, &process_section, CONF_OPTIONAL, "the process itself"),

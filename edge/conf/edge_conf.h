@@ -99,6 +99,7 @@ struct resolver_section {
 
 struct edge_conf {
 	struct node_conf node;
+	struct drills_conf drills;
 	struct cluster_section_conf {
 		bool set;
 		struct cluster_conf conf;

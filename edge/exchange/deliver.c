@@ -248,7 +248,7 @@ void exchange_fail(struct exchange *x, enum close_reason reason)
 {
 	if (x->state == EXCHANGE_GUARD || x->state == EXCHANGE_FETCH ||
 	    x->state == EXCHANGE_BUFFER || x->state == EXCHANGE_LOOKUP ||
-	    x->state == EXCHANGE_FILE) {
+	    x->state == EXCHANGE_FILE || x->state == EXCHANGE_STALL) {
 		exchange_refuse(x, reason);
 		return;
 	}

@@ -9,6 +9,7 @@
 #include "core/obj.h"
 #include "edge/exchange/admission.h"
 #include "edge/exchange/alter.h"
+#include "edge/exchange/brownout.h"
 #include "edge/exchange/carry.h"
 #include "edge/exchange/choice.h"
 #include "edge/exchange/exchange_priv.h"
@@ -32,7 +33,8 @@ enum { MAX_STOCKED = 256 };
 #define TO(NAME) (1u << EXCHANGE_##NAME)
 /* clang-format off */
 const unsigned exchange_may_follow[EXCHANGE_N_STATES] = {
-	[EXCHANGE_ROUTE]   = TO(GUARD) | TO(FILE) | TO(LOOKUP) | TO(BUFFER) | TO(FETCH) | TO(DELIVER),
+	[EXCHANGE_ROUTE]   = TO(STALL) | TO(GUARD) | TO(FILE) | TO(LOOKUP) | TO(BUFFER) | TO(FETCH) | TO(DELIVER),
+	[EXCHANGE_STALL]   = TO(ROUTE) | TO(DELIVER) | TO(FINISH),
 	[EXCHANGE_GUARD]   = TO(FILE) | TO(LOOKUP) | TO(BUFFER) | TO(FETCH) | TO(DELIVER) | TO(FINISH),
 	[EXCHANGE_FILE]    = TO(LOOKUP) | TO(BUFFER) | TO(FETCH) | TO(DELIVER) | TO(FINISH),
 	[EXCHANGE_LOOKUP]  = TO(FETCH) | TO(DELIVER) | TO(FINISH),
@@ -273,6 +275,14 @@ static enum exchange_step step_route(struct exchange *x)
 		exchange_refuse(x, REASON_CLIENT_BODY_LARGE);
 		return STEP_WAIT;
 	}
+	if (!brownout_is_on(x))
+		return exchange_admit(x);
+	exchange_goto(x, EXCHANGE_STALL);
+	return STEP_AGAIN;
+}
+
+enum exchange_step exchange_admit(struct exchange *x)
+{
 	if (!x->route->guards)
 		return exchange_act(x);
 	if (admission_begin(x) < 0) {
@@ -501,6 +511,8 @@ static enum exchange_step step_finish(struct exchange *x)
 
 	loop_undefer(x->env->loop, &x->task);
 	loop_timer_stop(&x->total);
+	if (x->stall)
+		loop_timer_stop(x->stall);
 	exchange_pipe_drop(x);
 	send_coded_fini(x);
 	count(x, duration_us);

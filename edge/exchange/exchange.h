@@ -15,6 +15,7 @@ struct exchange;
 /* clang-format off */
 #define EXCHANGE_STATES(X) \
 	X(ROUTE,   route)   /* a complete head: host and path to a service and its action      */ \
+	X(STALL,   stall)   /* a drill makes it wait, or fail                                  */ \
 	X(GUARD,   guard)   /* rules say whether it may come; some take their time             */ \
 	X(FILE,    file)    /* a file is looked for, perhaps on a disk                         */ \
 	X(LOOKUP,  lookup)  /* the cache is asked, or somebody's fetch is waited for           */ \

@@ -60,6 +60,7 @@ struct exchange {
 	uint64_t max_body_bytes;          /* of the request; 0: any */
 	struct loop_task task;            /* runs the machine at the end of the turn */
 	struct loop_timer total;          /* TUNNEL: when it has idled too long */
+	struct loop_timer *stall;         /* in the arena; NULL: no drill has made it wait */
 	mono_t began_at;
 	int64_t first_byte_us;
 	uint64_t request_bytes, response_bytes;
@@ -93,6 +94,8 @@ int exchange_upstream_make(struct exchange *x);
 /* The request's body is to be read whole first; a larger one is refused, if no rule of a guard
  * takes it. */
 enum exchange_step exchange_hold_body(struct exchange *x, uint64_t max_bytes);
+/* It has its route: guards are asked, if there are any. */
+enum exchange_step exchange_admit(struct exchange *x);
 /* It may pass: what the route says is done. */
 enum exchange_step exchange_act(struct exchange *x);
 /* An origin is to answer. */

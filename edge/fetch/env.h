@@ -52,6 +52,7 @@ struct exchange_world {
 	const struct forward_conf *forward;
 	struct error_pages *const *error_pages; /* of the edge, then of each service; NULL: none */
 	const struct service_conf *service_confs; /* in that order */
+	const struct brownout *brownouts;         /* likewise */
 	_Atomic uint32_t *demand;                 /* likewise: edge/report/demand.h */
 	struct metric_block **service_metrics;    /* owned; of the first so many: */
 	size_t n_service_metrics;

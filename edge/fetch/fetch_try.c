@@ -313,7 +313,8 @@ enum close_reason fetch_try_begin(struct fetch_try *try)
 			atomic_fetch_add_explicit(&try->pick.stats->n_retries, 1,
 						  memory_order_relaxed);
 	}
-	return connection_find(try);
+	/* No kept connection serves then, and a new one is refused. */
+	return origin_stats_plays_dead(try->pick.stats) ? connect_begin(try) : connection_find(try);
 }
 
 enum pool_result fetch_try_result(enum close_reason reason)

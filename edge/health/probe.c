@@ -104,6 +104,10 @@ static void on_timer(void *arg)
 
 	MUST(!probe->check);
 	probe->begun_at = loop_now(probe->setup.target.loop);
+	if (probe->setup.plays_dead && probe->setup.plays_dead(probe->setup.id, probe->setup.arg)) {
+		on_result(&(struct check_result){ .reason = "a drill makes it fail" }, probe);
+		return;
+	}
 	int r = check_start(&probe->setup.target, on_result, probe, &probe->check);
 	if (r < 0) {
 		/* Ours to blame, not the origin's: its state stays. */

@@ -24,6 +24,9 @@ struct origin_probe_setup {
 	void (*on_change)(void *arg);
 	/* A check has ended. NULL: nobody counts. */
 	void (*on_checked)(bool passed, void *arg);
+	/* While it says so of `id`, checks fail: for a drill. NULL: never. */
+	bool (*plays_dead)(uint64_t id, void *arg);
+	uint64_t id;
 	void *arg;
 };
 

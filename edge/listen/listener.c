@@ -13,6 +13,7 @@
 
 #include "core/error.h"
 #include "core/log.h"
+#include "core/net/sock_park.h"
 #include "core/obj.h"
 #include "edge/net/proxy_protocol.h"
 #include "edge/report/edge_metrics.h"
@@ -452,13 +453,17 @@ static int doors_want(struct listener *listener, bool accept)
 	return r < 0 ? err_pass(r) : 0;
 }
 
+static void rest(struct listener *listener, int64_t ms)
+{
+	doors_want(listener, false);
+	loop_timer_set(&listener->shortage, mono_add_ms(loop_now(listener->maker->loop), ms));
+}
+
 static void shortage_begin(struct listener *listener, int r)
 {
 	LOG_ERROR("listener.cannot-accept", kv_str("listener", listener->name), kv_err(r));
 	metric_add(listener->maker->metrics, EDGE_METRIC_CONNECTIONS_REFUSED, 1);
-	doors_want(listener, false);
-	loop_timer_set(&listener->shortage,
-		       mono_add_ms(loop_now(listener->maker->loop), SHORTAGE_MS));
+	rest(listener, SHORTAGE_MS);
 }
 
 static void on_shortage_over(void *arg)
@@ -492,6 +497,10 @@ static bool accept_one(struct listener *listener, int listen_fd)
 		/* A client that gave up while it waited is no reason to stop (accept(2)). */
 		if (errno == ECONNABORTED || errno == EINTR || errno == EPROTO)
 			return true;
+		if (errno == EINVAL) {
+			rest(listener, SOCK_PARKED_REST_MS);
+			return false;
+		}
 		return errno != EAGAIN && shortage_ease(listener, -errno);
 	}
 	const struct addr from = addr_from_sockaddr(&sa.any, len);

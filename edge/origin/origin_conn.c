@@ -104,6 +104,8 @@ int origin_connect(struct origin *origin, struct span preamble, const struct con
 
 	MUST(origin->kind == ORIGIN_KIND);
 	metric_add(setup->metrics, EDGE_METRIC_ORIGIN_CONNECTS, 1);
+	if (origin_stats_plays_dead(origin->stats))
+		return err_new(-ECONNREFUSED);
 	int r = conn_connect(setup->loop, &target, events, arg, ret_conn);
 	if (r < 0)
 		return err_pass(r);

@@ -35,12 +35,18 @@ struct origin_stats {
 	_Atomic uint32_t n_connecting, n_retries; /* in hand */
 	/* Written for pools that eject. */
 	struct origin_record record;
+	_Atomic bool plays_dead; /* for a drill: as if it refused; the control thread writes it */
 };
 
 /* One reference, the caller's. NULL without memory. */
 struct origin_stats *origin_stats_new(uint64_t id);
 struct origin_stats *origin_stats_ref(struct origin_stats *stats);
 void origin_stats_unref(struct origin_stats *stats); /* NULL is fine */
+
+static inline bool origin_stats_plays_dead(const struct origin_stats *stats)
+{
+	return atomic_load_explicit(&stats->plays_dead, memory_order_relaxed);
+}
 
 /* ---- requests in hand --------------------------------------------------------------------------
  */

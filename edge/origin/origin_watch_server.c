@@ -55,6 +55,17 @@ static void on_probe_change(void *arg)
 	watch_change(OBJ_CAST(struct origin_watch, arg, WATCH_KIND));
 }
 
+static bool plays_dead(uint64_t id, void *arg)
+{
+	const struct origin_watch *watch = OBJ_CAST(struct origin_watch, arg, WATCH_KIND);
+	struct origin_stats *stats =
+		origin_stats_get(watch->setup.stats, id, loop_now(watch->setup.loop));
+	bool does = stats && origin_stats_plays_dead(stats);
+
+	origin_stats_unref(stats);
+	return does;
+}
+
 static int endpoint_check(const struct server *server, struct endpoint *endpoint)
 {
 	struct origin_watch *watch = server->pool->watch;
@@ -77,6 +88,8 @@ static int endpoint_check(const struct server *server, struct endpoint *endpoint
 		.rng = &watch->rng,
 		.health = health_before(server, endpoint->id),
 		.on_change = on_probe_change,
+		.plays_dead = plays_dead,
+		.id = endpoint->id,
 		.arg = watch,
 	};
 	uint16_t port;

@@ -1,6 +1,7 @@
 target_sources(gtm-lib PRIVATE
 	contact.c
 	flow.c
+	forecast.c
 	orders.c
 	pilot.c
 	pilot_course.c

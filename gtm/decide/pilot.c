@@ -472,6 +472,25 @@ static void write_notes(struct pilot *pilot, mono_t now)
 	}
 }
 
+int pilot_twin(const struct pilot *pilot, struct view *view, struct moment moment,
+	       struct pilot **ret_twin)
+{
+	int r = pilot_new(pilot->conf, pilot, moment, ret_twin);
+	struct pilot *twin = *ret_twin;
+
+	if (r == 0)
+		r = contact_look(&twin->contact, twin->conf->ground, view, moment.now);
+	if (r == 0)
+		r = judge_all(twin, view, moment.now);
+	if (r != 0)
+		return err_pass(r);
+	twin->clientele = pilot->clientele;
+	(void)record(twin, moment.now);
+	if (!twin->contact.is_cut_off)
+		make_room(twin, moment.now);
+	return 0;
+}
+
 int pilot_step(struct pilot *pilot, struct view *view, struct moment moment)
 {
 	const struct steer_rules *rules = pilot->conf->rules;

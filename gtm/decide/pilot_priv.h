@@ -54,6 +54,11 @@ struct pilot {
 /* Makes pilot->flow the service's. False: it has no name. */
 bool pilot_model(struct pilot *pilot, const struct pilot_service *service);
 
+/* A copy that has judged this view and made room, but has set no course and left the measurements,
+ * which both share, as they are. Errors: -ENOMEM; a twin is to be freed then, too. */
+int pilot_twin(const struct pilot *pilot, struct view *view, struct moment moment,
+	       struct pilot **ret_twin);
+
 /* Returns enum pilot_outcome. Errors: -ENOMEM. */
 int pilot_set_course(struct pilot *pilot);
 

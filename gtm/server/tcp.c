@@ -10,6 +10,7 @@
 #include "core/error.h"
 #include "core/log.h"
 #include "core/net/conn.h"
+#include "core/net/sock_park.h"
 #include "core/obj.h"
 #include "gtm/server/gtm_metrics.h"
 #include "gtm/server/transfer.h"
@@ -41,6 +42,7 @@ struct tcp_server {
 	int fd;
 	bool tls;
 	struct loop_io io;
+	struct loop_timer rest; /* while the socket is parked */
 	struct client_list clients;
 	struct crowd crowd;
 	size_t n_clients;
@@ -381,6 +383,21 @@ static bool client_enter(struct tcp_server *server, const struct addr *from,
 	return false;
 }
 
+static void server_rest(struct tcp_server *server)
+{
+	loop_io_stop(&server->io);
+	loop_timer_set(&server->rest,
+		       mono_add_ms(loop_now(server->site.loop), SOCK_PARKED_REST_MS));
+}
+
+static void on_rested(void *arg)
+{
+	struct tcp_server *server = OBJ_CAST(struct tcp_server, arg, TCP_KIND);
+
+	if (loop_io_want(&server->io, true, false) < 0)
+		server_rest(server);
+}
+
 static void on_acceptable(void *arg)
 {
 	struct tcp_server *server = OBJ_CAST(struct tcp_server, arg, TCP_KIND);
@@ -390,6 +407,8 @@ static void on_acceptable(void *arg)
 		socklen_t len = sizeof(ss);
 		int fd = accept4(server->fd, (struct sockaddr *)&ss, &len,
 				 SOCK_NONBLOCK | SOCK_CLOEXEC);
+		if (fd < 0 && errno == EINVAL)
+			server_rest(server);
 		if (fd < 0)
 			return; /* none waits, or no descriptor is free: then those that are open
 				   end first */
@@ -417,6 +436,7 @@ int tcp_server_new(const struct tcp_site *site, int fd, bool tls, struct tcp_ser
 	LIST_INIT(&server->clients);
 	crowd_init(&server->crowd);
 	buf_init(&server->lent, MAX_OUT);
+	loop_timer_init(&server->rest, site->loop, on_rested, server);
 	loop_io_init(&server->io, site->loop, fd, on_acceptable, NULL, server);
 	int r = loop_io_want(&server->io, true, false);
 	if (r < 0) {
@@ -433,6 +453,7 @@ void tcp_server_stop(struct tcp_server *server)
 
 	on_acceptable(server); /* whom the kernel has greeted for us */
 	loop_io_stop(&server->io);
+	loop_timer_stop(&server->rest);
 	server->stopping = true;
 	LIST_FOREACH_SAFE (client, &server->clients, link, next) {
 		if (client->in.len == 0 && client->out.len == 0 && !client->transfer)
@@ -450,6 +471,7 @@ void tcp_server_free(struct tcp_server *server)
 	if (!server)
 		return;
 	loop_io_stop(&server->io);
+	loop_timer_stop(&server->rest);
 	while (!LIST_EMPTY(&server->clients))
 		client_close(LIST_FIRST(&server->clients));
 	crowd_fini(&server->crowd);

@@ -9,6 +9,7 @@ import pytest
 
 from clients import curl
 from cluster import CLIENTS, WWW, Cluster
+from conductor import Conductor, allow_drills
 from origin import plain
 from wait import until
 
@@ -68,7 +69,7 @@ class Large(Cluster):
 def started(tmp_path_factory):
     cluster = Large(tmp_path_factory.mktemp("large"))
     try:
-        yield cluster.start()
+        yield allow_drills(cluster).start()
     finally:
         cluster.stop()
 
@@ -134,6 +135,14 @@ def test_new_secrets_reach_the_wards(cluster):
     assert "ask a GTM" in cluster.ctl(cluster.posted("eu-west", "ward")[0], "keyring", "install", status=1)
     cluster.ctl("gtm-1", "keyring", "install")
     until(lambda: cluster.ctl("gtm-1", "keyring", "list").count(f"{N_EDGES + 1} of {N_EDGES + 1}") == 2, "all have both")
+
+
+def test_a_ward_plays_dead_for_a_gtm_that_it_does_not_know(cluster):
+    ward = cluster.posted("eu-west", "ward")[0]
+    with Conductor(cluster) as drill:
+        drill.inject(ward, "kill")
+        until(lambda: ward not in cluster.answered(), "it is not answered", 60)
+    assert cluster.edges[ward].says("its drill is over")
 
 
 def test_a_speaker_is_followed_and_takes_his_post_again(cluster):

@@ -12,6 +12,7 @@ import pytest
 
 from clients import curl, dig
 from cluster import WWW, ZONE_NAME, Cluster
+from conductor import Conductor, allow_drills
 from one_edge import OneEdge
 from program import ROOT, Program
 from wait import until
@@ -150,6 +151,27 @@ def test_a_name_server_answers_as_nobody_and_is_succeeded(folder):
         assert dig(f"{host}:{port}", "mail.meridian.example").addresses == ["192.0.2.25"]
     finally:
         new.kill()
+        cluster.stop()
+
+
+def test_nobody_plays_dead_at_a_low_port_and_comes_back(folder):
+    cluster = Cluster(folder)
+    cluster.add_region("eu-west", 1)
+    cluster.add_gtm("gtm-1")
+    edge, host = cluster.edges["eu-west-1"], cluster.address["eu-west-1"]
+    port = low_port(host)
+    edge.config["process"]["user"] = "nobody"
+    edge.config["listeners"].append({"name": "low", "address": f"{host}:{port}"})
+    allow_drills(cluster)
+    give(folder)
+    try:
+        with Conductor(cluster.start().settle()) as drill:
+            drill.inject(edge.name, "kill")
+            with pytest.raises(ConnectionRefusedError):
+                socket.create_connection((host, port))
+        assert is_nobody(edge) and not edge.says("drill.fault_stuck")
+        assert curl(f"http://{host}:{port}/", "-H", f"Host: {WWW}").status == 200
+    finally:
         cluster.stop()
 
 

@@ -1,4 +1,5 @@
 # tests/unit/cluster
+add_subdirectory(drill)
 add_subdirectory(events)
 add_subdirectory(groups)
 add_subdirectory(identity)

@@ -1,3 +1,4 @@
+add_subdirectory(drill)
 add_subdirectory(decide)
 add_subdirectory(geo)
 add_subdirectory(near)

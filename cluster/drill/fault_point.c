@@ -1,0 +1,306 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * fault_point: nobody can reach a member that plays dead, so it is the member that asks whether its
+ * fault still holds. Each tick makes things as the fault has them at that time; ticks end only when
+ * all is well again.
+ */
+#include "cluster/drill/fault_point.h"
+
+#include <signal.h>
+#include <stdio.h>
+
+#include "core/error.h"
+#include "core/log.h"
+#include "core/metrics.h"
+
+#define POINT_KIND OBJ_KIND('f', 'l', 't', 'p')
+
+enum { TICK_MS = 100, ASK_MS = 500, ANSWER_MS = 2000 };
+
+enum { METRIC_ACTIVE, N_METRICS };
+/* clang-format off */
+static const struct metric_def metric_defs[N_METRICS] = {
+	[METRIC_ACTIVE] = { "meridian_drill_fault_active", METRIC_GAUGE, "1: this member carries out a fault of a drill" },
+};
+/* clang-format on */
+
+struct fault_point {
+	uint32_t kind;
+	struct fault_host host;
+	struct metric_block *metrics;
+	struct loop_timer tick;
+	bool is_closed;
+
+	bool has_fault;
+	struct fault fault;
+	char id[DRILL_ID_BYTES]; /* stays when it has ended */
+	struct call_peer gtm;
+	int64_t began_at_ms; /* 0: not yet */
+	struct call *call;   /* NULL: none is under way */
+	mono_t asked_at;
+
+	enum sock_parking parking; /* as things are … */
+	struct cluster_cut cut;
+	bool is_unsure; /* … unless the last try has failed */
+};
+
+/* ---- doing it ---- */
+
+static struct fault_effect effect_now(const struct fault_point *point)
+{
+	return point->has_fault ? fault_effect(&point->fault, loop_now(point->host.loop))
+				: (struct fault_effect){ 0 };
+}
+
+/* Sockets come first: who finds his line closed and dials again is to be refused. */
+static int bring_about(struct fault_point *point, const struct fault_effect *effect)
+{
+	const struct fault_host *host = &point->host;
+	int parked = 0, cut = 0;
+
+	if (point->is_unsure || effect->parking != point->parking)
+		parked = sock_park(host->socks, effect->parking);
+	int suffered = host->suffer(effect, host->arg);
+	if (*host->cluster &&
+	    (point->is_unsure || memcmp(&effect->cut, &point->cut, sizeof(point->cut)) != 0))
+		cut = cluster_cut(*host->cluster, &effect->cut);
+	point->parking = effect->parking;
+	point->cut = effect->cut;
+	return err_pass(parked < 0 ? parked : MIN(cut, suffered));
+}
+
+#define KV_FAULT(point)                                                                            \
+	kv_str("id", (point)->id), kv_str("fault", fault_kind_name((point)->fault.order.kind))
+
+static void act(struct fault_point *point)
+{
+	const struct fault_effect effect = effect_now(point);
+
+	if (effect.dies && point->began_at_ms) /* a tick later, so that the log has it */
+		raise(SIGKILL);
+	if (effect.strength_pct && !point->began_at_ms) {
+		point->began_at_ms = wall_read_us() / 1000;
+		LOG_WARN("drill.fault_began", KV_FAULT(point), kv_str("gtm", point->gtm.name),
+			 kv_uint("for_ms", point->fault.order.for_ms));
+	}
+	int r = bring_about(point, &effect);
+	if (r < 0 && !point->is_unsure)
+		LOG_ERROR("drill.fault_stuck", KV_FAULT(point), kv_err(r),
+			  kv_str("do",
+				 "it is tried on; if meridian_drill_fault_active stays 1 after "
+				 "the drill, restart this member"));
+	point->is_unsure = r < 0;
+	metric_set(point->metrics, METRIC_ACTIVE, effect.strength_pct || point->is_unsure);
+	if (point->has_fault || point->is_unsure)
+		loop_timer_set(&point->tick, mono_add_ms(loop_now(point->host.loop), TICK_MS));
+}
+
+static void end(struct fault_point *point, const char *why)
+{
+	if (!point->has_fault)
+		return;
+	point->has_fault = false;
+	call_cancel(TAKE(point->call));
+	act(point);
+	LOG_INFO("drill.fault_ended", KV_FAULT(point), kv_str("reason", why));
+}
+
+void fault_point_end(struct fault_point *point, const char *id, const char *why)
+{
+	if (strcmp(point->id, id) == 0)
+		end(point, why);
+}
+
+/* ---- the lease ---- */
+
+static void on_lease(const struct call_answer *answer, void *arg)
+{
+	struct fault_point *point = OBJ_CAST(struct fault_point, arg, POINT_KIND);
+	uint64_t lease_ms;
+
+	point->call = NULL;
+	if (answer->status != 200 || !span_to_u64(answer->body, DRILL_MAX_MS, &lease_ms))
+		return;
+	if (lease_ms == 0) {
+		end(point, "its drill is over");
+		return;
+	}
+	fault_renew(&point->fault, point->asked_at, (int64_t)lease_ms, loop_now(point->host.loop));
+	act(point);
+}
+
+/* What cannot be asked is not renewed. */
+static void ask(struct fault_point *point)
+{
+	char target[64];
+	const struct call_request request = {
+		.at = point->gtm.name, .peer = &point->gtm, .method = ADMIN_GET, .target = target
+	};
+
+	snprintf(target, sizeof(target), "/drill/lease?id=%s", point->id);
+	call_cancel(TAKE(point->call));
+	point->asked_at = loop_now(point->host.loop);
+	(void)call_start(point->host.calls, &request, on_lease, point, &point->call);
+}
+
+static void on_tick(void *arg)
+{
+	struct fault_point *point = OBJ_CAST(struct fault_point, arg, POINT_KIND);
+	mono_t now = loop_now(point->host.loop);
+	const char *why = point->host.conf(point->host.arg)->allow
+				  ? fault_why_over(&point->fault, now)
+				  : "drills are no longer allowed";
+
+	if (why)
+		end(point, why);
+	if (point->has_fault &&
+	    mono_diff_ms(now, point->asked_at) >= (point->call ? ANSWER_MS : ASK_MS))
+		ask(point);
+	act(point);
+}
+
+/* ---- the page ---- */
+
+static bool refuse(struct admin_request *request, int status, const char *why)
+{
+	admin_fail(request, status, why);
+	return false;
+}
+
+static const char *word_of(const void *request, const char *key)
+{
+	return admin_query(request, key);
+}
+
+bool fault_order_of_request(struct admin_request *request, struct fault_order *ret_order)
+{
+	const char *wrong = fault_order_read(word_of, request, ret_order);
+
+	return !wrong || refuse(request, 400, wrong);
+}
+
+static bool may_take(const struct fault_point *point, struct admin_request *request,
+		     const struct fault_order *order)
+{
+	const struct drills_conf *conf = point->host.conf(point->host.arg);
+
+	if (!conf->allow)
+		return refuse(request, 403,
+			      "this member takes no part in drills: set drills.allow");
+	if (order->is_real && !conf->supervised)
+		return refuse(request, 403,
+			      "nothing would start this member again: a real kill needs "
+			      "drills.supervised");
+	if (!request->caller.peer) /* the page is shared with GTMs alone */
+		return refuse(request, 403,
+			      "a fault is ordered through the GTM that conducts the drill, with "
+			      "at=; that GTM itself has none");
+	return !point->is_closed || refuse(request, 409, "this member is stopping");
+}
+
+static bool is_id(const char *id)
+{
+	return id && strspn(id, "0123456789abcdef") == DRILL_ID_BYTES - 1 &&
+	       !id[DRILL_ID_BYTES - 1];
+}
+
+static bool take(struct fault_point *point, struct admin_request *request)
+{
+	const char *id = admin_query(request, "id");
+	mono_t now = loop_now(point->host.loop);
+	struct fault_order order;
+
+	if (!fault_order_of_request(request, &order) || !may_take(point, request, &order))
+		return false;
+	const char *wrong = point->host.judge(&order, point->host.arg);
+	if (wrong)
+		return refuse(request, 400, wrong);
+	if (point->has_fault)
+		return (id && strcmp(id, point->id) == 0 &&
+			order.kind == point->fault.order.kind) ||
+		       refuse(request, 409, "this member has another fault");
+	request->is_routine = admin_query(request, "check") != NULL;
+	if (request->is_routine)
+		return true;
+	if (!is_id(id) || !order.for_ms)
+		return refuse(request, 400, "expected id, of the drill's lease, and for_ms");
+	snprintf(point->id, sizeof(point->id), "%s", id);
+	point->gtm = *request->caller.peer;
+	point->fault = fault_of(&order, now);
+	point->has_fault = true;
+	point->began_at_ms = 0;
+	point->asked_at = mono_add_ms(now, -ASK_MS);
+	loop_timer_set(&point->tick, now); /* behind our answer, which no fault is to swallow */
+	return true;
+}
+
+json_t *fault_point_to_json(const struct fault_point *point)
+{
+	const struct fault *fault = &point->fault;
+	mono_t now = loop_now(point->host.loop);
+
+	if (!point->has_fault)
+		return json_null();
+	return json_pack("{s:s, s:s, s:s, s:o?, s:I, s:I, s:i}", "id", point->id, "fault",
+			 fault_kind_name(fault->order.kind), "gtm", point->gtm.name, "began_at_ms",
+			 point->began_at_ms ? json_integer(point->began_at_ms) : NULL, "left_ms",
+			 (json_int_t)(fault->order.for_ms - mono_diff_ms(now, fault->ordered_at)),
+			 "lease_ms", (json_int_t)mono_diff_ms(fault->leased_until, now),
+			 "strength_pct", (int)effect_now(point).strength_pct);
+}
+
+static void on_page(struct admin_request *request, void *arg)
+{
+	struct fault_point *point = OBJ_CAST(struct fault_point, arg, POINT_KIND);
+	const struct drills_conf *conf = point->host.conf(point->host.arg);
+	const char *verb = admin_query(request, "do");
+
+	if (request->method == ADMIN_POST && verb && strcmp(verb, "end") == 0)
+		end(point, "an operator has ended it");
+	else if (request->method == ADMIN_POST && !take(point, request))
+		return;
+	admin_say(request, json_pack("{s:s, s:b, s:b, s:o}", "member", point->host.name, "allowed",
+				     conf->allow, "supervised", conf->supervised, "fault",
+				     fault_point_to_json(point)));
+}
+
+/* ---- life ---- */
+
+int fault_point_new(const struct fault_host *host, struct fault_point **ret_point)
+{
+	struct fault_point *point = OBJ_NEW(struct fault_point, POINT_KIND);
+
+	if (!point)
+		return err_new(-ENOMEM);
+	point->host = *host;
+	loop_timer_init(&point->tick, host->loop, on_tick, point);
+	int r = metric_block_new(metric_defs, N_METRICS, NULL, &point->metrics);
+	if (r == 0)
+		r = admin_page(host->admin, "/drill/fault", ADMIN_GET | ADMIN_POST, on_page, point,
+			       "what a drill does to this member; POST ?do=end ends it");
+	if (r < 0) {
+		fault_point_free(point);
+		return err_pass(r);
+	}
+	admin_share(host->admin, "/drill/fault", ROLE_GTM);
+	*ret_point = point;
+	return 0;
+}
+
+void fault_point_close(struct fault_point *point)
+{
+	if (!point)
+		return;
+	point->is_closed = true;
+	end(point, "the process ends");
+	loop_timer_stop(&point->tick);
+}
+
+void fault_point_free(struct fault_point *point)
+{
+	if (!point)
+		return;
+	fault_point_close(point);
+	metric_block_free(point->metrics);
+	OBJ_FREE(point);
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * brownout: for a drill, a service's requests wait, and some of them fail.
+ */
+#pragma once
+
+#include "edge/exchange/exchange_priv.h"
+
+/* Of one service. The control thread writes, workers read; relaxed. */
+struct brownout {
+	_Atomic uint32_t latency_ms, error_pct;
+};
+
+/* All off; for free(). Errors: -ENOMEM. */
+int brownouts_new(size_t n_services, struct brownout **ret_brownouts);
+
+static inline bool brownout_is_on(const struct exchange *x)
+{
+	const struct brownout *its = &x->world->brownouts[exchange_service_at(x)];
+
+	return atomic_load_explicit(&its->latency_ms, memory_order_relaxed) |
+	       atomic_load_explicit(&its->error_pct, memory_order_relaxed);
+}
+
+enum exchange_step step_stall(struct exchange *x);

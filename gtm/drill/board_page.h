@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * board_page: what a POST to /drill does to the board (docs/mechanism/drills.md).
+ */
+#pragma once
+
+#include "core/admin.h"
+#include "gtm/drill/board.h"
+
+struct board_visit {
+	struct admin_request *request;
+	struct board *board;
+	const char *gtm; /* our name */
+	bool allows_drills;
+	struct moment moment;
+};
+
+/* A request that is refused has its answer afterwards. */
+void board_page_change(const struct board_visit *visit);

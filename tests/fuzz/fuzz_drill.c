@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * fuzz_drill: a board that has heard any note can be said, and is heard as the same; a fault of any
+ * parameters, which are a JSON object here, ends.
+ */
+#include "core/must.h"
+#include "gtm/drill/board.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static const mono_t now = { 1 };
+
+static void as_note(struct span note)
+{
+	struct buf said[2];
+
+	for (size_t i = 0; i < ARRAY_LEN(said); i++) {
+		struct board board = { 0 };
+
+		buf_init(&said[i], NOTE_MAX_BYTES);
+		board_merge(&board, i ? buf_span(&said[0]) : note, NULL, now);
+		board_pack(&board, &said[i]);
+		CLEANUP(json_drop) json_t *page = board_to_json(&board, now);
+		MUST(page && !said[i].failed && !board_running(&board, now));
+	}
+	MUST(span_eq(buf_span(&said[0]), buf_span(&said[1])));
+	buf_fini(&said[0]);
+	buf_fini(&said[1]);
+}
+
+static const char *word_of(const void *json, const char *key)
+{
+	return json_string_value(json_object_get(json, key));
+}
+
+static void as_order(struct span text)
+{
+	char wrong[160];
+	CLEANUP(json_drop) json_t *json = json_from(text, NOTE_MAX_BYTES, wrong, sizeof(wrong));
+	struct fault_order order;
+
+	if (fault_order_read(word_of, json, &order))
+		return;
+	struct fault fault = fault_of(&order, now);
+	fault_renew(&fault, now, DRILL_MAX_MS, now);
+	MUST(fault_effect(&fault, mono_add_ms(now, 1000)).dose.error_pct <= 100);
+	MUST(fault_effect(&fault, mono_add_ms(now, DRILL_LEASE_MS)).strength_pct == 0);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	as_note(span_of(data, size));
+	as_order(span_of(data, size));
+	return 0;
+}

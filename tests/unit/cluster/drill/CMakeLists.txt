@@ -1,0 +1,1 @@
+meridian_unit_test(test_fault.c cluster)
