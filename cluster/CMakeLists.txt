@@ -18,6 +18,7 @@ target_sources(cluster PRIVATE
 	remembered.c
 	seeds.c
 	timing.c
+	traffic.c
 	view.c
 	view_build.c
 	view_json.c
@@ -89,3 +90,4 @@ target_sources(cluster PRIVATE
 	wire/wire.c
 )
 target_link_libraries(cluster PUBLIC core proto m PkgConfig::ZLIB)
+add_subdirectory(dashboard)

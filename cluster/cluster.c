@@ -373,11 +373,13 @@ int cluster_report_services(struct cluster *cluster, const struct service_report
 
 int cluster_report_load(struct cluster *cluster, uint32_t requests_per_second,
 			uint32_t open_connections, uint32_t busy_permille,
-			const struct service_load *services, size_t n)
+			const struct traffic *traffic, const struct service_load *services,
+			size_t n)
 {
 	struct content_load load = { .requests_per_second = requests_per_second,
 				     .open_connections = open_connections,
-				     .busy_permille = busy_permille };
+				     .busy_permille = busy_permille,
+				     .traffic = *traffic };
 	uint8_t bytes[CONTENT_MAX_BYTES];
 
 	for (size_t i = 0; i < n; i++)

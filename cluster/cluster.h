@@ -181,7 +181,8 @@ struct service_load {
 };
 int cluster_report_load(struct cluster *cluster, uint32_t requests_per_second,
 			uint32_t open_connections, uint32_t busy_permille,
-			const struct service_load *services, size_t n);
+			const struct traffic *traffic, const struct service_load *services,
+			size_t n);
 int cluster_report_drain(struct cluster *cluster, bool draining);
 /* At most NOTE_MAX_BYTES. */
 int cluster_report_note(struct cluster *cluster, enum note note, struct span bytes);

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "cluster/traffic.h"
 #include "core/net/addr.h"
 #include "core/snapshot.h"
 
@@ -101,7 +102,8 @@ struct view_member {
 	/* Of the fullest of what else it has a limit on (connections, processors, a metric); may be
 	 * over 1,000. 0: it has none. */
 	uint32_t busy_permille;
-	bool load_is_share; /* of its region's, by capacity: its own does not travel so far */
+	bool load_is_share;     /* of its region's, by capacity: its own does not travel so far */
+	struct traffic traffic; /* in a large region one living edge has that of all */
 	bool draining;
 	uint64_t confirmed;  /* of what we said (cluster_issue()): it has done all up to here */
 	const char *version; /* of its software */

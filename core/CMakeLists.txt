@@ -3,6 +3,7 @@ add_library(core STATIC)
 target_sources(core PRIVATE
 	admin.c
 	admin_page.c
+	admin_stream.c
 	admin_who.c
 	arena.c
 	audit.c
@@ -41,6 +42,7 @@ target_sources(core PRIVATE
 	small_file.c
 	snapshot.c
 	syslog.c
+	timeline.c
 	url_user.c
 	var.c
 )

@@ -165,6 +165,21 @@ const char *admin_header(const struct admin_request *request, const char *name)
 		       : NULL;
 }
 
+/* In a browser, a page of ours loads nothing from elsewhere, makes no markup of text, and stands in
+ * nobody's frame. */
+void admin_add_headers(struct evhttp_request *req, const char *content_type)
+{
+	struct evkeyvalq *headers = evhttp_request_get_output_headers(req);
+
+	evhttp_add_header(headers, "Content-Type",
+			  content_type ? content_type : "text/plain; charset=utf-8");
+	evhttp_add_header(headers, "Cache-Control", "no-store");
+	evhttp_add_header(headers, "X-Content-Type-Options", "nosniff");
+	evhttp_add_header(headers, "Content-Security-Policy",
+			  "default-src 'self'; base-uri 'none'; form-action 'none'; "
+			  "frame-ancestors 'none'; require-trusted-types-for 'script'");
+}
+
 /* evhttp keeps a request that waits, also when its connection has gone. */
 static void request_answer(struct admin_request *request, void *arg)
 {
@@ -173,11 +188,7 @@ static void request_answer(struct admin_request *request, void *arg)
 	struct evbuffer *body = evbuffer_new();
 	char length[24];
 
-	evhttp_add_header(headers, "Content-Type",
-			  request->content_type ? request->content_type
-						: "text/plain; charset=utf-8");
-	evhttp_add_header(headers, "Cache-Control", "no-store");
-	evhttp_add_header(headers, "X-Content-Type-Options", "nosniff");
+	admin_add_headers(req, request->content_type);
 	if (evhttp_request_get_command(req) == EVHTTP_REQ_HEAD) { /* evhttp would send the body */
 		snprintf(length, sizeof(length), "%zu", request->out->len);
 		evhttp_add_header(headers, "Content-Length", length);

@@ -66,7 +66,7 @@ struct admin_request {
 
 /* Serves `path` (exact) for the methods. A page with POST, PUT or DELETE is a changing one: it is
  * refused (403) where it may not come from. GET of the same path stays readable. `help` is a line
- * for the index. */
+ * for the index; "": it is not listed. */
 int admin_page(struct admin *admin, const char *path, unsigned methods, admin_fn fn, void *arg,
 	       const char *help);
 /* Other members may read that page; those with one of these roles may change things there. */

@@ -276,7 +276,7 @@ static void serve_index(struct admin_request *request, void *arg)
 
 	TAILQ_FOREACH (page, &admin->pages, link) {
 		for (unsigned method = ADMIN_GET; method <= ADMIN_DELETE; method <<= 1) {
-			if (page->methods & method)
+			if ((page->methods & method) && page->help[0])
 				buf_printf(request->out, "%-6s %-24s %s\n", method_name(method),
 					   page->path, page->help);
 		}

@@ -54,6 +54,9 @@ int admin_token_read(struct admin *admin, const char *path);
 const char *admin_admit(const struct admin_door *door, struct admin_request *request,
 			char who[ADMIN_WHO_MAX]);
 
+/* Those that every answer has. `content_type` NULL: text. */
+void admin_add_headers(struct evhttp_request *req, const char *content_type);
+
 int admin_pages_open(struct admin *admin);   /* Errors: -ENOMEM. */
 void admin_pages_close(struct admin *admin); /* who waits is answered */
 /* In the place of admin_serve(). */

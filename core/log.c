@@ -18,10 +18,12 @@
 
 #include "core/clock.h"
 #include "core/error.h"
+#include "core/hash.h"
 #include "core/log_file.h"
 #include "core/log_mail.h"
 #include "core/net/addr.h"
 #include "core/obj.h"
+#include "core/timeline.h"
 #include "core/url_user.h"
 
 enum {
@@ -29,6 +31,15 @@ enum {
 	TAIL_BYTES = 24,   /* for truncated=true and the end of the line */
 	VALUE_BYTES = 1024,
 	MAX_LINES_PER_S = 10,
+};
+
+/* What a line is to say. */
+struct record {
+	enum log_level level;
+	const char *event;
+	const struct log_field *fields;
+	size_t n_fields;
+	uint32_t n_suppressed, n_lost;
 };
 
 struct line {
@@ -329,6 +340,21 @@ static void line_end(struct line *line, bool is_truncated)
 	line->len += (size_t)len;
 }
 
+static void line_compose(struct line *line, const struct record *record, enum log_format format)
+{
+	bool is_truncated = false;
+
+	line->len = line->body = 0;
+	line->full = false;
+	line->json = format == LOG_FORMAT_JSON;
+	line_begin(line, record->level, record->event);
+	for (size_t i = 0; i < record->n_fields && record->fields[i].type != LOG_FIELD_END; i++)
+		is_truncated |= !line_add_field(line, &record->fields[i]);
+	is_truncated |= !line_add_count(line, "suppressed", record->n_suppressed);
+	is_truncated |= !line_add_count(line, "lost", record->n_lost);
+	line_end(line, is_truncated);
+}
+
 /* ---- leaving ---- */
 
 void log_lost(uint32_t n_lines)
@@ -370,31 +396,46 @@ static bool site_admits(struct log_site *site, uint32_t *ret_n_suppressed)
 	return true;
 }
 
-bool log_wants(enum log_level level)
+static bool is_written(enum log_level level)
 {
 	return (int)level <= atomic_load_explicit(&the_log.level, memory_order_relaxed);
+}
+
+bool log_wants(enum log_level level)
+{
+	return is_written(level) || (level != LOG_LEVEL_DEBUG && timeline_is_open());
+}
+
+static void tell_timeline(const struct record *record)
+{
+	uint64_t subject = hash_fixed(span_str(record->event), 0);
+	struct line line;
+
+	for (size_t i = 0; i < record->n_fields; i++) {
+		if (record->fields[i].type == LOG_FIELD_STR && record->fields[i].str)
+			subject = hash_fixed(span_str(record->fields[i].str), subject);
+	}
+	line_compose(&line, record, LOG_FORMAT_JSON);
+	timeline_add(record->event, subject, span_of(line.at, line.len - 1), wall_read_us());
 }
 
 void log_write(struct log_site *site, enum log_level level, const char *event,
 	       const struct log_field *fields, size_t n_fields)
 {
-	uint32_t n_suppressed;
-
-	if (!site_admits(site, &n_suppressed))
-		return;
-	uint32_t n_lost = atomic_exchange(&the_log.n_lost, 0);
+	struct record record = {
+		.level = level, .event = event, .fields = fields, .n_fields = n_fields
+	};
 	struct line line;
-	line.len = line.body = 0;
-	line.full = false;
-	line.json = atomic_load_explicit(&the_log.format, memory_order_relaxed) == LOG_FORMAT_JSON;
-	line_begin(&line, level, event);
-	bool is_truncated = false;
-	for (size_t i = 0; i < n_fields && fields[i].type != LOG_FIELD_END; i++)
-		is_truncated |= !line_add_field(&line, &fields[i]);
-	is_truncated |= !line_add_count(&line, "suppressed", n_suppressed);
-	is_truncated |= !line_add_count(&line, "lost", n_lost);
-	line_end(&line, is_truncated);
-	line_send(&line, level, event, n_lost);
+
+	if (!site_admits(site, &record.n_suppressed))
+		return;
+	if (timeline_wants(level, event))
+		tell_timeline(&record);
+	if (!is_written(level))
+		return;
+	record.n_lost = atomic_exchange(&the_log.n_lost, 0);
+	line_compose(&line, &record, atomic_load_explicit(&the_log.format, memory_order_relaxed));
+	line_send(&line, level, event, record.n_lost);
 }
 
 /* ---- opening ---- */

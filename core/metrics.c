@@ -388,6 +388,20 @@ int64_t metric_read(const char *name, const char *labels)
 	return (int64_t)sum;
 }
 
+void metric_read_buckets(const char *name, const uint64_t *bounds_us, size_t n_bounds,
+			 uint32_t *counts)
+{
+	uint64_t cells[HISTOGRAM_CELLS] = { 0 };
+
+	series_sum(name, NULL, cells);
+	for (size_t from = 0, to = 0; from <= N_BOUNDS; from++) {
+		while (to < n_bounds &&
+		       (from == N_BOUNDS || metric_bounds_us[from] > bounds_us[to]))
+			to++;
+		counts[to] += (uint32_t)cells[from];
+	}
+}
+
 bool metric_kind_of(const char *name, const char *labels, enum metric_kind *ret_kind)
 {
 	uint64_t cells[HISTOGRAM_CELLS] = { 0 };

@@ -82,6 +82,10 @@ void metric_say(struct metric_sheet *sheet, const struct metric_def *def, const 
 /* The sum over all series of this name that have these labels, in this order, among theirs (NULL:
  * any); for a histogram the number of observations. Sources are not asked. Any thread. */
 int64_t metric_read(const char *name, const char *labels);
+/* Adds what a histogram has observed, under any labels, to `counts`: one for each of the rising
+ * bounds, which should be among its own, and one for what is above. They may wrap. Any thread. */
+void metric_read_buckets(const char *name, const uint64_t *bounds_us, size_t n_bounds,
+			 uint32_t *counts);
 /* False: nothing has been counted under this name and these labels. Any thread. */
 bool metric_kind_of(const char *name, const char *labels, enum metric_kind *ret_kind);
 

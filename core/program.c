@@ -10,6 +10,7 @@
 #include "core/obj.h"
 #include "core/process_metrics.h"
 #include "core/rights.h"
+#include "core/timeline.h"
 
 enum { MAX_TEXT_BYTES = 4 << 20, MAX_FD = 1 << 20 };
 
@@ -142,8 +143,10 @@ static int serve(const struct program *program, const struct options *options, v
 		LOG_ERROR("log.open", kv_str("file", log->file), kv_err(r));
 	if (r == 0)
 		r = loop_new("control", &start.loop);
+	timeline_open();
 	if (r == 0)
 		status = (int)program->serve(&start);
+	timeline_close();
 	loop_free(start.loop);
 	return status;
 }

@@ -7,6 +7,7 @@ target_sources(ctl-lib PRIVATE
 	cmd_complete.c
 	cmd_dnssec.c
 	cmd_drain.c
+	cmd_events.c
 	cmd_explain.c
 	cmd_help.c
 	cmd_keyring.c
@@ -14,8 +15,11 @@ target_sources(ctl-lib PRIVATE
 	cmd_pool.c
 	cmd_purge.c
 	cmd_status.c
+	cmd_top.c
 	command.c
+	glance.c
 	table.c
+	watch.c
 )
 target_link_libraries(ctl-lib PUBLIC cluster core)
 

@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl status: one member's view of the cluster, as tables: members, regions,
- * services, and what a GTM makes of them.
+ * meridianctl status: one member's view of the cluster, as tables: members, services,
+ * what a GTM makes of them, and regions. The gist comes last, where it stays on the screen.
  */
 #include "core/error.h"
 #include "core/obj.h"
-#include "ctl/command.h"
-#include "ctl/table.h"
-
-enum { MAX_REGIONS = 1024 };
+#include "ctl/glance.h"
+#include "ctl/watch.h"
 
 static bool is_alive(const json_t *member)
 {
@@ -44,15 +42,6 @@ static const char *role_text(const json_t *member)
 	if (edge && gtm)
 		return "edge,gtm";
 	return edge ? "edge" : gtm ? "gtm" : "";
-}
-
-/* "37%", or nothing where there is no capacity to compare with. */
-static void load_cell(struct grid *table, long long load, long long capacity)
-{
-	if (capacity > 0)
-		grid_cell(table, "%lld%%", (100 * load + capacity / 2) / capacity);
-	else
-		grid_cell(table, "-");
 }
 
 /* Before a load that is not its own, but its share of its region's. */
@@ -91,85 +80,6 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 	}
 	r = grid_print(table, out);
 	grid_free(table);
-	return r < 0 ? err_pass(r) : 0;
-}
-
-struct region_sum {
-	const char *name;
-	long long n_edges, n_alive, n_draining, load, capacity;
-};
-
-static void add_to_region(struct region_sum *sum, const json_t *member)
-{
-	sum->n_edges++;
-	if (!is_alive(member))
-		return;
-	sum->n_alive++;
-	sum->n_draining += is_draining(member);
-	sum->load += number_at(member, "load_rps");
-	sum->capacity += number_at(member, "capacity_rps");
-}
-
-static int compare_regions(const void *a, const void *b)
-{
-	const struct region_sum *x = a, *y = b;
-
-	return strcmp(x->name, y->name);
-}
-
-/* Returns the number of regions that have edges, sorted by name. */
-static size_t sum_regions(const json_t *members, struct region_sum *sums)
-{
-	const json_t *member;
-	size_t i, n = 0;
-
-	json_array_foreach(members, i, member)
-	{
-		const char *region = string_at(member, "region");
-		size_t at = 0;
-
-		if (!has_role(member, "edge"))
-			continue;
-		while (at < n && strcmp(sums[at].name, region) != 0)
-			at++;
-		if (at == MAX_REGIONS)
-			continue;
-		if (at == n)
-			sums[n++] = (struct region_sum){ .name = region };
-		add_to_region(&sums[at], member);
-	}
-	if (n > 0)
-		qsort(sums, n, sizeof(sums[0]), compare_regions);
-	return n;
-}
-
-static int print_regions(struct buf *out, const json_t *members)
-{
-	static const char *const headings[] = { "REGION",    ">EDGES", ">ALIVE", ">DRAINING",
-						">CAPACITY", ">REQ/S", ">LOAD" };
-	struct region_sum *sums = calloc(MAX_REGIONS, sizeof(*sums));
-	struct grid *table;
-
-	if (!sums)
-		return err_new(-ENOMEM);
-	int r = grid_new(headings, ARRAY_LEN(headings), &table);
-	if (r < 0) {
-		free(sums);
-		return err_pass(r);
-	}
-	size_t n = sum_regions(members, sums);
-	for (size_t i = 0; i < n; i++) {
-		grid_cell(table, "%.40s", sums[i].name);
-		grid_cell(table, "%lld", sums[i].n_edges);
-		grid_cell(table, "%lld", sums[i].n_alive);
-		grid_cell(table, "%lld", sums[i].n_draining);
-		grid_cell(table, "%lld", sums[i].capacity);
-		grid_cell(table, "%lld", sums[i].load);
-		load_cell(table, sums[i].load, sums[i].capacity);
-	}
-	r = grid_print(table, out);
-	grid_free(table);
-	free(sums);
 	return r < 0 ? err_pass(r) : 0;
 }
 
@@ -259,6 +169,7 @@ static void print_rescue(struct buf *out, const json_t *requests)
 			   number_at(requests, "taken"), number_at(requests, "declined"));
 }
 
+/* By region and name, as people look for them; the view has them by id. */
 static int compare_members(const void *a, const void *b)
 {
 	const json_t *const *x = a, *const *y = b;
@@ -267,40 +178,8 @@ static int compare_members(const void *a, const void *b)
 	return by_region != 0 ? by_region : strcmp(string_at(*x, "name"), string_at(*y, "name"));
 }
 
-/* By region and name, as people look for them; the view has them by id. */
-static json_t *sorted(json_t *members)
+static void print_source(struct buf *out, const json_t *root)
 {
-	size_t n = json_array_size(members);
-	json_t **list = calloc(n + 1, sizeof(json_t *)), *result = json_array();
-
-	for (size_t i = 0; list && i < n; i++)
-		list[i] = json_array_get(members, i);
-	if (list)
-		qsort(list, n, sizeof(json_t *), compare_members);
-	for (size_t i = 0; list && i < n; i++)
-		json_array_append(result, list[i]);
-	free(list);
-	return result;
-}
-
-static int print_status(struct buf *out, const json_t *root)
-{
-	const json_t *view = json_object_get(root, "view");
-
-	if (!json_is_array(json_object_get(view, "members")))
-		return err_new(-ENOENT);
-	CLEANUP(json_drop) json_t *members = sorted(json_object_get(view, "members"));
-	int r = print_members(out, members, string_at(view, "self"));
-
-	buf_add_byte(out, '\n');
-	if (r == 0)
-		r = print_regions(out, members);
-	buf_add_byte(out, '\n');
-	if (r == 0)
-		r = print_services(out, members);
-	if (r == 0 && json_array_size(json_object_get(root, "steering")))
-		r = print_steering(out, json_object_get(root, "steering"));
-	print_rescue(out, json_object_get(json_object_get(root, "rescue"), "requests"));
 	buf_add_str(out, "\n* as seen by ");
 	text_add_plain(out, string_at(root, "node"));
 	buf_add_str(out, " (");
@@ -308,31 +187,89 @@ static int print_status(struct buf *out, const json_t *root)
 	buf_add_byte(out, ' ');
 	text_add_plain(out, string_at(root, "version"));
 	buf_add_str(out, ")\n");
-	if (json_is_true(json_object_get(view, "regional")))
-		buf_add_str(out, "  a ward, which knows its own region alone: a GTM or a "
-				 "representative knows all\n");
-	return r < 0 ? err_pass(r) : 0;
+	if (json_is_true(json_object_get(json_object_get(root, "view"), "regional")))
+		buf_add_str(out, "  a ward, which of members knows its own region alone: --at @gtm "
+				 "lists all\n");
 }
 
-static const struct command_view status_view = { print_status,
-						 "its answer has no view of a cluster" };
+static int print_overview(struct buf *out, const json_t *overview)
+{
+	int r = glance_answers(out, overview);
+
+	buf_add_byte(out, '\n');
+	if (r == 0)
+		r = glance_regions(out, overview);
+	glance_notices(out, overview);
+	return err_pass(r);
+}
+
+static int print_status(struct buf *out, const json_t *root)
+{
+	const json_t *view = json_object_get(root, "view");
+	CLEANUP(json_drop)
+	json_t *members = list_sorted(json_object_get(view, "members"), compare_members);
+	int r = print_members(out, members, string_at(view, "self"));
+
+	buf_add_byte(out, '\n');
+	if (r == 0)
+		r = print_services(out, members);
+	if (r == 0 && json_array_size(json_object_get(root, "steering")))
+		r = print_steering(out, json_object_get(root, "steering"));
+	print_rescue(out, json_object_get(json_object_get(root, "rescue"), "requests"));
+	if (r == 0 && json_object_get(root, "overview"))
+		r = print_overview(out, json_object_get(root, "overview"));
+	print_source(out, root);
+	return err_pass(r);
+}
+
+/* Without an overview that is said, and the rest is still shown. */
+static int show(struct ctl *ctl, void *arg)
+{
+	CLEANUP(json_drop) json_t *root = NULL, *overview = NULL;
+	int status = command_ask(ctl, &(struct ask){ .path = "/status" }, &root);
+
+	(void)arg;
+	if (status != COMMAND_OK)
+		return status;
+	status = command_ask(ctl, &(struct ask){ .path = "/overview" }, &overview);
+	json_object_set(root, "overview", overview);
+	if (ctl->as_json)
+		command_print_json(ctl, root);
+	else if (!json_object_get(root, "view"))
+		return command_fail(ctl, COMMAND_FAILED, "%s: its answer has no view of a cluster",
+				    ctl->door.admin);
+	else if (print_status(&ctl->out, root) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "out of memory");
+	return status;
+}
 
 static int run(struct ctl *ctl, int argc, char **argv)
 {
-	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
+	struct watch watch = { .redraws = true, .round = show };
+	bool watches = false;
+	const struct command_option options[] = {
+		{ "watch", NULL, &watches },
+		{ "every", &watch.every, NULL },
+		{ "count", &watch.count, NULL },
+		{ .name = NULL },
+	};
+
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (argc != 1)
 		return command_usage(ctl);
-	return command_show(ctl, &(struct ask){ .path = "/status" }, &status_view);
+	return watches || watch.every || watch.count ? watch_run(ctl, &watch) : show(ctl, NULL);
 }
 
 /* clang-format off */
 const struct command command_status = {
 	.name = "status",
-	.summary = "members, regions, services, health and load",
+	.summary = "members, regions, services, health, load, who answers what",
 	.forms = COMMAND_FORMS(
-		{ "",
-		  "Shows the cluster as one member sees it. The member that was asked has an asterisk." }),
+		{ "[--watch] [--every DURATION] [--count N]",
+		  "Shows members and services as the member with the asterisk sees them, then where "
+		  "clients are sent and how regions are, as a GTM does. With --watch again each "
+		  "second, or as often as is said, until it is interrupted or has done so N times." }),
 	.run = run,
 };
 /* clang-format on */

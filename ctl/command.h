@@ -86,3 +86,5 @@ int command_show(struct ctl *ctl, const struct ask *ask, const struct command_vi
 /* Of what a member has answered; "-" and 0 where it has no such thing. */
 const char *string_at(const json_t *object, const char *key);
 long long number_at(const json_t *object, const char *key);
+/* Another list with the same items, by qsort(). Owned by the caller. */
+json_t *list_sorted(const json_t *items, int (*compare)(const void *a, const void *b));

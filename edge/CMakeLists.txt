@@ -324,7 +324,7 @@ target_sources(edge-lib PRIVATE
 	worker.c
 	worker_world.c
 )
-target_link_libraries(edge-lib PUBLIC cluster core PkgConfig::NGHTTP2 PkgConfig::ZLIB PkgConfig::ISAL PkgConfig::BROTLI PkgConfig::ZSTD PkgConfig::PCRE2 PkgConfig::CRYPT)
+target_link_libraries(edge-lib PUBLIC dashboard cluster core PkgConfig::NGHTTP2 PkgConfig::ZLIB PkgConfig::ISAL PkgConfig::BROTLI PkgConfig::ZSTD PkgConfig::PCRE2 PkgConfig::CRYPT)
 if(MERIDIAN_WAF AND MODSECURITY_FOUND)
 	target_sources(edge-lib PRIVATE guard/waf_engine.c guard/waf_lib.c guard/waf_ruleset.c)
 else()

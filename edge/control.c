@@ -306,6 +306,20 @@ static int workers_make(struct control *control)
 	return 0;
 }
 
+static int dashboard_open(struct control *control)
+{
+	const struct dashboard_setup setup = {
+		.loop = control->loop,
+		.admin = control->admin,
+		.calls = control->calls,
+		.name = control->first->edge->node.name,
+		.cluster = &control->cluster,
+		.view = &control->view,
+	};
+
+	return err_pass(dashboard_new(&setup, &control->dashboard));
+}
+
 /* All that can be busy, and all that root is needed for. */
 static int sockets_bind(struct control *control)
 {
@@ -323,6 +337,8 @@ static int sockets_bind(struct control *control)
 						     &control->first->edge->node, ROLE_EDGE,
 						     &control->cluster, &control->view },
 			      &control->calls);
+	if (r == 0)
+		r = dashboard_open(control);
 	if (r == 0)
 		r = edge_admin_pages(control->admin, control);
 	if (r == 0)
@@ -461,6 +477,7 @@ void control_free(struct control *control)
 	control_rescue_fini(control);
 	sock_offer_close(control->offer);
 	sock_heir_give_up(control->heir, control->socks);
+	dashboard_free(control->dashboard);
 	admin_close(control->admin);
 	calls_free(control->calls);
 	control_drill_free(control);

@@ -7,6 +7,7 @@
 
 #include "cluster/admin/calls.h"
 #include "cluster/cluster.h"
+#include "cluster/dashboard/dashboard.h"
 #include "cluster/keyring_page.h"
 #include "cluster/outside/prober.h"
 #include "core/metrics.h"
@@ -33,6 +34,7 @@ struct control {
 	struct sock_registry *socks;
 	struct sock_heir *heir;   /* the old process, until we serve; NULL: none */
 	struct sock_offer *offer; /* for the next one; NULL: none */
+	struct dashboard *dashboard;
 	struct admin *admin;
 	struct calls *calls;
 	struct edge_plan *first; /* what node, cluster and admin were started from */
@@ -60,6 +62,7 @@ struct control {
 	struct loop_timer report;
 	uint64_t n_requests; /* at the last report */
 	double requests_per_s;
+	struct traffic_window traffic;
 	struct busy busy;
 	uint32_t busy_permille;
 

@@ -130,19 +130,47 @@ json_t *control_busy_json(const struct control *control)
 	return busy_to_json(&control->busy, &control->plan->edge->node.capacity);
 }
 
+static struct traffic take_traffic(struct control *control)
+{
+	static const struct {
+		enum traffic_count count;
+		const char *metric;
+	} counters[] = {
+		{ TRAFFIC_HITS, "meridian_edge_cache_hits_total" },
+		{ TRAFFIC_HITS, "meridian_edge_cache_stale_total" },
+		{ TRAFFIC_HITS, "meridian_edge_cache_revalidated_total" },
+		{ TRAFFIC_HITS, "meridian_edge_cache_collapsed_total" },
+		{ TRAFFIC_MISSES, "meridian_edge_cache_misses_total" },
+		{ TRAFFIC_MISSES, "meridian_edge_cache_passed_total" },
+		{ TRAFFIC_MISSES, "meridian_edge_cache_bypassed_total" },
+	};
+	struct traffic ever = { 0 };
+
+	ever.counts[TRAFFIC_ERRORS] =
+		(uint32_t)metric_read("meridian_edge_responses_total", "class=\"5xx\"");
+	for (size_t i = 0; i < ARRAY_LEN(counters); i++)
+		ever.counts[counters[i].count] += (uint32_t)metric_read(counters[i].metric, NULL);
+	metric_read_buckets("meridian_edge_request_duration_seconds", traffic_bounds_us,
+			    ARRAY_LEN(traffic_bounds_us), &ever.counts[TRAFFIC_TIMES]);
+	metric_read_buckets("meridian_edge_client_rtt_seconds", traffic_bounds_us,
+			    ARRAY_LEN(traffic_bounds_us), &ever.counts[TRAFFIC_RTTS]);
+	return traffic_window_step(&control->traffic, &ever);
+}
+
 static void report_load(struct control *control, uint32_t n_open)
 {
 	const struct edge_conf *edge = control->plan->edge;
 	CLEANUP(free_drop)
 	struct service_load *loads = calloc(edge->n_services + 1, sizeof(*loads));
 	size_t n = loads ? edge->n_services : 0;
+	const struct traffic traffic = take_traffic(control);
 
 	for (size_t i = 0; i < n; i++)
 		loads[i] = (struct service_load){ edge->services[i].name,
 						  demand_take(control->plan->demand, i) };
 	control_rescue_weigh(control, loads, n);
 	int r = cluster_report_load(control->cluster, (uint32_t)(control->requests_per_s + 0.5),
-				    n_open, take_busy(control, n_open), loads, n);
+				    n_open, take_busy(control, n_open), &traffic, loads, n);
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
 }

@@ -16,6 +16,7 @@ target_sources(gtm-lib PRIVATE
 	gtm_admin.c
 	gtm_conf.c
 	gtm_keys.c
+	gtm_overview.c
 	gtm_plain.c
 	gtm_plan.c
 	gtm_seal.c
@@ -72,7 +73,7 @@ target_sources(gtm-lib PRIVATE
 	zone/zone_table.c
 	zone/zone_text.c
 )
-target_link_libraries(gtm-lib PUBLIC cluster core PkgConfig::FSTRM PkgConfig::LDNS m)
+target_link_libraries(gtm-lib PUBLIC dashboard cluster core PkgConfig::FSTRM PkgConfig::LDNS m)
 add_subdirectory(decide)
 add_subdirectory(drill)
 add_subdirectory(geo)

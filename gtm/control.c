@@ -6,6 +6,7 @@
 #include "core/net/crowd.h"
 #include "gtm/control_priv.h"
 #include "gtm/gtm_admin.h"
+#include "gtm/gtm_overview.h"
 #include "gtm/pin.h"
 
 enum { UDP_BUFFER_BYTES = 4 << 20, COOKIE_ROTATION_MS = 24 * 3600 * 1000 };
@@ -162,6 +163,22 @@ static int make_workers(struct control *control)
 	return err_pass(r);
 }
 
+static int open_dashboard(struct control *control)
+{
+	const struct dashboard_setup setup = {
+		.loop = control->loop,
+		.admin = control->admin,
+		.calls = control->calls,
+		.name = control->first->gtm->node.name,
+		.cluster = &control->cluster,
+		.view = &control->view,
+		.decide = gtm_overview,
+		.arg = control,
+	};
+
+	return err_pass(dashboard_new(&setup, &control->dashboard));
+}
+
 static int bind_all(struct control *control)
 {
 	const struct gtm_conf *gtm = control->first->gtm;
@@ -175,6 +192,8 @@ static int bind_all(struct control *control)
 		r = calls_new(&(struct calls_setup){ control->loop, control->admin, &gtm->node,
 						     ROLE_GTM, &control->cluster, &control->view },
 			      &control->calls);
+	if (r == 0)
+		r = open_dashboard(control);
 	if (r == 0)
 		r = gtm_admin_pages(control->admin, control);
 	if (r == 0)
@@ -344,6 +363,7 @@ void control_free(struct control *control)
 	refresher_free(control->refresher);
 	zone_changes_free(control->changes);
 	crowd_counts_free(control->counts);
+	dashboard_free(control->dashboard);
 	admin_close(control->admin);
 	calls_free(control->calls);
 	if (control->heir)

@@ -38,3 +38,5 @@ void control_steer(struct control *control);
 json_t *control_probes_json(const struct control *control);
 /* What a drill does to us, or null. Owned by the caller. */
 json_t *control_fault_json(const struct control *control);
+/* The drill that runs, those before, and the incident flag. Owned by the caller. */
+json_t *control_drills_json(const struct control *control);

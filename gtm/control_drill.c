@@ -111,6 +111,11 @@ static void on_drill(struct admin_request *request, void *arg)
 	admin_say(request, root);
 }
 
+json_t *control_drills_json(const struct control *control)
+{
+	return board_to_json(&control->drill->board, control_moment(control).now);
+}
+
 static void on_lease(struct admin_request *request, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);

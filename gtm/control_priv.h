@@ -7,6 +7,7 @@
 #pragma once
 
 #include "cluster/admin/calls.h"
+#include "cluster/dashboard/dashboard.h"
 #include "cluster/keyring_page.h"
 #include "core/errands.h"
 #include "core/error.h"
@@ -47,6 +48,7 @@ struct control {
 	struct sock_registry *socks;
 	struct sock_heir *heir;
 	struct sock_offer *offer;
+	struct dashboard *dashboard;
 	struct admin *admin;
 	struct calls *calls;
 	struct cluster *cluster;

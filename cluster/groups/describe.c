@@ -37,6 +37,7 @@ static void add_load(struct groups *groups, const struct member *member, struct 
 	out->load_rps = load.requests_per_second;
 	out->open_connections = load.open_connections;
 	out->busy_permille = load.busy_permille;
+	out->traffic = load.traffic;
 	for (size_t i = 0; i < out->n_services; i++) {
 		size_t at = content_find_service_load(&load, out->services[i].name);
 

@@ -276,6 +276,7 @@ static void share_out(struct view *view, const char *region, const struct conten
 	for (size_t i = 0; i < n; i++)
 		at_each_pot(&pots, edges[i], edges[i] == self ? take_known : queue_up);
 	for (size_t i = 0; i < n; i++) {
+		edges[i]->traffic = i == 0 ? total->traffic : (struct traffic){ 0 };
 		edges[i]->load_is_share = edges[i] != self;
 		if (!edges[i]->load_is_share)
 			continue;

@@ -200,6 +200,7 @@ void content_add_load(struct content_load *sum, const struct content_load *more)
 {
 	add_up(&sum->requests_per_second, more->requests_per_second);
 	add_up(&sum->open_connections, more->open_connections);
+	traffic_add(&sum->traffic, &more->traffic);
 	for (size_t i = 0; i < more->n_services; i++)
 		add_service(sum, more->services[i], more->services_rps[i]);
 }
@@ -216,6 +217,10 @@ size_t content_pack_load(const struct content_load *load, uint8_t *at)
 	fact.n_services = fact.n_services_rps = lent.n_services;
 	fact.services = lent.services;
 	fact.services_rps = lent.services_rps;
+	fact.traffic = lent.traffic.counts;
+	fact.n_traffic = N_TRAFFIC_COUNTS;
+	while (fact.n_traffic > 0 && fact.traffic[fact.n_traffic - 1] == 0)
+		fact.n_traffic--;
 	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
 }
 
@@ -235,6 +240,8 @@ bool content_unpack_load(struct door *door, struct span bytes, struct content_lo
 		ret_load->services[i] = fact->services[i];
 		ret_load->services_rps[i] = fact->services_rps[i];
 	}
+	for (size_t i = 0; i < fact->n_traffic && i < N_TRAFFIC_COUNTS; i++)
+		ret_load->traffic.counts[i] = fact->traffic[i];
 	return true;
 }
 

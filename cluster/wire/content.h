@@ -75,6 +75,7 @@ struct content_load {
 	uint32_t busy_permille; /* at most MEMBER_MAX_BUSY_PERMILLE */
 	uint32_t n_services;
 	uint32_t services[CONTENT_LOAD_SERVICES], services_rps[CONTENT_LOAD_SERVICES];
+	struct traffic traffic;
 };
 /* Where there is no room, the least busy service gives way. */
 void content_add_service_load(struct content_load *load, const char *service, uint32_t rps);

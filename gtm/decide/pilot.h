@@ -36,6 +36,8 @@ int pilot_step(struct pilot *pilot, struct view *view, struct moment moment);
 struct course *pilot_course(const struct pilot *pilot);
 struct span pilot_note(const struct pilot *pilot, enum note note);
 static const enum note pilot_notes[] = { NOTE_ORDERS, NOTE_GATES, NOTE_RESCUE };
+/* Where the course sends a service's clients, as flow_add_shares() says it. */
+void pilot_add_shares(struct pilot *pilot, size_t service, double *shares);
 
 /* What a next life needs, in parts: the first may not be lost, the second changes often, the third
  * is large. */

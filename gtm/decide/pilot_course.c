@@ -117,3 +117,13 @@ int pilot_set_course(struct pilot *pilot)
 		snapshot_unref(is_same ? &course->snapshot : &before->snapshot);
 	return is_same ? PILOT_SAME_COURSE : PILOT_NEW_COURSE;
 }
+
+void pilot_add_shares(struct pilot *pilot, size_t service, double *shares)
+{
+	struct admits admits[STEER_MAX_REGIONS] = { 0 };
+
+	for (size_t i = 0; i < pilot->conf->n_regions; i++)
+		admits[i] = course_standings(pilot->course, service)[i].admits;
+	if (pilot_model(pilot, &pilot->services[service]))
+		flow_add_shares(&pilot->flow, admits, 1, shares);
+}

@@ -83,6 +83,7 @@ def test_a_gtm_knows_all_and_a_ward_its_region(cluster):
     ward = cluster.posted("eu-west", "ward")[0]
     until(lambda: {member["region"] for member in cluster.members(ward)} == {"eu-west"}, "it has left the others")
     assert "knows its own region alone" in cluster.ctl(ward, "status")
+    until(lambda: re.search(r"ap-southeast +up", cluster.ctl(ward, "top", "--count", 1)), "a GTM tells it of the others")
     assert re.search(rf"{ward} +eu-west +ward", cluster.ctl("gtm-1", "status"))
     assert [member.get("post") for member in cluster.members() if member["region"] == "ap-southeast"] == [None]
 

@@ -1,4 +1,5 @@
 # tests/unit/cluster
+add_subdirectory(dashboard)
 add_subdirectory(drill)
 add_subdirectory(events)
 add_subdirectory(groups)
@@ -18,5 +19,6 @@ meridian_unit_test(test_journal.c cluster)
 meridian_unit_test(test_proof.c cluster)
 meridian_unit_test(test_seeds.c cluster)
 meridian_unit_test(test_timing.c cluster)
+meridian_unit_test(test_traffic.c cluster)
 meridian_unit_test(test_view.c cluster)
 meridian_unit_test(test_view_json.c cluster)

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cmd_status: three tables from one view.
+ * cmd_status: tables from a view and an overview; one answer stands for both.
  */
 #include "tests/unit/ctl/fixture.h"
 
 static const char answer[] =
 	"{\"program\":\"meridian-gtm\",\"version\":\"0.1.0\",\"node\":\"gtm-1\",\"region\":\"eu-"
 	"west\","
+	"\"regions\":{\"us-east\":{\"state\":\"drained\",\"edges\":2,\"edges_live\":1}},"
 	"\"view\":{\"self\":\"02\",\"members\":["
 	"{\"id\":\"01\",\"name\":\"us-1\",\"region\":\"us-east\",\"roles\":[\"edge\"],\"state\":"
 	"\"alive\","
@@ -26,10 +27,9 @@ static void members_regions_and_services_are_shown(void **state)
 	(void)state;
 	fixture.answer = answer;
 	EXPECT("status --admin g:1", COMMAND_OK, "MEMBER", "gtm-1 *", "alive, draining", "37%",
-	       "us-east      2      1         1      1000    371   37%",
-	       "web      us-east  us-1    up", "2/2", "gone",
+	       "us-east  drained    1/2", "web      us-east  us-1    up", "2/2", "gone",
 	       "as seen by gtm-1 (meridian-gtm 0.1.0)");
-	assert_string_equal(fixture.asked, "GET g:1 /status");
+	assert_string_equal(fixture.asked, "GET g:1 /overview");
 }
 
 static void json_is_passed_on(void **state)

@@ -160,17 +160,22 @@ static void a_regions_load_is_whole_at_gtms_and_wards(void **state)
 	start(0, EAST);
 	for (uint32_t i = 0; i < SIZE; i++)
 		publish(WEST + i, CONTENT_LOAD,
-			span_of(bytes,
-				content_pack_load(
-					&(struct content_load){ .requests_per_second = 1u << i },
-					bytes)));
+			span_of(bytes, content_pack_load(
+					       &(struct content_load){
+						       .requests_per_second = 1u << i,
+						       .traffic.counts[TRAFFIC_HITS] = 1u << i },
+					       bytes)));
 	world_run(&world, 4000);
 	for (size_t at = 0; at < EAST; at++) {
 		const struct view *view = view_of(at);
+		struct traffic traffic = { 0 };
 		uint32_t sum = 0;
 
-		for (size_t i = 0; i < view->n_members; i++)
+		for (size_t i = 0; i < view->n_members; i++) {
 			sum += view->members[i].load_rps;
+			traffic_add(&traffic, &view->members[i].traffic);
+		}
+		assert_int_equal(traffic.counts[TRAFFIC_HITS], sum);
 		assert_int_equal(sum, (1 << SIZE) - 1);
 		assert_int_equal(view_member_by_id(view, &view->self)->load_rps,
 				 at < WEST ? 0 : 1 << (at - WEST));

@@ -1,0 +1,310 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * overview: edges are summed by region, a GTM's word is laid over that, and then each region is
+ * judged by its sites. Regions and services are keyed by name, so that laying over is a merge.
+ */
+#include "cluster/dashboard/overview.h"
+
+enum { MAX_SERVICES = 4096 /* of one region */ };
+
+static const char *const condition_names[N_CONDITIONS] = { "up", "degraded", "drained", "down" };
+
+json_t *condition_to_json(enum condition condition, const char *why)
+{
+	return json_pack("{s:s, s:s?}", "state", condition_names[condition], "why", why);
+}
+
+static enum condition condition_of(const json_t *site)
+{
+	struct span state = span_str(json_string_value(json_object_get(site, "state")));
+	enum condition condition = CONDITION_UP;
+
+	while (condition < CONDITION_DOWN && !span_eq(state, span_str(condition_names[condition])))
+		condition++;
+	return condition;
+}
+
+/* Made, if it is not there. */
+static json_t *object_at(json_t *parent, const char *key)
+{
+	if (!json_object_get(parent, key))
+		json_object_set_new(parent, key, json_object());
+	return json_object_get(parent, key);
+}
+
+/* ---- what the edges say ---- */
+
+struct edges_sum {
+	json_int_t n, n_live, n_draining, load_rps, capacity_rps, n_connections;
+	struct traffic traffic;
+};
+
+/* Who has said goodbye is not missed. */
+static void edges_add(struct edges_sum *sum, const struct view_member *edge)
+{
+	sum->n += edge->state != MEMBER_LEFT;
+	if (!member_is_live(edge->state))
+		return;
+	sum->n_live++;
+	sum->n_draining += edge->draining;
+	sum->load_rps += edge->load_rps;
+	sum->capacity_rps += edge->capacity_rps;
+	sum->n_connections += edge->open_connections;
+	traffic_add(&sum->traffic, &edge->traffic);
+}
+
+static json_t *ratio_json(uint64_t part, uint64_t whole)
+{
+	return whole ? json_real((double)MIN(part, whole) / (double)whole) : json_null();
+}
+
+static json_t *quantiles_json(const struct traffic *traffic, enum traffic_count first)
+{
+	if (traffic_n(traffic, first) == 0)
+		return json_null();
+	return json_pack("{s:I, s:I, s:I}", "p50",
+			 (json_int_t)traffic_quantile_us(traffic, first, 50), "p90",
+			 (json_int_t)traffic_quantile_us(traffic, first, 90), "p99",
+			 (json_int_t)traffic_quantile_us(traffic, first, 99));
+}
+
+static json_t *edges_json(const struct edges_sum *sum)
+{
+	const struct traffic *traffic = &sum->traffic;
+	uint64_t n_hits = traffic->counts[TRAFFIC_HITS];
+	json_t *json =
+		json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "edges", sum->n, "edges_live",
+			  sum->n_live, "edges_draining", sum->n_draining, "load_rps", sum->load_rps,
+			  "capacity_rps", sum->capacity_rps, "connections", sum->n_connections);
+
+	json_object_set_new(json, "hit_ratio",
+			    ratio_json(n_hits, n_hits + traffic->counts[TRAFFIC_MISSES]));
+	json_object_set_new(
+		json, "error_ratio",
+		ratio_json(traffic->counts[TRAFFIC_ERRORS], traffic_n(traffic, TRAFFIC_TIMES)));
+	json_object_set_new(json, "latency_us", quantiles_json(traffic, TRAFFIC_TIMES));
+	json_object_set_new(json, "rtt_us", quantiles_json(traffic, TRAFFIC_RTTS));
+	return json;
+}
+
+struct region_sum {
+	struct edges_sum edges;
+	const struct view_member *located; /* one of its edges that has a location; NULL: none */
+	size_t n_sites;
+	struct site_sum {
+		const char *service;
+		json_int_t n_live, n_serving, n_working, n_well, load_rps;
+	} sites[MAX_SERVICES];
+};
+
+/* The edges of a region mostly have the same services: `likely` is then its place. NULL: no room.
+ */
+static struct site_sum *site_of(struct region_sum *sum, const char *service, size_t likely)
+{
+	for (size_t i = 0; i < sum->n_sites; i++) {
+		struct site_sum *site = &sum->sites[(likely + i) % sum->n_sites];
+
+		if (strcmp(site->service, service) == 0)
+			return site;
+	}
+	if (sum->n_sites == MAX_SERVICES)
+		return NULL;
+	sum->sites[sum->n_sites] = (struct site_sum){ .service = service };
+	return &sum->sites[sum->n_sites++];
+}
+
+static void region_add(struct region_sum *sum, const struct view_member *edge)
+{
+	edges_add(&sum->edges, edge);
+	if (edge->has_location)
+		sum->located = edge;
+	for (size_t i = 0; i < edge->n_services && edge->state != MEMBER_LEFT; i++) {
+		const struct view_service *service = &edge->services[i];
+		struct site_sum *site = site_of(sum, service->name, i);
+
+		if (!site || !member_is_live(edge->state))
+			continue;
+		site->n_live++;
+		site->load_rps += service->load_rps;
+		if (edge->draining)
+			continue;
+		site->n_serving++;
+		site->n_working += service->health != HEALTH_DOWN;
+		site->n_well += service->health == HEALTH_UP;
+	}
+}
+
+static json_t *site_condition(const struct site_sum *site)
+{
+	if (site->n_live == 0)
+		return condition_to_json(CONDITION_DOWN, "no live edge");
+	if (site->n_serving == 0)
+		return condition_to_json(CONDITION_DRAINED, "all its edges are draining");
+	if (site->n_working == 0)
+		return condition_to_json(CONDITION_DOWN, "its edges say it does not work");
+	if (site->n_well < site->n_serving)
+		return condition_to_json(CONDITION_DEGRADED, "not all of its origins are up");
+	return condition_to_json(CONDITION_UP, NULL);
+}
+
+static void region_tell(json_t *overview, const char *name, const struct region_sum *sum)
+{
+	json_t *region = edges_json(&sum->edges);
+
+	if (sum->located)
+		json_object_set_new(region, "location",
+				    json_pack("{s:f, s:f}", "latitude", sum->located->latitude,
+					      "longitude", sum->located->longitude));
+	json_object_set_new(object_at(overview, "regions"), name, region);
+	for (size_t i = 0; i < sum->n_sites; i++) {
+		json_t *service = object_at(object_at(overview, "services"), sum->sites[i].service);
+		json_t *site = site_condition(&sum->sites[i]);
+
+		json_object_set_new(site, "load_rps", json_integer(sum->sites[i].load_rps));
+		json_object_set_new(object_at(service, "regions"), name, site);
+	}
+}
+
+static int compare_regions(const void *a, const void *b)
+{
+	const struct view_member *const *x = a, *const *y = b;
+
+	return strcmp((*x)->region, (*y)->region);
+}
+
+/* False: out of memory. */
+static bool tell_members(json_t *overview, const struct view_member *members, size_t n_members)
+{
+	CLEANUP(free_drop)
+	const struct view_member **edges = calloc(n_members + 1, sizeof(struct view_member *));
+	CLEANUP(free_drop) struct region_sum *sum = calloc(1, sizeof(*sum));
+	struct edges_sum total = { 0 };
+	size_t n = 0;
+
+	if (!edges || !sum)
+		return false;
+	for (size_t i = 0; i < n_members; i++) {
+		if (members[i].roles & ROLE_EDGE)
+			edges[n++] = &members[i];
+		if (members[i].roles & ROLE_GTM)
+			json_object_set_new(object_at(overview, "gtms"), members[i].name,
+					    json_string(member_state_name(members[i].state)));
+	}
+	qsort(edges, n, sizeof(struct view_member *), compare_regions);
+	for (size_t i = 0; i < n; i++) {
+		edges_add(&total, edges[i]);
+		region_add(sum, edges[i]);
+		if (i + 1 < n && compare_regions(&edges[i], &edges[i + 1]) == 0)
+			continue;
+		region_tell(overview, edges[i]->region, sum);
+		memset(sum, 0, offsetof(struct region_sum, sites));
+	}
+	return json_object_set_new(overview, "total", edges_json(&total)) == 0;
+}
+
+/* ---- what comes of it ---- */
+
+static json_t *region_condition(json_t *services, const char *name, const json_t *region)
+{
+	json_int_t n_edges = json_integer_value(json_object_get(region, "edges")),
+		   n_live = json_integer_value(json_object_get(region, "edges_live"));
+	enum condition best = CONDITION_DOWN, worst = CONDITION_UP;
+	const char *key, *why = NULL;
+	json_t *service;
+
+	json_object_foreach(services, key, service)
+	{
+		const json_t *site = json_object_get(json_object_get(service, "regions"), name);
+		enum condition its = condition_of(site);
+
+		best = MIN(best, its);
+		if (site && its > worst) {
+			worst = its;
+			why = json_string_value(json_object_get(site, "why"));
+		}
+	}
+	if (worst == CONDITION_UP && best == CONDITION_DOWN) /* it has no sites */
+		return condition_to_json(CONDITION_DOWN,
+					 n_live ? "its edges name no service" : "no live edge");
+	if (best >= CONDITION_DRAINED && n_edges > 0 && n_live == 0)
+		return condition_to_json(CONDITION_DOWN,
+					 worst == CONDITION_DOWN ? why : "no live edge");
+	if (worst != CONDITION_UP)
+		return condition_to_json(MAX(best, CONDITION_DEGRADED), why);
+	if (n_live < n_edges)
+		return condition_to_json(CONDITION_DEGRADED, "not all of its edges live");
+	return condition_to_json(CONDITION_UP, NULL);
+}
+
+static bool is_up_everywhere(json_t *service)
+{
+	const char *region;
+	json_t *site;
+
+	json_object_foreach(json_object_get(service, "regions"), region, site)
+	{
+		if (condition_of(site) != CONDITION_UP)
+			return false;
+	}
+	return true;
+}
+
+static void leave_out(json_t *services, size_t max, bool also_troubled)
+{
+	const char *name;
+	json_t *service;
+	void *next;
+
+	json_object_foreach_safe(services, next, name, service)
+	{
+		if (json_object_size(services) > max &&
+		    (also_troubled || is_up_everywhere(service)))
+			json_object_del(services, name);
+	}
+}
+
+static void conclude(json_t *overview)
+{
+	json_t *regions = object_at(overview, "regions"),
+	       *services = object_at(overview, "services"), *region;
+	size_t n_regions = json_object_size(regions), n = json_object_size(services),
+	       max = OVERVIEW_MAX_SITES / MAX(n_regions, 1);
+	const char *name;
+
+	json_object_foreach(regions, name, region)
+	{
+		json_object_update_missing_new(region, edges_json(&(struct edges_sum){ 0 }));
+		json_object_update_new(region, region_condition(services, name, region));
+	}
+	leave_out(services, max, false);
+	leave_out(services, max, true);
+	json_object_set_new(overview, "services_left_out",
+			    json_integer((json_int_t)(n - json_object_size(services))));
+}
+
+json_t *overview_new(const struct view *view, json_t *decided)
+{
+	CLEANUP(json_drop)
+	json_t *overview =
+		json_pack("{s:{}, s:[], s:[], s:[]}", "gtms", "overrides", "warnings", "events");
+
+	if (!tell_members(overview, view ? view->members : NULL, view ? view->n_members : 0) ||
+	    (decided && json_object_update_recursive(overview, decided) < 0))
+		return NULL;
+	conclude(overview);
+	if (!view)
+		overview_warn(overview, "This member is in no cluster.");
+	if (view && view->is_regional)
+		overview_warn(overview, "This member is a ward: it knows its own region alone.");
+	if (view && view->is_incomplete)
+		overview_warn(overview, "Some large region has not told of all its edges yet.");
+	if (view && view->is_deaf)
+		overview_warn(overview,
+			      "No other member is heard: those shown as dead may well live.");
+	return TAKE(overview);
+}
+
+void overview_warn(json_t *overview, const char *text)
+{
+	json_array_append_new(json_object_get(overview, "warnings"), json_string(text));
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the page knows, and what the operator can do to it. Any change is followed by draw().
+import { $, html, patch } from "./dom.js";
+import { legend, map } from "./map.js";
+import * as panels from "./panels.js";
+import { follow, refusal } from "./stream.js";
+import { byName, moment } from "./words.js";
+
+let overview = null;
+let lost = null; // {since, why}: the stream is broken
+let token = null;
+let chosen = null; // the service on the map; null: the first that is steered
+const past = [];
+
+function drawMap() {
+  const all = byName(overview.services);
+  const [name, service] = all.find(([each]) => each === chosen) ?? all.find(([, each]) => each.flows) ?? all[0] ?? [];
+  patch($("#service"), all.map(([each]) => html("option", { value: each }, each)));
+  if ($("#service").value !== name) $("#service").value = name;
+  patch($("#map"), map(overview, service, $("#map").clientWidth));
+  patch($("#legend"), legend(service));
+}
+
+function draw() {
+  document.body.classList.toggle("stale", Boolean(lost));
+  patch($("#lock"), token ? "Lock" : "Unlock");
+  patch($("#line"), lost ? "not live" : overview && `live from ${overview.member}`);
+  patch($("#notices"), lost ? panels.notice("down", `No news from this member since ${moment(lost.since)} UTC: ${lost.why}. Trying again.`)
+    : overview && panels.notices(overview));
+  if (!overview) return;
+  document.title = `${lost ? "Not live" : panels.verdict(overview)[1]} · Meridian`;
+  const steers = overview.steered_by === overview.member; // an edge has no right to
+  $("#lock").hidden = !steers;
+  $("main").hidden = false;
+  for (const part of ["headline", "figures", "services", "events", "drills"]) patch($(`#${part}`), panels[part](overview, past));
+  patch($("#regions"), panels.regions(overview, Boolean(token && steers && !lost)));
+  drawMap();
+}
+
+function consequence(kind, region) {
+  if (kind === "clear") return "DNS sends its clients to it again, as far as it is healthy.";
+  const others = byName(overview.regions).filter(([name, { state }]) => name !== region && (state === "up" || state === "degraded"));
+  const spare = others.reduce((sum, [, other]) => sum + Math.max(0, other.capacity_rps - other.load_rps), 0);
+  if (others.length === 0) return "No other region is up: its clients have nowhere to go.";
+  return `DNS sends its ${overview.regions[region].load_rps} requests a second elsewhere, until it is undrained.`
+    + (others.every(([, other]) => other.capacity_rps) ? ` The other regions have room for ${spare}.` : "");
+}
+
+function askForOrder(button) {
+  const kind = button.dataset.order, { region } = button.closest("[data-region]").dataset, form = $("#order form");
+  form.reset();
+  patch($("#order h2"), `${button.textContent} ${region}?`);
+  patch($("#order p"), consequence(kind, region));
+  patch($("#order .primary"), button.textContent);
+  form.onsubmit = async (event) => {
+    event.preventDefault();
+    const query = new URLSearchParams({ region, kind, ...Object.fromEntries(new FormData(form)) });
+    try {
+      const response = await fetch(`override?${query}`, { method: "POST", headers: { Authorization: `Bearer ${token}` } });
+      if (!response.ok) throw await refusal(response);
+      $("#order").close();
+    } catch (error) {
+      $("#order output").value = error.message;
+    }
+  };
+  $("#order").showModal();
+}
+
+function setTheme(isDark) {
+  document.documentElement.classList.toggle("dark", isDark);
+}
+
+const prefersDark = matchMedia("(prefers-color-scheme: dark)");
+setTheme(prefersDark.matches);
+prefersDark.onchange = () => setTheme(prefersDark.matches);
+$("#theme").onclick = () => setTheme(!document.documentElement.classList.contains("dark"));
+
+$("#lock").onclick = () => {
+  if (!token) $("#unlock").showModal();
+  token = null;
+  draw();
+};
+$("#unlock form").onsubmit = (event) => {
+  event.preventDefault();
+  token = event.target.token.value.trim();
+  event.target.reset();
+  $("#unlock").close();
+  draw();
+};
+$("#service").onchange = ({ target }) => {
+  chosen = target.value;
+  draw();
+};
+addEventListener("click", ({ target }) => {
+  if (target.matches("[data-close]")) target.closest("dialog").close();
+  if (target.matches("[data-order]")) askForOrder(target);
+});
+addEventListener("resize", draw);
+
+setInterval(() => {
+  past.push(overview && !lost ? { total: overview.total } : null);
+  past.splice(0, past.length - panels.PAST_S);
+  draw();
+}, 1000);
+
+follow("overview/stream", (news) => {
+  [overview, lost] = [news, null];
+  draw();
+}, (why) => {
+  lost = { since: lost?.since ?? Date.now(), why };
+  draw();
+});

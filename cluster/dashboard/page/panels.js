@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+// Each part of the page but the map, from an overview. `past` has one overview's figures a second, null where none came.
+import { html, svg } from "./dom.js";
+import { byName, count, duration, moment, percent, sentence } from "./words.js";
+
+export const PAST_S = 120;
+const OUTCOMES = { pass: "up", fail: "down", aborted: "degraded" };
+
+const badge = (state, text = state) => html("span.badge", { "data-state": state }, text);
+export const notice = (state, text) => html("p", { "data-state": state }, text);
+
+function sparkline(values) {
+  const top = Math.max(...values.map((value) => value ?? 0)) || 1, step = 100 / Math.max(values.length - 1, 10);
+  const runs = [[]];
+  values.forEach((value, i) => {
+    if (value == null) runs.push([]);
+    else runs.at(-1).push([100 - (values.length - 1 - i) * step, 29 - (25 * value) / top]);
+  });
+  return svg("svg.spark", { viewBox: "0 0 100 30", preserveAspectRatio: "none", "aria-hidden": true },
+    runs.filter((run) => run.length > 1).map((run) => [
+      svg("polygon", { points: [[run[0][0], 30], ...run, [run.at(-1)[0], 30]].join(" ") }),
+      svg("polyline", { points: run.join(" ") })]));
+}
+
+// The worst that is to be said, as a state and a sentence.
+export function verdict({ regions }) {
+  const all = byName(regions);
+  for (const state of ["down", "degraded", "drained"]) {
+    const names = all.filter(([, region]) => region.state === state).map(([name]) => name);
+    if (names.length > 0) return [state, `${names.length > 1 ? `${names.length} regions are` : `${names[0]} is`} ${state}`];
+  }
+  return all.length > 0 ? ["up", "All regions are up"] : [null, "No region is known"];
+}
+
+export function headline(overview) {
+  const { total, gtms, member, steered_by } = overview, [state, text] = verdict(overview);
+  return [
+    html("h1", { "data-state": state }, text),
+    html("p.quiet", {}, `${count(total.edges_live)} of ${count(total.edges)} edges alive · as seen by ${steered_by ?? member}`),
+    html("p.gtms", {}, byName(gtms).map(([name, its]) => (its === "alive" ? badge("up", name) : badge("down", `${name} ${its}`)))),
+  ];
+}
+
+export function notices({ warnings, services, drills: { drill, incident } = {} }) {
+  const failing = byName(services).filter(([, service]) => service.fail_open).map(([name]) => name);
+  return [
+    failing.length > 0 && notice("down", `No region is up for ${failing.join(", ")}: DNS answers as if all were (fail open).`),
+    incident && notice("down", `An incident is open: ${incident.reason} (${incident.by}, ${moment(incident.at_ms)} UTC)`),
+    drill && notice("drill", `This is a drill: ${drill.name}, by ${drill.owner}. Fault: ${drill.fault} of ${drill.target}. Phase: ${drill.phase}.`),
+    warnings.map((text) => notice("degraded", text)),
+  ];
+}
+
+export function figures({ total }, past) {
+  const figure = (label, read, say) => html("div.panel", {},
+    html("span.quiet", {}, label), html("strong", {}, say(read(total))), sparkline(past.map((then) => then && read(then.total))));
+  return [
+    figure("Requests a second", (sum) => sum.load_rps, count),
+    figure("Cache hit ratio", (sum) => sum.hit_ratio, percent),
+    figure("Latency, p99", (sum) => sum.latency_us?.p99, duration),
+    figure("Errors, 5xx", (sum) => sum.error_ratio, percent),
+  ];
+}
+
+function loadBar({ load_rps, capacity_rps }) {
+  const pct = capacity_rps ? Math.round((100 * load_rps) / capacity_rps) : 0;
+  return [
+    html("p.load", {}, html("span", {}, html("strong", {}, count(load_rps)), " req/s"),
+      capacity_rps > 0 && html("span.quiet", {}, `${pct}% of ${count(capacity_rps)}`)),
+    html("progress", { max: 100, value: pct, "aria-label": "Load" }),
+  ];
+}
+
+function regionFacts(region) {
+  return html("dl", {}, Object.entries({
+    "Latency p50": duration(region.latency_us?.p50),
+    "Latency p99": duration(region.latency_us?.p99),
+    "Client RTT": duration(region.rtt_us?.p50),
+    "Cache hits": percent(region.hit_ratio),
+    "Errors": percent(region.error_ratio),
+    "Edges": `${region.edges_live} of ${region.edges}${region.edges_draining ? `, ${region.edges_draining} draining` : ""}`,
+  }).map(([label, value]) => html("div", {}, html("dt.quiet", {}, label), html("dd", {}, value))));
+}
+
+function override({ kind, service, keeps_pct, left_s, reason }) {
+  return html("p.why", { "data-state": "drained" }, `Override: ${kind}${service ? ` of ${service}` : ""}, keeps ${keeps_pct}%`,
+    left_s > 0 && `, ${Math.ceil(left_s / 60)} min left`, reason && ` · ${reason}`);
+}
+
+export function regions(overview, mayChange) {
+  return byName(overview.regions).map(([name, region]) => {
+    const orders = overview.overrides.filter((order) => order.region === name);
+    const isOut = orders.some(({ kind, service }) => !service && (kind === "drain" || kind === "down"));
+    return html("article.panel", { "data-region": name, "data-state": region.state },
+      html("h2", {}, name, badge(region.state),
+        mayChange && html("button", { "data-order": isOut ? "clear" : "drain" }, isOut ? "Undrain" : "Drain")),
+      loadBar(region), regionFacts(region), region.why && html("p.why", {}, region.why), orders.map(override));
+  });
+}
+
+function site({ regions: sites, flows = [] }, name) {
+  if (!Object.hasOwn(sites, name)) return html("td.quiet", {}, "–");
+  const { state, why, load_rps = 0 } = sites[name];
+  return html("td", { "data-region": name, title: why }, badge(state), html("small", {}, `${count(load_rps)} req/s`),
+    flows.map(({ from, to, share_pct }) => from === name && to !== name && html("small", {}, `${share_pct}% → ${to}`)));
+}
+
+export function services(overview) {
+  const names = byName(overview.regions).map(([name]) => name);
+  const row = ([name, service]) => html("tr", { "data-service": name },
+    html("th", { scope: "row" }, name, service.names?.map((each) => html("small", {}, each))),
+    names.map((region) => site(service, region)));
+  return [
+    html("table", {},
+      html("thead", {}, html("tr", {}, ["Service", ...names].map((name) => html("th.quiet", {}, name)))),
+      html("tbody", {}, byName(overview.services).map(row))),
+    overview.services_left_out > 0 && html("p.quiet", {}, `And ${overview.services_left_out} more: see meridianctl status.`),
+  ];
+}
+
+function entry(ms, member, state, title, detail) {
+  return html("li", { "data-state": state },
+    html("time.quiet", { title: `UTC, by the clock of ${member}` }, moment(ms)),
+    html("div", {}, title, detail && html("small", {}, detail)));
+}
+
+export function events(overview) {
+  const teller = overview.steered_by ?? overview.member; // of who comes and goes, which all members see
+  return overview.events.filter(({ event, member }) => event !== "cluster.member" || member === teller)
+    .sort((a, b) => b.at_us - a.at_us).map((event) => entry(event.at_us / 1000, event.member, ...sentence(event)));
+}
+
+export function drills({ steered_by, drills: { drill, history = [] } = {} }) {
+  const all = drill ? [drill, ...history] : history;
+  if (all.length === 0) return html("li.quiet", {}, steered_by ? "No drill has been run lately." : "Only a GTM knows.");
+  return all.map(({ began_at_ms, gtm, name, outcome, phase, fault, target, owner, reason }) =>
+    entry(began_at_ms, gtm, outcome ? OUTCOMES[outcome] : "drill", `${name}: ${outcome ?? phase}`,
+      `${fault} of ${target}, by ${owner}${reason ? ` · ${reason}` : ""}`));
+}

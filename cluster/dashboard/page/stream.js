@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+// Server-sent events by fetch(): an EventSource sees no heartbeat, and does not say why it was refused.
+
+const SILENCE_MS = 7000; // three heartbeats
+const RETRY_MS = 2000;
+
+// Why the admin port has said no.
+export async function refusal(response) {
+  return new Error((await response.json().catch(() => null))?.error ?? `status ${response.status}`);
+}
+
+async function listen(url, signal, onData, onBytes) {
+  const response = await fetch(url, { signal });
+  if (!response.ok) throw await refusal(response);
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = ""; ;) {
+    const { value, done } = await reader.read();
+    if (done) throw new Error("it has closed the stream");
+    const lines = (rest + value).split("\n");
+    rest = lines.pop();
+    onBytes();
+    const last = lines.findLast((line) => line.startsWith("data: "));
+    if (last) onData(JSON.parse(last.slice("data: ".length)));
+  }
+}
+
+// For ever. Each event replaces the one before, so of those that come together the last alone is told.
+export async function follow(url, onData, onTrouble) {
+  for (;;) {
+    const line = new AbortController();
+    let watchdog;
+    const feed = () => {
+      clearTimeout(watchdog);
+      watchdog = setTimeout(() => line.abort(new Error("it has fallen silent")), SILENCE_MS);
+    };
+    feed();
+    await listen(url, line.signal, onData, feed)
+      .catch((error) => onTrouble((line.signal.reason ?? error).message));
+    clearTimeout(watchdog);
+    line.abort();
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+  }
+}

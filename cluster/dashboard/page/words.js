@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+// Numbers and events as people say them.
+
+const NOTHING = "–";
+const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
+
+export const count = (n) => (n < 1e5 ? n.toLocaleString("en") : compact.format(n));
+export const byName = (object) => Object.entries(object).sort(([a], [b]) => a.localeCompare(b));
+
+export function percent(ratio) {
+  if (ratio == null) return NOTHING;
+  return ratio > 0 && ratio < 0.001 ? "<0.1%" : `${+(100 * ratio).toFixed(1)}%`;
+}
+
+export function duration(us) {
+  if (us == null) return NOTHING;
+  return us < 1e6 ? `${+(us / 1e3).toPrecision(2)} ms` : `${+(us / 1e6).toPrecision(2)} s`;
+}
+
+// In UTC, as the logs are; with its day, unless that is today.
+export function moment(ms) {
+  const [day, time] = new Date(ms).toISOString().split(/[T.]/);
+  return new Date().toISOString().startsWith(day) ? time : `${day.slice(5)} ${time.slice(0, 5)}`;
+}
+
+const joined = (...parts) => parts.filter(Boolean).join(" · ");
+const MEMBER_STATES = { alive: "up", suspect: "degraded", dead: "down", left: "drained" };
+const LEVELS = { error: "down", warn: "degraded" };
+
+// From an event's fields: its colour, its headline, and what else is worth a line.
+const SENTENCES = new Map(Object.entries({
+  "cluster.member": (f) => [MEMBER_STATES[f.to], `${f.member} ${f.to === "left" ? "has" : "is"} ${f.to}`],
+  "steer.region_down": (f) => ["down", `${f.region} is out of DNS`, joined(f.reason, f.name)],
+  "steer.region_up": (f) => ["up", `${f.region} is in DNS`, joined(f.reason !== "up" && f.reason, f.name)],
+  "steer.admits": (f) => [f.own_pct < 100 ? "degraded" : "up", `${f.region} keeps ${f.own_pct}% of its clients`, joined(f.reason, f.name)],
+  "steer.override": (f) => ["drained", `Override: ${f.kind} ${f.region}`, joined(f.reason, f.service)],
+  "admin.change": (f) => [f.status >= 400 ? "degraded" : null, `${f.method} ${f.target?.split("?")[0]}: ${f.status}`, f.who],
+  "drill.began": (f) => ["drill", `Drill ${f.name} has begun`, `${f.fault} of ${f.target}, by ${f.owner}`],
+  "drill.phase": (f) => ["drill", `Drill ${f.name}: ${f.phase}`],
+  "drill.ended": (f) => ["drill", `Drill ${f.name} has ended: ${f.outcome}`, f.reason],
+}));
+
+export function sentence({ event, member, level, fields, times }) {
+  const pairs = Object.entries(fields).map(([key, value]) => `${key}=${value}`).join(" ");
+  const state = event.startsWith("drill.") ? "drill" : LEVELS[level];
+  return SENTENCES.get(event)?.(fields) ?? [state, `${member}: ${event}${times ? ` ×${times}` : ""}`, pairs];
+}

@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The dashboard in Chromium, mostly as an edge serves it. Screenshots are left in the test's folder."""
+import json
+import re
+import time
+
+import pytest
+
+from browser import Page
+from clients import curl
+from cluster import CLIENTS
+from overview_site import TOKEN, Site
+from wait import until
+
+HOST = "us-east-1"
+CARD = "article[data-region=eu-west]"
+MARKUP = "<img src=x onerror=alert(1)> & <b>co"
+at_the_gtm = pytest.mark.parametrize("page", ["gtm-1"], indirect=True)
+
+
+@pytest.fixture(scope="module")
+def started(tmp_path_factory):
+    with Site(tmp_path_factory.mktemp("site")) as site:
+        yield site
+
+
+@pytest.fixture
+def site(started):
+    return started.whole()
+
+
+@pytest.fixture(scope="module")
+def chromium():
+    with Page() as page:
+        yield page
+
+
+@pytest.fixture
+def page(site, chromium, request):
+    home = f"http://{site.admin(getattr(request, 'param', HOST))}/"
+    chromium.urls, chromium.complaints = [], []
+    chromium.goto(f"{home}dashboard")
+    chromium.waitForSelector("h1[data-state=up]")
+    yield chromium
+    chromium.goto("about:blank")
+    assert not chromium.complaints
+    assert all(url.startswith(home) for url in chromium.urls)
+
+
+def shows(page, selector, pattern):
+    until(lambda: re.search(pattern, page.textContent(selector)), f"{selector} shows {pattern}")
+
+
+def agrees(page, site):
+    """Map, cards and table say what the GTM's /overview does, and that what its /status does."""
+    def states(selector, read):
+        return dict(page.evaluate(f"[...document.querySelectorAll('{selector}')].map((e) => [e.dataset.region, e.{read}])"))
+
+    told = site.states()
+    assert states(".pin", "dataset.state") == states("article", "dataset.state") == states("td", "firstChild.textContent") == told
+    return all((told[each["region"]] == "up") == each["up"] for each in site.status("gtm-1")["steering"][0]["regions"])
+
+
+def colour(page, selector, what):
+    return [int(part) for part in re.findall(r"\d+", page.evaluate(f"getComputedStyle(document.querySelector('{selector}')).{what}"))]
+
+
+def excuse(page, text):
+    """Chromium itself complains of a request that fails."""
+    page.complaints = [each for each in page.complaints if text not in each]
+
+
+def unlock(page, token):
+    page.click("#lock")
+    page.fill("[name=token]", token)
+    page.click("#unlock .primary")
+
+
+def order(page, kind):
+    page.click(f"{CARD} [data-order={kind}]")
+    page.fill("[name=reason]", MARKUP)
+    page.selectOption("[name=ramp]", "0s")
+    page.click("#order .primary")
+
+
+def test_it_shows_what_the_api_says(site, page):
+    until(lambda: agrees(page, site), "the page agrees")
+    until(lambda: page.evaluate("document.querySelector('.land').getBBox().width > 300"), "there are coasts")
+    with site.visited("eu-west-1"):
+        shows(page, CARD, r"Latency p50[\d.]+ ms.*Cache hits7\d[.\d]*%Errors2\d[.\d]*%")
+    policy = curl(f"http://{site.admin(HOST)}/dashboard", "--head").body
+    assert "default-src 'self'" in policy and "frame-ancestors 'none'" in policy
+
+
+def test_a_killed_region_turns_red_and_its_clients_move(site, page):
+    began = time.monotonic()
+    site.edges["eu-west-1"].kill()
+    until(lambda: page.isVisible(".pin[data-region=eu-west][data-state=down]"), "it is shown as down")
+    print(f"red after {time.monotonic() - began:.2f} s")
+    red, green, blue = colour(page, ".pin[data-region=eu-west] .core", "fill")
+    assert red > 2 * max(green, blue)
+    page.waitForSelector(".move[data-from=eu-west][data-to=us-east]")
+    shows(page, "#events", "eu-west is out of DNSno live edge")
+    until(lambda: agrees(page, site), "the page agrees")
+    site.whole()
+    page.waitForSelector("h1[data-state=up]")
+
+
+@at_the_gtm
+def test_it_is_read_only_without_the_token(site, page):
+    assert not page.isVisible("[data-order]")
+    unlock(page, "not-the-token-at-all")
+    order(page, "drain")
+    shows(page, "#order output", "token")
+    assert site.overview()["overrides"] == []
+    excuse(page, "403")
+
+
+@at_the_gtm
+def test_with_it_a_region_is_drained_and_what_was_said_stays_text(site, page):
+    unlock(page, TOKEN)
+    order(page, "drain")
+    until(lambda: site.region_for(CLIENTS["eu-west"]) == "us-east", "clients leave")
+    for place in (CARD, "#events"):
+        shows(page, place, re.escape(MARKUP))
+    assert page.evaluate("document.querySelectorAll('main img, main b').length") == 0
+    order(page, "clear")
+    until(lambda: site.region_for(CLIENTS["eu-west"]) == "eu-west", "clients return")
+
+
+def test_a_drill_is_announced_and_remembered(site, page):
+    def drill(query):
+        return json.loads(curl(f"http://{site.admin('gtm-1')}/drill?{query}", "-X", "POST", "--oauth2-bearer", TOKEN).body)
+
+    lease = drill("do=take&name=friday&owner=ana&target=eu-west&fault=kill&for_ms=60000")["drill"]["id"]
+    until(lambda: drill(f"do=renew&id={lease}") and "This is a drill: friday, by ana" in page.textContent("#notices"), "a banner")
+    drill("do=open-incident&reason=INC-212")
+    shows(page, "#notices", "^An incident is open: INC-212")
+    shows(page, "#drills", "friday: aborted")
+    shows(page, "#events", "Drill friday has ended")
+    assert "! An incident is open: INC-212" in site.ctl(HOST, "status")
+    drill("do=close-incident")
+
+
+@pytest.mark.parametrize("scheme, width", [("dark", 1440), ("dark", 320), ("light", 390), ("light", 1024)])
+def test_light_and_dark_at_any_width(page, tmp_path, scheme, width):
+    page.emulateMedia({"colorScheme": scheme})
+    page.setViewportSize({"width": width, "height": 900})
+    until(lambda: (max(colour(page, "body", "backgroundColor")) < 128) == (scheme == "dark"), f"it is {scheme}")
+    assert page.evaluate("document.documentElement.scrollWidth") <= width
+    page.screenshot({"path": str(tmp_path / "dashboard.png"), "fullPage": True})
+
+
+def test_it_says_when_it_knows_less_or_is_not_live_and_recovers(site, page):
+    site.gtms["gtm-1"].kill()
+    shows(page, "#notices", "No GTM answers")
+    site.edges[HOST].kill()
+    shows(page, ".stale #notices", "No news from this member")
+    site.whole()
+    shows(page, "#notices", "^$")
+    excuse(page, "net::ERR_")

@@ -1,0 +1,2 @@
+# tests/unit/cluster/dashboard
+meridian_unit_test(test_overview.c dashboard)
