@@ -256,7 +256,15 @@ void admin_answer(struct admin_later *later, admin_fn fn, void *arg)
 
 static void serve_metrics(struct admin_request *request, void *arg)
 {
+	const char *accept = admin_header(request, "Accept");
+
 	(void)arg;
+	if (accept && strstr(accept, "application/openmetrics-text")) {
+		metrics_render_open(request->out);
+		request->content_type =
+			"application/openmetrics-text; version=1.0.0; charset=utf-8";
+		return;
+	}
 	metrics_render(request->out);
 	request->content_type = "text/plain; version=0.0.4; charset=utf-8";
 }

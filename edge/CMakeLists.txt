@@ -111,6 +111,7 @@ target_sources(edge-lib PRIVATE
 	conf/conf_routes.c
 	conf/conf_services.c
 	conf/conf_tcp.c
+	conf/conf_tracing.c
 	conf/edge_conf.c
 	busy.c
 	control.c
@@ -128,6 +129,7 @@ target_sources(edge-lib PRIVATE
 	control_purge.c
 	control_report.c
 	control_rescue.c
+	control_traces.c
 	discover/discover.c
 	discover/discover_conf.c
 	discover/discover_etcd.c
@@ -175,6 +177,7 @@ target_sources(edge-lib PRIVATE
 	exchange/serve_part.c
 	exchange/slices.c
 	exchange/slices_find.c
+	exchange/traced.c
 	exchange/tunnel.c
 	exchange/wake.c
 	fetch/env.c
@@ -321,6 +324,11 @@ target_sources(edge-lib PRIVATE
 	tls/certs.c
 	tls/ocsp.c
 	tls/stapler.c
+	trace/context.c
+	trace/exporter.c
+	trace/otlp.c
+	trace/record.c
+	trace/ring.c
 	worker.c
 	worker_world.c
 )

@@ -13,6 +13,7 @@
 #include "core/obj.h"
 #include "edge/control_priv.h"
 #include "edge/edge_admin.h"
+#include "edge/trace/exporter.h"
 
 enum { RESOLVE_WAIT_MS = 3000, OWN_FDS = 64 };
 
@@ -388,6 +389,8 @@ static int control_make(struct control *control, enum process_exit *ret_exit)
 	if (r == 0)
 		r = control_logs_open(control, control->plan);
 	if (r == 0)
+		r = control_traces_equip(control, control->plan);
+	if (r == 0)
 		r = crypto_random(control->secret, sizeof(control->secret));
 	if (r == 0)
 		r = origin_stats_table_new(&control->stats);
@@ -429,6 +432,7 @@ int control_new(const struct control_setup *setup, struct control **ret_control,
 		return err_pass(r);
 	}
 	control_certs_start(control);
+	control_traces_taken(control);
 	phase_wait(control, RESOLVE_WAIT_MS);
 	*ret_control = control;
 	return 0;
@@ -467,6 +471,7 @@ void control_free(struct control *control)
 	free(control->workers);
 	crowd_counts_free(control->counts);
 	control_logs_end(control);
+	trace_exporter_free(control->exporter);
 	ejector_free(control->ejector);
 	origin_watch_free(control->watch);
 	origin_view_unref(control->watched_before);

@@ -209,6 +209,8 @@ static int plan_swap(struct control *control, struct edge_plan *plan)
 	if (r == 0)
 		r = control_logs_open(control, plan);
 	if (r == 0)
+		r = control_traces_equip(control, plan);
+	if (r == 0)
 		r = control_watch(control, plan);
 	if (r < 0)
 		return err_pass(r);
@@ -216,6 +218,7 @@ static int plan_swap(struct control *control, struct edge_plan *plan)
 	control->plan = edge_plan_ref(plan);
 	control_certs_taken(control);
 	control_cache_taken(control);
+	control_traces_taken(control);
 	control_guards_share(control);
 	for (size_t i = 0; i < control->n_workers; i++) {
 		const struct worker_orders orders = {

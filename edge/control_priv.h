@@ -68,7 +68,8 @@ struct control {
 
 	struct access_log_writer **logs; /* control_logs.c */
 	size_t n_logs;
-	struct control_drill *drill; /* owned */
+	struct control_drill *drill;     /* owned */
+	struct trace_exporter *exporter; /* control_traces.c; NULL: none was needed yet */
 	struct worker **workers;
 	_Atomic int64_t n_open;      /* clients' connections, of all workers */
 	struct crowd_counts *counts; /* the same by client */
@@ -148,6 +149,13 @@ int control_logs_open(struct control *control, struct edge_plan *plan);
 void control_logs_reopen(struct control *control); /* SIGUSR1 */
 /* After the workers: all their lines are written. */
 void control_logs_end(struct control *control);
+
+/* ---- control_traces.c ----------------------------------------------------------------------- */
+
+/* Fills in plan->tracer. Errors: those of trace_exporter_new(). */
+int control_traces_equip(struct control *control, struct edge_plan *plan);
+/* Spans go where the plan says from now on. */
+void control_traces_taken(struct control *control);
 
 /* ---- control_origins.c -------------------------------------------------------------------------
  */

@@ -37,6 +37,7 @@ struct edge_plan {
 		struct tls_context *server, *client; /* references */
 		struct budget *budget;
 	} rescue;
+	struct tracer tracer; /* likewise */
 };
 
 enum edge_plan_outcome {

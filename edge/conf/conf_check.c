@@ -36,6 +36,24 @@ static void request_id_check(struct conf *conf, const struct forward_conf *forwa
 		conf_fault(conf, header, "\"%s\" is a field with another meaning", *header);
 }
 
+static void tracing_check(struct conf *conf, const struct trace_conf *tracing)
+{
+	struct span url = span_str(tracing->endpoint);
+
+	if (!tracing->endpoint) {
+		if (tracing->exemplars)
+			conf_fault(conf, &tracing->exemplars,
+				   "they name traces that a collector has: expected `endpoint`");
+		return;
+	}
+	if (!span_starts(url, SPAN_LIT("http://")) && !span_starts(url, SPAN_LIT("https://")))
+		conf_fault(conf, &tracing->endpoint, "expected a URL: http://HOST:4318/v1/traces");
+	else if (!strstr(tracing->endpoint, "/v1/traces"))
+		conf_warn(conf, &tracing->endpoint,
+			  "nothing is added to it, and most collectors expect /v1/traces");
+	secret_file_check(conf, &tracing->authorization_file);
+}
+
 void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 {
 	node_section_check(conf, &edge->node);
@@ -55,6 +73,7 @@ void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 		error_pages_check(conf, edge->services[i].error_pages,
 				  edge->services[i].n_error_pages);
 	access_logs_check(conf, edge);
+	tracing_check(conf, &edge->tracing);
 	via_check(conf, &edge->forwarded);
 	request_id_check(conf, &edge->forwarded);
 }

@@ -11,6 +11,7 @@ enum { S = 1000, DAY_MS = 86400 * S };
 extern const struct conf_choice tls_versions[]; /* conf_listeners.c */
 
 extern const struct conf_section access_log_section;                       /* conf_access_log.c */
+extern const struct conf_section tracing_section;                          /* conf_tracing.c */
 extern const struct conf_section listener_section, tls_section;            /* conf_listeners.c */
 extern const struct conf_section tcp_section;                              /* conf_tcp.c */
 extern const struct conf_choice balance_policies[];                        /* conf_balance.c */

@@ -134,6 +134,7 @@ static const struct conf_key edge_keys[] = {
 	CONF_LIST   (struct edge_conf, error_pages, n_error_pages, &error_page_section, CONF_OPTIONAL, "what an error's answer says, where the service does not"),
 	{ .name = "access_log", .type = CONF_TYPE_LIST, .offset = offsetof(struct edge_conf, access_logs), .n_offset = offsetof(struct edge_conf, n_access_logs), .item = CONF_TYPE_SECTION, .section = &access_log_section,
 	  .max_items = 16, .one_will_do = true, .help = "a line for each request: one log, or a list of them; not given: none" },
+	CONF_SECTION_OPTIONAL(struct edge_conf, tracing, &tracing_section, "requests as spans of traces; not given: traceparent passes as any field does"),
 	CONF_SECTION(struct edge_conf, geography, &geography_section, CONF_OPTIONAL, "where clients are"),
 	CONF_SECTION(struct edge_conf, resolver,  &resolver_section,  CONF_OPTIONAL, "how names are resolved"),
 	CONF_PATH   (struct edge_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "a folder for what shall outlast a restart: the servers that were discovered last, the addresses of their names, and what was changed by hand, once it is saved"),

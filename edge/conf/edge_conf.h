@@ -15,6 +15,7 @@
 #include "edge/route/service.h"
 #include "edge/route/shadow.h"
 #include "edge/tcp/tcp_conf.h"
+#include "edge/trace/trace_conf.h"
 
 struct certificate_conf {
 	const char *certificate, *key; /* key: NULL: it stands beside the certificate */
@@ -128,6 +129,7 @@ struct edge_conf {
 	struct forward_conf forwarded;
 	struct access_log_conf *access_logs;
 	size_t n_access_logs;
+	struct trace_conf tracing;
 	struct error_page_conf *error_pages;
 	size_t n_error_pages;
 	struct resolver_section resolver;

@@ -21,6 +21,7 @@
 #include "edge/exchange/pace.h"
 #include "edge/exchange/reply.h"
 #include "edge/exchange/send_coded.h"
+#include "edge/exchange/traced.h"
 #include "edge/exchange/tunnel.h"
 #include "edge/http/path.h"
 #include "edge/report/edge_metrics.h"
@@ -253,6 +254,8 @@ static enum exchange_step step_route(struct exchange *x)
 		return STEP_WAIT;
 	}
 	enum close_reason reason = x->guest ? guest_arrive(x) : client_arrive(x);
+	if (x->world->tracer)
+		traced_begin(x);
 	if (reason != REASON_DONE) {
 		exchange_refuse(x, reason);
 		return STEP_WAIT;
@@ -467,6 +470,10 @@ void exchange_facts(const struct exchange *x, struct facts *ret_facts)
 		.rescue = x->guest ? "from" : NULL,
 		.rescue_with = x->guest ? x->guest->name : NULL,
 	};
+	if (x->trace) {
+		ret_facts->trace_id = trace_context_trace_id(x->trace);
+		ret_facts->span_id = trace_context_span_id(x->trace);
+	}
 	if (x->carry)
 		carry_facts(x, ret_facts);
 }
@@ -517,6 +524,8 @@ static enum exchange_step step_finish(struct exchange *x)
 	send_coded_fini(x);
 	count(x, duration_us);
 	write_log(x, duration_us);
+	if (x->trace)
+		traced_end(x, duration_us);
 	admission_leave(x);
 	mirror_leave(x);
 	fetch_leave(x->fetch); /* after the log: the response's head is the fetch's */

@@ -40,6 +40,7 @@ struct exchange {
 	bool split_is_new;              /* the client does not know it */
 	struct facts_captures captures; /* of the route's expressions; in the arena */
 	struct map_view *maps;          /* in the arena; NULL: there are none */
+	struct trace_context *trace;    /* in the arena; NULL: it is not traced */
 	struct admission *admission;    /* in the arena; NULL: nothing guards the route */
 	struct fetch *fetch;            /* a reference; NULL: none was begun */
 	struct mirror *mirror;          /* that copies the request; NULL: none, or it has all */

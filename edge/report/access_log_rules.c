@@ -39,7 +39,8 @@ static const struct {
 			      "\"origin\":"
 			      "\"$origin\",\"tries\":$tries,\"reason\":\"$reason\",\"referer\":"
 			      "\"$header_referer\",\"user_agent\":\"$header_user_agent\",\"tls\":"
-			      "\"$tls_version\"",
+			      "\"$tls_version\",\"cache\":\"$cache_status\","
+			      "\"request_id\":\"$request_id\",\"trace_id\":\"$trace_id\"",
 			      ",\"weight\":$log_weight", "}" },
 };
 

@@ -50,6 +50,7 @@ struct facts {
 	struct conn *conn;                /* from whom the request came */
 	const struct addr *client;        /* who asked, perhaps behind that one */
 	struct span request_id;           /* empty: none */
+	struct span trace_id, span_id;    /* in hex; likewise */
 	const char *node, *region;        /* ours; "" for none */
 	const char *service, *pool;       /* names; NULL: none was found */
 	const struct addr *origin;        /* NULL: none was asked */

@@ -431,6 +431,20 @@ static struct span get_node(void *subject, struct span rest, struct arena *arena
 	return text_of(((const struct facts *)subject)->node);
 }
 
+static struct span get_trace_id(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	(void)arena;
+	return ((const struct facts *)subject)->trace_id;
+}
+
+static struct span get_span_id(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	(void)arena;
+	return ((const struct facts *)subject)->span_id;
+}
+
 static struct span get_guard(void *subject, struct span rest, struct arena *arena)
 {
 	(void)rest;
@@ -620,6 +634,8 @@ const struct var_def edge_vars[] = {
 	{ "client_net",           get_client_net,      "the network that it is in: its /24, or /56 of IPv6" },
 	{ "peer_address",         get_peer_address,    "the IP address that the connection came from" },
 	{ "request_id",           get_request_id,      "the request's own number: see `forwarded.request_id`" },
+	{ "trace_id",             get_trace_id,        "the request's trace, sampled or not; empty without `tracing`" },
+	{ "span_id",              get_span_id,         "this edge's span in it" },
 	{ "client_port",          get_client_port,     "the client's port" },
 	{ "server_address",       get_server_address,  "our address and port that the client used" },
 	{ "tls_version",          get_tls_version,     "TLSv1.3; empty for plain" },
@@ -683,6 +699,7 @@ static bool is_choosing(const struct var_def *def, struct span rest)
 		"time",           "time_log",
 		"service",        "pool",
 		"node",           "region",
+		"trace_id",       "span_id",
 	};
 	uint64_t number;
 

@@ -24,7 +24,7 @@ HOMES = [
     (re.compile(r"^xxhash\.h"), ["core/hash.c"]),
     (re.compile(r"^uthash\.h"), ["core/table.h"]),
     (re.compile(r"^(protobuf-c/|proto/)|\.pb-c\.h$"), ["cluster/wire/", "cluster/identity/", "cluster/notes/", "gtm/server/dnstap.c",
-                                                     "gtm/decide/orders.c", "gtm/decide/pilot_gates.c", "gtm/decide/pilot_logbook.c"]),
+                                                     "edge/trace/otlp.c", "gtm/decide/orders.c", "gtm/decide/pilot_gates.c", "gtm/decide/pilot_logbook.c"]),
 ]
 
 

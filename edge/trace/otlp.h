@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * otlp: records as the body of an OTLP request, with the names that OpenTelemetry's conventions
+ * have for servers of HTTP. docs/tracing.md lists them. Pure.
+ */
+#pragma once
+
+#include "edge/trace/record.h"
+
+struct otlp_sender {
+	const char *service_name, *node, *region;
+};
+
+/* Appends to `out`. Errors: -ENOMEM. */
+int otlp_write(const struct otlp_sender *sender, const struct trace_record *const *records,
+	       size_t n, struct buf *out);

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * trace_conf: the section `tracing`; its table has what each key means.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum trace_accept { TRACE_ACCEPT_NEVER, TRACE_ACCEPT_TRUSTED, TRACE_ACCEPT_ALWAYS };
+
+struct trace_conf {
+	bool set;
+	uint32_t one_in;                                /* 0: none */
+	int accept;                                     /* enum trace_accept */
+	const char *endpoint, *ca, *authorization_file; /* NULL: none */
+	int64_t timeout_ms;
+	const char *service_name;
+	bool exemplars;
+};
+
+/* What workers trace by. */
+struct tracer {
+	const struct trace_conf *conf;
+	struct trace_ring *ring; /* the exporter's; NULL: spans go nowhere */
+};

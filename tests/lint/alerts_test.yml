@@ -1,0 +1,266 @@
+# For `promtool test rules`: each alert fires for what is bad, and not for what is good. A value a minute.
+rule_files: [../../deploy/monitoring/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_gtm_site_up{service="bad",region="a"}', values: 0+0x90}
+      - {series: 'meridian_gtm_site_up{service="good",region="a"}', values: 1+0x90}
+      - {series: 'meridian_gtm_site_up{service="bad",region="b"}', values: 0+0x90}
+      - {series: 'meridian_gtm_site_up{service="good",region="b"}', values: 0+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianServiceDown",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{service="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_gtm_site_up{region="bad",service="web"}', values: 0+0x90}
+      - {series: 'meridian_gtm_site_up{region="good",service="web"}', values: 0+0x90}
+      - {series: 'meridian_gtm_site_drained{region="bad",service="web"}', values: 0+0x90}
+      - {series: 'meridian_gtm_site_drained{region="good",service="web"}', values: 1+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianRegionDown",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{region="bad",service="web"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_gtm_site_load_ratio{region="bad",service="web"}', values: 0.95+0x90}
+      - {series: 'meridian_gtm_site_load_ratio{region="good",service="web"}', values: 0.8+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianRegionFull",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{region="bad",service="web"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_edge_responses_total{region="bad",service="web",class="5xx"}', values: 0+60x90}
+      - {series: 'meridian_edge_responses_total{region="good",service="web",class="5xx"}', values: 0+6x90}
+      - {series: 'meridian_edge_responses_total{region="bad",service="web",class="2xx"}', values: 0+600x90}
+      - {series: 'meridian_edge_responses_total{region="good",service="web",class="2xx"}', values: 0+600x90}
+      - {series: 'meridian_edge_responses_total{region="quiet",service="web",class="5xx"}', values: 0+1x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianErrors",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{region="bad",service="web"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_edge_request_duration_seconds_bucket{region="bad",service="web",le="2"}', values: 0+500x90}
+      - {series: 'meridian_edge_request_duration_seconds_bucket{region="good",service="web",le="2"}', values: 0+590x90}
+      - {series: 'meridian_edge_request_duration_seconds_bucket{region="bad",service="web",le="5"}', values: 0+600x90}
+      - {series: 'meridian_edge_request_duration_seconds_bucket{region="good",service="web",le="5"}', values: 0+600x90}
+      - {series: 'meridian_edge_request_duration_seconds_bucket{region="bad",service="web",le="+Inf"}', values: 0+600x90}
+      - {series: 'meridian_edge_request_duration_seconds_bucket{region="good",service="web",le="+Inf"}', values: 0+600x90}
+      - {series: 'meridian_edge_request_duration_seconds_count{region="bad",service="web"}', values: 0+600x90}
+      - {series: 'meridian_edge_request_duration_seconds_count{region="good",service="web"}', values: 0+600x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianSlow",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{region="bad",service="web"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_drill_fault_active{instance="bad"}', values: 1+0x90}
+      - {series: 'meridian_drill_fault_active{instance="good"}', values: 0+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianDrillActive",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_edge_pool_origins_up{instance="bad"}', values: 2+0x90}
+      - {series: 'meridian_edge_pool_origins_up{instance="good"}', values: 3+0x90}
+      - {series: 'meridian_edge_pool_origins{instance="bad"}', values: 4+0x90}
+      - {series: 'meridian_edge_pool_origins{instance="good"}', values: 4+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianPoolShort",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_edge_pools_old{instance="bad"}', values: 1+0x90}
+      - {series: 'meridian_edge_pools_old{instance="good"}', values: 0+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianDiscoveryStale",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_edge_rescued_total{region="bad",cause="no-origin"}', values: 0+600x90}
+      - {series: 'meridian_edge_rescued_total{region="good",cause="no-origin"}', values: 0+0x90}
+      - {series: 'meridian_edge_rescued_total{region="good",cause="drained"}', values: 0+600x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianRescuing",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{region="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_edge_connections_refused_total{instance="bad"}', values: 0+60x90}
+      - {series: 'meridian_edge_connections_refused_total{instance="good"}', values: 0 9+0x89}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianEdgeOverloaded",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_cache_disk_on{instance="bad"}', values: 0+0x90}
+      - {series: 'meridian_cache_disk_on{instance="good"}', values: 1+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianCacheDiskOff",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_edge_access_log_dropped_total{instance="bad"}', values: 0+60x90}
+      - {series: 'meridian_edge_access_log_dropped_total{instance="good"}', values: 0 9+0x89}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianAccessLogLost",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_edge_spans_dropped_total{instance="bad"}', values: 0+60x90}
+      - {series: 'meridian_edge_spans_dropped_total{instance="good"}', values: 0 9+0x89}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianSpansLost",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="meridian-gtm"}', values: 0+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianNoNameServer",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_gtm_fail_static{instance="bad"}', values: 1+0x90}
+      - {series: 'meridian_gtm_fail_static{instance="good"}', values: 0+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianGtmCutOff",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_gtm_answers_total{instance="bad",rcode="SERVFAIL"}', values: 0+60x90}
+      - {series: 'meridian_gtm_answers_total{instance="good",rcode="SERVFAIL"}', values: 0 9+0x89}
+      - {series: 'meridian_gtm_answers_total{instance="bad",rcode="NOERROR"}', values: 0+600x90}
+      - {series: 'meridian_gtm_answers_total{instance="good",rcode="NOERROR"}', values: 0+600x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianDnsErrors",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_gtm_fallback_total{instance="bad"}', values: 0+60x90}
+      - {series: 'meridian_gtm_fallback_total{instance="good"}', values: 0 9+0x89}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianFallback",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_gtm_zone_up{instance="bad"}', values: 0+0x90}
+      - {series: 'meridian_gtm_zone_up{instance="good"}', values: 1+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianZoneDown",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_gtm_zone_signature_expiry_timestamp_seconds{instance="bad"}', values: 259200+0x90}
+      - {series: 'meridian_gtm_zone_signature_expiry_timestamp_seconds{instance="good"}', values: 518400+0x90}
+      - {series: 'meridian_gtm_zone_signature_validity_seconds{instance="bad"}', values: 1209600+0x90}
+      - {series: 'meridian_gtm_zone_signature_validity_seconds{instance="good"}', values: 1209600+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianSignaturesExpiring",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_cluster_certificate_expiry_timestamp_seconds{instance="bad"}', values: 1123200+0x90}
+      - {series: 'meridian_cluster_certificate_expiry_timestamp_seconds{instance="good"}', values: 1296000+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianMemberCertificateExpiring",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'up{instance="bad",job="meridian-edge"}', values: 0+0x90}
+      - {series: 'up{instance="good",job="meridian-edge"}', values: 1+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianMemberDown",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad",job="meridian-edge"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{instance="bad",job="meridian-edge"}', values: 0+60x90}
+      - {series: 'process_start_time_seconds{instance="good",job="meridian-edge"}', values: 0+0x70 4200+0x20}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianMemberRestarting",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad",job="meridian-edge"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_cluster_members{instance="bad",state="alive"}', values: 1+0x90}
+      - {series: 'meridian_cluster_members{instance="good",state="alive"}', values: 8+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianMemberAlone",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad",state="alive"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_cluster_rejected_total{instance="bad",reason="forged"}', values: 0+60x90}
+      - {series: 'meridian_cluster_rejected_total{instance="good",reason="forged"}', values: 0 9+0x89}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianClusterRejects",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad",reason="forged"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'process_open_fds{instance="bad",job="meridian-edge"}', values: 800+0x90}
+      - {series: 'process_open_fds{instance="good",job="meridian-edge"}', values: 600+0x90}
+      - {series: 'process_max_fds{instance="bad",job="meridian-edge"}', values: 1024+0x90}
+      - {series: 'process_max_fds{instance="good",job="meridian-edge"}', values: 1024+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianDescriptorsShort",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad",job="meridian-edge"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_audit_failures_total{instance="bad"}', values: 0+60x90}
+      - {series: 'meridian_audit_failures_total{instance="good"}', values: 0 9+0x89}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianAuditFailing",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_process_refused_calls_total{instance="bad"}', values: 0+60x90}
+      - {series: 'meridian_process_refused_calls_total{instance="good"}', values: 0 9+0x89}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianSandboxRefused",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]

@@ -1,0 +1,126 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Every metric that the sources define keeps to Prometheus's conventions and stands in docs/reference/metrics.md;
+nothing names a metric that is not there; each alert has a runbook and a test. With --write the reference is made anew."""
+import dataclasses
+import pathlib
+import re
+import subprocess
+import sys
+
+import yaml
+
+REFERENCE, MONITORING = pathlib.Path("docs/reference/metrics.md"), pathlib.Path("deploy/monitoring")
+NAME, KIND, HELP = r'"(?P<name>\w+)(?:\{(?P<label>.*?)\})?"', "(?P<kind>COUNTER|GAUGE|HISTOGRAM)", r'"(?P<help>.*)"'
+DEFINITIONS = (rf"{NAME},\s+(?:\.kind = )?METRIC_{KIND},\s+(?:\.help = )?{HELP}", rf"{KIND},\s+{NAME},\s+{HELP}")
+# Labels that are given at run time, by what a name holds. tests/e2e/test_monitoring.py compares them with real ones.
+LABELS = {
+    "_acme_": "name",
+    "_build_info": "program version",
+    "_cache_disk_": "store",
+    "meridian_certificate_expiry_": "name",
+    "_cluster_rejected_": "reason",
+    "_edge_(guard|limit|waf)_": "guard rule",
+    "_edge_pool_": "pool",
+    "_edge_(responses|request_duration)_": "service",
+    "_gtm_region_": "region",
+    "_gtm_site_": "service region",
+    "_gtm_type_": "type",
+    "_gtm_zone_": "zone",
+}
+HEAD = """# All metrics
+
+Made from the sources by `tests/lint/metrics.py --write`. [What they are good for](../metrics.md).
+
+| name | type | labels | what |
+| --- | --- | --- | --- |
+"""
+
+
+@dataclasses.dataclass
+class Metric:
+    kind: str
+    help: str
+    labels: dict[str, list[str]]  # with their values, where all are known beforehand
+
+
+def files(*patterns: str) -> list[pathlib.Path]:
+    return list(map(pathlib.Path, subprocess.check_output(["git", "ls-files", *patterns], text=True).split()))
+
+
+def defined() -> dict[str, Metric]:
+    metrics = {}
+    for path in files("*.c", "*.def", ":!tests"):
+        text = re.sub(r'"\n\s*"', "", path.read_text())
+        for found in (found for pattern in DEFINITIONS for found in re.finditer(pattern, text)):
+            labels = {label: [] for part, names in LABELS.items() if re.search(part, found["name"]) for label in names.split()}
+            metric = metrics.setdefault(found["name"], Metric(found["kind"].lower(), found["help"], labels))
+            if found["label"]:
+                label, value = found["label"].split("=")
+                metric.labels.setdefault(label, []).extend(re.findall(r'^\\"([\w-]+)\\"$', value))
+    for word, text in re.findall(r'^X\(\w+, +"(\w+)", +"(.*)"', pathlib.Path("cluster/swim/counters.def").read_text(), re.M):
+        metrics[f"meridian_cluster_{word}_total"] = Metric("counter", text, {})
+    return metrics
+
+
+def reference(metrics: dict[str, Metric]) -> str:
+    def labels(metric: Metric) -> str:
+        return ", ".join(f"`{label}`" + (f" ({', '.join(values)})" if values else "") for label, values in metric.labels.items())
+    return HEAD + "".join(f"| `{name}` | {metric.kind} | {labels(metric)} | {metric.help} |\n" for name, metric in metrics.items())
+
+
+def promtool(*words: object, text: str = ""):
+    done = subprocess.run(["promtool", *words], input=text, capture_output=True, text=True)
+    if done.returncode:
+        yield done.stdout + done.stderr
+
+
+def check_names(metrics: dict[str, Metric]):
+    yield from promtool("check", "metrics", text="".join(
+        f"# HELP {name} {metric.help}\n# TYPE {name} {metric.kind}\n{name}{'_count' * (metric.kind == 'histogram')} 0\n"
+        for name, metric in metrics.items()))
+    for name, metric in metrics.items():
+        if not name.startswith(("meridian_", "process_")) or re.search("_(pct|percent|permille)", name):
+            yield f"{name}: expected meridian_ before it, and _ratio for a share"
+        if f"{name}_total" in metrics:
+            yield f"{name}: in OpenMetrics that is the name of {name}_total too"
+        if "\\" in metric.help:
+            yield f"{name}: its help is written as it is: no quotes, no backslashes"
+
+
+def check_mentions(metrics: dict[str, Metric]):
+    for path in files("docs/*.md", str(MONITORING)):
+        for name in set(re.findall(r"(?<![\w/])meridian_[a-z0-9_]*[a-z0-9](?![\w*(])", path.read_text())):
+            if re.sub("_(bucket|sum|count)$", "", name) not in metrics:
+                yield f"{path}: there is no metric {name}"
+
+
+def check_alerts():
+    groups = yaml.safe_load((MONITORING / "alerts.yml").read_text())["groups"]
+    alerts = {rule["alert"]: rule for group in groups for rule in group["rules"]}
+    runbooks = set(re.findall(r"^### (\w+)$", pathlib.Path("docs/runbooks.md").read_text(), re.M))
+    tests = pathlib.Path("tests/lint/alerts_test.yml")
+    for name in runbooks ^ set(alerts):
+        yield f"{name}: expected both an alert, and a runbook in docs/runbooks.md"
+    for name, rule in alerts.items():
+        if rule["annotations"]["runbook"] != f"runbooks.md#{name.lower()}":
+            yield f"{name}: its annotation leads to another runbook"
+        if f'alertname="{name}"' not in tests.read_text():
+            yield f"{name}: it fires in no test of {tests}"
+    yield from promtool("check", "config", MONITORING / "prometheus.yml")
+    yield from promtool("test", "rules", tests)
+
+
+def main() -> int:
+    metrics = defined()
+    if sys.argv[1:] == ["--write"]:
+        REFERENCE.write_text(reference(metrics))
+    faults = [*check_names(metrics), *check_mentions(metrics), *check_alerts()]
+    if REFERENCE.read_text() != reference(metrics):
+        faults.append(f"{REFERENCE} is not what the sources say: tests/lint/metrics.py --write")
+    print(*faults, sep="\n")
+    return 1 if faults else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
