@@ -151,18 +151,8 @@ static const struct drills_conf *conf_of(void *arg)
 
 int control_drill_open(struct control *control)
 {
-	const struct fault_host host = {
-		.name = control->first->edge->node.name,
-		.loop = control->loop,
-		.admin = control->admin,
-		.calls = control->calls,
-		.socks = control->socks,
-		.cluster = &control->cluster,
-		.conf = conf_of,
-		.judge = judge,
-		.suffer = suffer,
-		.arg = control,
-	};
+	const struct fault_host host = { control->calls, control->socks, conf_of,
+					 judge,          suffer,         control };
 
 	control->drill = calloc(1, sizeof(*control->drill));
 	return control->drill ? err_pass(fault_point_new(&host, &control->drill->point))

@@ -267,6 +267,11 @@ int calls_new(const struct calls_setup *setup, struct calls **ret_calls)
 	return 0;
 }
 
+const struct calls_setup *calls_home(const struct calls *calls)
+{
+	return &calls->home;
+}
+
 void calls_free(struct calls *calls)
 {
 	struct call *call, *next;

@@ -28,6 +28,7 @@ struct calls_setup {
 /* Errors: -ENOMEM, -EIO. */
 int calls_new(const struct calls_setup *setup, struct calls **ret_calls);
 void calls_free(struct calls *calls); /* nobody is called back; NULL is fine */
+const struct calls_setup *calls_home(const struct calls *calls);
 /* For struct cluster_reader. */
 void calls_read(const struct letter *letter, const struct certificate *from, void *calls);
 

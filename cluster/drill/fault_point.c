@@ -27,6 +27,7 @@ static const struct metric_def metric_defs[N_METRICS] = {
 struct fault_point {
 	uint32_t kind;
 	struct fault_host host;
+	const struct calls_setup *home;
 	struct metric_block *metrics;
 	struct loop_timer tick;
 	bool is_closed;
@@ -48,7 +49,7 @@ struct fault_point {
 
 static struct fault_effect effect_now(const struct fault_point *point)
 {
-	return point->has_fault ? fault_effect(&point->fault, loop_now(point->host.loop))
+	return point->has_fault ? fault_effect(&point->fault, loop_now(point->home->loop))
 				: (struct fault_effect){ 0 };
 }
 
@@ -61,9 +62,9 @@ static int bring_about(struct fault_point *point, const struct fault_effect *eff
 	if (point->is_unsure || effect->parking != point->parking)
 		parked = sock_park(host->socks, effect->parking);
 	int suffered = host->suffer(effect, host->arg);
-	if (*host->cluster &&
+	if (*point->home->cluster &&
 	    (point->is_unsure || memcmp(&effect->cut, &point->cut, sizeof(point->cut)) != 0))
-		cut = cluster_cut(*host->cluster, &effect->cut);
+		cut = cluster_cut(*point->home->cluster, &effect->cut);
 	point->parking = effect->parking;
 	point->cut = effect->cut;
 	return err_pass(parked < 0 ? parked : MIN(cut, suffered));
@@ -92,7 +93,7 @@ static void act(struct fault_point *point)
 	point->is_unsure = r < 0;
 	metric_set(point->metrics, METRIC_ACTIVE, effect.strength_pct || point->is_unsure);
 	if (point->has_fault || point->is_unsure)
-		loop_timer_set(&point->tick, mono_add_ms(loop_now(point->host.loop), TICK_MS));
+		loop_timer_set(&point->tick, mono_add_ms(loop_now(point->home->loop), TICK_MS));
 }
 
 static void end(struct fault_point *point, const char *why)
@@ -125,7 +126,7 @@ static void on_lease(const struct call_answer *answer, void *arg)
 		end(point, "its drill is over");
 		return;
 	}
-	fault_renew(&point->fault, point->asked_at, (int64_t)lease_ms, loop_now(point->host.loop));
+	fault_renew(&point->fault, point->asked_at, (int64_t)lease_ms, loop_now(point->home->loop));
 	act(point);
 }
 
@@ -139,14 +140,14 @@ static void ask(struct fault_point *point)
 
 	snprintf(target, sizeof(target), "/drill/lease?id=%s", point->id);
 	call_cancel(TAKE(point->call));
-	point->asked_at = loop_now(point->host.loop);
+	point->asked_at = loop_now(point->home->loop);
 	(void)call_start(point->host.calls, &request, on_lease, point, &point->call);
 }
 
 static void on_tick(void *arg)
 {
 	struct fault_point *point = OBJ_CAST(struct fault_point, arg, POINT_KIND);
-	mono_t now = loop_now(point->host.loop);
+	mono_t now = loop_now(point->home->loop);
 	const char *why = point->host.conf(point->host.arg)->allow
 				  ? fault_why_over(&point->fault, now)
 				  : "drills are no longer allowed";
@@ -207,7 +208,7 @@ static bool is_id(const char *id)
 static bool take(struct fault_point *point, struct admin_request *request)
 {
 	const char *id = admin_query(request, "id");
-	mono_t now = loop_now(point->host.loop);
+	mono_t now = loop_now(point->home->loop);
 	struct fault_order order;
 
 	if (!fault_order_of_request(request, &order) || !may_take(point, request, &order))
@@ -237,7 +238,7 @@ static bool take(struct fault_point *point, struct admin_request *request)
 json_t *fault_point_to_json(const struct fault_point *point)
 {
 	const struct fault *fault = &point->fault;
-	mono_t now = loop_now(point->host.loop);
+	mono_t now = loop_now(point->home->loop);
 
 	if (!point->has_fault)
 		return json_null();
@@ -259,9 +260,9 @@ static void on_page(struct admin_request *request, void *arg)
 		end(point, "an operator has ended it");
 	else if (request->method == ADMIN_POST && !take(point, request))
 		return;
-	admin_say(request, json_pack("{s:s, s:b, s:b, s:o}", "member", point->host.name, "allowed",
-				     conf->allow, "supervised", conf->supervised, "fault",
-				     fault_point_to_json(point)));
+	admin_say(request, json_pack("{s:s, s:b, s:b, s:o}", "member", point->home->node->name,
+				     "allowed", conf->allow, "supervised", conf->supervised,
+				     "fault", fault_point_to_json(point)));
 }
 
 /* ---- life ---- */
@@ -273,16 +274,17 @@ int fault_point_new(const struct fault_host *host, struct fault_point **ret_poin
 	if (!point)
 		return err_new(-ENOMEM);
 	point->host = *host;
-	loop_timer_init(&point->tick, host->loop, on_tick, point);
+	point->home = calls_home(host->calls);
+	loop_timer_init(&point->tick, point->home->loop, on_tick, point);
 	int r = metric_block_new(metric_defs, N_METRICS, NULL, &point->metrics);
 	if (r == 0)
-		r = admin_page(host->admin, "/drill/fault", ADMIN_GET | ADMIN_POST, on_page, point,
-			       "what a drill does to this member; POST ?do=end ends it");
+		r = admin_page(point->home->admin, "/drill/fault", ADMIN_GET | ADMIN_POST, on_page,
+			       point, "what a drill does to this member; POST ?do=end ends it");
 	if (r < 0) {
 		fault_point_free(point);
 		return err_pass(r);
 	}
-	admin_share(host->admin, "/drill/fault", ROLE_GTM);
+	admin_share(point->home->admin, "/drill/fault", ROLE_GTM);
 	*ret_point = point;
 	return 0;
 }

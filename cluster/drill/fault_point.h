@@ -14,12 +14,8 @@ struct fault_point;
 
 /* The program. All is borrowed for the point's life. */
 struct fault_host {
-	const char *name;
-	struct loop *loop;
-	struct admin *admin;
-	struct calls *calls;
+	struct calls *calls; /* with its loop, admin port and cluster */
 	struct sock_registry *socks;
-	struct cluster *const *cluster; /* what it points to may be NULL */
 	/* As the configuration is now. */
 	const struct drills_conf *(*conf)(void *arg);
 	/* Why that order makes no sense here, or NULL. It may set the notice of a stop. */

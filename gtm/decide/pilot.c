@@ -303,8 +303,10 @@ static int judge_all(struct pilot *pilot, const struct view *view, mono_t now)
 	CLEANUP(free_drop)
 	struct outside *outsides =
 		calloc(conf->n_services * conf->n_regions + 1, sizeof(*outsides));
-	int r = outsides ? signs_outside(conf, view, outsides) : err_new(-ENOMEM);
 
+	if (!outsides)
+		return err_new(-ENOMEM);
+	int r = signs_outside(conf, view, outsides);
 	if (r < 0)
 		return err_pass(r);
 	for (size_t i = 0; i < conf->n_regions; i++) {

@@ -111,7 +111,7 @@ int64_t drill_fault_lease_ms(const struct drill *drill, mono_t now)
 	return mono_diff_ms(drill->leased_until, now);
 }
 
-/* Of two that were begun at once both end: neither has found the cluster as its checks had it. */
+/* Of two that were begun at once one ends, or both: no GTM waits for the other to give way. */
 static const char *why_abort(const struct board *board, const struct drill *ours, mono_t now)
 {
 	if (!runs(ours, now))

@@ -66,7 +66,7 @@ class Conductor:
 
     def inject(self, member: str, fault: str, **query):
         self.members.append(member)
-        self.order(member, fault, **query)
+        until(lambda: self.order(member, fault, **query), f"{member} has its order")
         until(lambda: self.fault_of(member)["strength_pct"] == 100, f"{member} has its fault")
 
     def await_end(self):

@@ -185,7 +185,7 @@ def test_blackhole_holds_beyond_a_lease_and_ends_without_its_gtm(cluster, drill)
     cluster.gtms["gtm-1"].start()
 
 
-@pytest.mark.parametrize("direction", ["both", "out"])
+@pytest.mark.parametrize("direction", ["both", "in", "out"])
 def test_partition(cluster, drill, direction):
     drill.inject(EDGE, "partition", regions="control,us-east,ap-southeast", direction=direction)
     until(lambda: state_of(cluster, EDGE) != "alive", "it is missed", 90)
@@ -219,8 +219,10 @@ def test_half_of_the_origins_fail_and_no_client_knows(cluster, drill):
 def test_all_origins_fail_as_planned(cluster, drill):
     assert plan(cluster, fault="origins", region="eu-west", service="web", share_pct=50)["regions_left_up"] == 3
     assert plan(cluster, fault="origins", region="eu-west", service="web", share_pct=100)["regions_left_up"] == 2
+    digest = plan(cluster, fault="drain", members=EDGE)["digest"]
     drill.inject(EDGE, "origins", service="web", share_pct=100)
     await_irish_in(cluster, "us-east")
+    assert plan(cluster, fault="drain", members=EDGE)["digest"] != digest
 
 
 def test_a_dead_gtm_still_has_the_lever(cluster, drill):
@@ -297,7 +299,7 @@ def test_the_plan_says_what_moves_where_and_moves_nothing(cluster, irish_load):
     assert (eu["load_after_rps"], ap["load_after_rps"]) == (0, ap["load_rps"])
     assert us["full_after_pct"] == pytest.approx(us["load_after_rps"] / 10, abs=1)
     assert (made["capacity_affected_pct"], made["regions_left_up"], made["names"][0]["ttl_s"]) == (33, 2, 5)
-    assert made["digest"] == plan(cluster, "gtm-2", fault="kill", region="eu-west")["digest"]
+    until(lambda: len({plan(cluster, gtm, fault="kill", region="eu-west")["digest"] for gtm in cluster.gtms}) == 1, "the GTMs agree")
     assert cluster.region_for(CLIENTS["eu-west"]) == "eu-west"
     assert plan(cluster, fault="kill", members="gtm-2")["gtms_left"] == 1
     assert not plan(cluster, fault="partition", region="eu-west", regions="us-east")["moves"]
