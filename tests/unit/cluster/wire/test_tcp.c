@@ -355,7 +355,7 @@ static void line_ends_with_the_certificate(void **state)
 	(void)state;
 	assert_int_equal(tcp_send(w->a.tcp, id_of(&w->b), &w->b.addr, SPAN_LIT("hello")), 0);
 	TURN_UNTIL(w, w->b.n_messages == 1);
-	TAILQ_FIRST(&w->a.tcp->lines)->not_after_s = 1;
+	TAILQ_FIRST(&w->a.tcp->lines)->certificate.not_after_s = 1;
 	TURN_UNTIL(w, w->a.n_rejected[REJECT_CERTIFICATE] == 1);
 	world_drop(w);
 }
