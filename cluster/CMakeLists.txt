@@ -50,6 +50,7 @@ target_sources(cluster PRIVATE
 	member/member.c
 	member/suspicion.c
 	notes/rescue.c
+	notes/acme_board.c
 	notes/asks.c
 	notes/sights.c
 	outside/look.c

@@ -63,6 +63,7 @@ enum note {
 	NOTE_ORDERS, /* what operators have said */
 	NOTE_WAYS,   /* no GTM's, but a speaker's to his wards: where they take requests */
 	NOTE_DRILLS, /* drills, and the incident flag */
+	NOTE_ACME,   /* anybody's: certificates that he wants and has, and challenges */
 	N_NOTES,
 };
 enum { NOTE_MAX_BYTES = 32 * 1024 };

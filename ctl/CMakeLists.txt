@@ -3,6 +3,7 @@ add_library(ctl-lib STATIC)
 target_sources(ctl-lib PRIVATE
 	ask.c
 	cmd_audit.c
+	cmd_certificates.c
 	cmd_cluster.c
 	cmd_complete.c
 	cmd_dnssec.c

@@ -1,6 +1,19 @@
 # edge: the regional proxy. edge-lib is all of it but main().
 add_library(edge-lib STATIC)
 target_sources(edge-lib PRIVATE
+	acme/bundle.c
+	acme/holding.c
+	acme/jws.c
+	acme/keeper.c
+	acme/keeper_note.c
+	acme/keeper_order.c
+	acme/keeper_report.c
+	acme/keeper_share.c
+	acme/objects.c
+	acme/order.c
+	acme/session.c
+	acme/tokens.c
+	acme/turn.c
 	action/file.c
 	action/file_shelf.c
 	action/file_types.c
@@ -57,6 +70,7 @@ target_sources(edge-lib PRIVATE
 	cache/store_marks.c
 	cache/store_untrue.c
 	conf/check_access_log.c
+	conf/check_acme.c
 	conf/check_balance.c
 	conf/check_cache.c
 	conf/check_compress.c
@@ -83,6 +97,7 @@ target_sources(edge-lib PRIVATE
 	conf/check_tcp.c
 	conf/check_words.c
 	conf/conf_access_log.c
+	conf/conf_acme.c
 	conf/conf_balance.c
 	conf/conf_cache.c
 	conf/conf_check.c
@@ -115,6 +130,7 @@ target_sources(edge-lib PRIVATE
 	conf/edge_conf.c
 	busy.c
 	control.c
+	control_acme.c
 	control_cache.c
 	control_gauges.c
 	control_logs.c
@@ -322,8 +338,10 @@ target_sources(edge-lib PRIVATE
 	tcp/tcp_ways.c
 	tcp/tls_hello.c
 	tls/certs.c
+	tls/expiries.c
 	tls/ocsp.c
 	tls/stapler.c
+	tls/validity.c
 	trace/context.c
 	trace/exporter.c
 	trace/otlp.c

@@ -136,6 +136,7 @@ static void on_taken(void *arg)
 	if (control->cluster)
 		cluster_hand_over(TAKE(control->cluster));
 	prober_free(TAKE(control->prober));
+	control_acme_stop(control);
 	control_purge_forget(control);
 	admin_close(TAKE(control->admin));
 	drain(control, false);
@@ -212,6 +213,8 @@ static int serve(struct control *control, enum process_exit *ret_exit)
 {
 	control_cache_start(control);
 	int r = control_cluster_start(control, ret_exit);
+	if (r == 0)
+		r = control_acme_start(control);
 	if (r == 0)
 		r = control_rescue_equip(control, control->plan);
 	if (r == 0) {
@@ -344,6 +347,8 @@ static int sockets_bind(struct control *control)
 		r = edge_admin_pages(control->admin, control);
 	if (r == 0)
 		r = control_drill_open(control);
+	if (r == 0)
+		r = control_acme_pages(control);
 	control->keyring_pages =
 		(struct keyring_pages){ .cluster = &control->cluster, .view = &control->view };
 	if (r == 0)
@@ -458,6 +463,7 @@ void control_free(struct control *control)
 	loop_timer_stop(&control->remember);
 	prober_free(TAKE(control->prober));
 	control_drains_stop(control);
+	control_acme_stop(control);
 	control_certs_stop(control);
 	control_guards_stop(control);
 	cluster_stop(TAKE(control->cluster));

@@ -108,3 +108,5 @@ json_t *control_probes_json(const struct control *control);
 json_t *control_fault_json(const struct control *control);
 /* How full each limit of `node.capacity` is. Likewise. */
 json_t *control_busy_json(const struct control *control);
+/* When certificates end, and how it stands with those by ACME. Likewise. */
+json_t *control_certificates_json(const struct control *control);

@@ -6,7 +6,9 @@
  */
 #include "core/error.h"
 #include "core/obj.h"
+#include "edge/acme/keeper.h"
 #include "edge/control_priv.h"
+#include "edge/tls/expiries.h"
 #include "edge/tls/stapler.h"
 
 enum { LOOK_MS = 2000 };
@@ -53,6 +55,17 @@ static void certs_staple(struct control *control, const struct edge_certs *certs
 		LOG_ERROR("ocsp.set", kv_err(r));
 }
 
+/* Of those that are served from now on. */
+static void certs_watch(struct control *control, const struct edge_certs *certs)
+{
+	int r = expiries_set(&control->expiries, certs->sets, certs->n_sets);
+
+	if (r < 0)
+		LOG_ERROR("certificates.unwatched", kv_err(r));
+	control->certs_stamp = certs->stamp;
+	certs_staple(control, certs);
+}
+
 static void certs_send(struct control *control, struct edge_certs *certs)
 {
 	for (size_t i = 0; i < control->n_workers; i++) {
@@ -62,7 +75,7 @@ static void certs_send(struct control *control, struct edge_certs *certs)
 	}
 }
 
-static void certs_renew(struct control *control)
+void control_certs_renew(struct control *control)
 {
 	struct edge_certs *certs = NULL;
 	unsigned n_faults = 0;
@@ -75,7 +88,7 @@ static void certs_renew(struct control *control)
 	metric_add(control->metrics, taken ? CONTROL_METRIC_CERTS : CONTROL_METRIC_CERTS_FAILED, 1);
 	if (taken) {
 		LOG_INFO("certificates.loaded");
-		certs_staple(control, certs);
+		certs_watch(control, certs);
 		certs_send(control, certs);
 	}
 	edge_certs_unref(certs);
@@ -84,12 +97,14 @@ static void certs_renew(struct control *control)
 static void on_look(void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	uint64_t stamp = edge_certs_stamp(control->plan->edge);
 
+	if (control->acme)
+		acme_keeper_mend(control->acme);
+	uint64_t stamp = edge_certs_stamp(control->plan->edge);
 	/* A certificate and its key are two files: who changes them is given time for both. */
 	if (stamp != control->certs_stamp && stamp == control->certs_seen) {
 		control->certs_stamp = stamp;
-		certs_renew(control);
+		control_certs_renew(control);
 	}
 	control->certs_seen = stamp;
 	loop_timer_set(&control->certs_timer, mono_add_ms(loop_now(control->loop), LOOK_MS));
@@ -143,8 +158,10 @@ static void on_rotation(void *arg)
 
 void control_certs_taken(struct control *control)
 {
-	control->certs_stamp = control->plan->certs->stamp;
-	certs_staple(control, control->plan->certs);
+	certs_watch(control, control->plan->certs);
+	if (control->acme)
+		acme_keeper_set(control->acme, &control->plan->edge->acme,
+				&control->plan->snapshot);
 }
 
 void control_certs_start(struct control *control)
@@ -164,5 +181,6 @@ void control_certs_stop(struct control *control)
 {
 	loop_timer_stop(&control->certs_timer);
 	loop_timer_stop(&control->tickets_timer);
+	expiries_free(&control->expiries);
 	stapler_free(control->stapler);
 }

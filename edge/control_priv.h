@@ -100,6 +100,8 @@ struct control {
 	uint64_t certs_stamp;    /* of the files, as they were read last */
 	uint64_t certs_seen;     /* as they were looked at last */
 	struct stapler *stapler; /* NULL: there was no memory for it */
+	struct expiry *expiries;
+	struct acme_keeper *acme; /* NULL: we do not serve yet, or have a successor */
 };
 
 enum control_metric {
@@ -185,6 +187,15 @@ void control_certs_start(struct control *control);
 /* The keys of session tickets, as the cluster has them. */
 void control_tickets_share(const struct cluster_secrets *secrets, void *control);
 void control_certs_stop(struct control *control);
+/* Reads their files now. */
+void control_certs_renew(struct control *control);
+
+/* ---- control_acme.c ------------------------------------------------------------------------- */
+
+int control_acme_pages(struct control *control);
+/* Once the cluster has started, and until it ends. Errors: -ENOMEM, -EIO. */
+int control_acme_start(struct control *control);
+void control_acme_stop(struct control *control);
 
 /* ---- control_guards.c --------------------------------------------------------------------------
  */

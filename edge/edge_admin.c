@@ -75,6 +75,7 @@ static void on_status(struct admin_request *request, void *arg)
 		json_object_set_new(root, "probes", control_probes_json(control));
 		json_object_set_new(root, "drill_fault", control_fault_json(control));
 		json_object_set_new(root, "busy_permille", control_busy_json(control));
+		json_object_set_new(root, "certificates", control_certificates_json(control));
 		json_object_set_new(root, "rescue", control_rescue_json(control));
 	}
 	if (root && view)

@@ -90,21 +90,26 @@ static struct cert_set_conf set_conf(const struct edge_conf *edge,
 static int set_make(const struct cert_set_conf *conf, const struct listener_section *listener,
 		    edge_certs_fault_fn fault, void *arg, struct cert_set **ret_set)
 {
+	const struct certificate_conf *awaited = NULL; /* edge/acme sees to it, and says so */
+	char text[CERT_ERROR_TEXT] = "";
 	int r = cert_set_new(conf, ret_set);
 
-	for (size_t i = 0; r == 0 && i < listener->tls.n_certificates; i++) {
+	for (size_t i = 0; r != -ENOMEM && i < listener->tls.n_certificates; i++) {
 		const struct certificate_conf *certificate = &listener->tls.certificates[i];
-		char text[CERT_ERROR_TEXT] = "";
 		if (!certificate->certificate)
 			continue; /* that was said */
 		r = cert_set_add(*ret_set, certificate->certificate, certificate->key, text);
-		if (r == -ENOMEM)
-			break;
-		if (r < 0)
+		if (certificate->acme && (r == -ENOENT || r == -EINVAL))
+			awaited = certificate;
+		else if (r < 0 && r != -ENOMEM)
 			fault(arg, &certificate->certificate, text);
-		r = 0;
 	}
-	return err_pass(r);
+	if (r != -ENOMEM && awaited && cert_set_count(*ret_set) == 0) {
+		r = cert_set_add(*ret_set, NULL, NULL, text);
+		if (r < 0 && r != -ENOMEM)
+			fault(arg, &awaited->acme, text);
+	}
+	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
 int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,

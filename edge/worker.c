@@ -464,6 +464,20 @@ int worker_set_certs(struct worker *worker, struct edge_certs *certs)
 	return err_pass(snapshot_post(&worker->thread.mailbox, &certs->snapshot, on_certs, worker));
 }
 
+static void on_tokens(struct snapshot *tokens, void *arg)
+{
+	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
+
+	snapshot_unref(worker->env.acme_tokens);
+	worker->env.acme_tokens = tokens;
+}
+
+int worker_set_tokens(struct worker *worker, struct snapshot *tokens)
+{
+	return err_pass(
+		snapshot_post(&worker->thread.mailbox, snapshot_ref(tokens), on_tokens, worker));
+}
+
 int worker_set_origins(struct worker *worker, struct origin_view *origins)
 {
 	snapshot_ref(&origins->snapshot);
@@ -531,6 +545,7 @@ static void on_end(void *arg)
 	exchange_world_unref(worker->env.world);
 	worker->env.world = NULL;
 	chart_unref(TAKE(worker->chart));
+	snapshot_unref(TAKE(worker->env.acme_tokens));
 	loop_timer_stop(&worker->lingered);
 	sampler_free(TAKE(worker->sampler));
 	conn_end_lingering(worker->thread.loop);

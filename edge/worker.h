@@ -48,6 +48,8 @@ int worker_set_plan(struct worker *worker, const struct worker_orders *orders);
 int worker_set_origins(struct worker *worker, struct origin_view *origins);
 /* The same plan, its certificates have changed. Errors: -ENOMEM. */
 int worker_set_certs(struct worker *worker, struct edge_certs *certs);
+/* edge/acme/tokens.h. Errors: -ENOMEM. */
+int worker_set_tokens(struct worker *worker, struct snapshot *tokens);
 /* For this plan and those to come. Errors: -ENOMEM. */
 int worker_set_chart(struct worker *worker, struct chart *chart);
 /* Keeps the snapshot until the worker is in another turn than now: what it may be looking at. */

@@ -3,6 +3,7 @@ add_library(gtm-lib STATIC)
 target_sources(gtm-lib PRIVATE
 	arrival.c
 	control.c
+	control_acme.c
 	control_book.c
 	control_gauges.c
 	control_drill.c
@@ -13,6 +14,7 @@ target_sources(gtm-lib PRIVATE
 	control_zones.c
 	dnssec_page.c
 	follower.c
+	gtm_acme.c
 	gtm_admin.c
 	gtm_conf.c
 	gtm_keys.c
@@ -41,6 +43,7 @@ target_sources(gtm-lib PRIVATE
 	server/cookie.c
 	server/dnstap.c
 	server/gtm_metrics.c
+	server/overlay.c
 	server/query.c
 	server/query_log.c
 	server/response_limit.c

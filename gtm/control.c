@@ -358,6 +358,7 @@ void control_free(struct control *control)
 		worker_free(control->workers[i]);
 	free(control->workers);
 	control_close_probes(control);
+	control_close_challenges(control);
 	follower_free(control->follower);
 	parents_free(control->parents);
 	refresher_free(control->refresher);

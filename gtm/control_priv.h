@@ -9,6 +9,7 @@
 #include "cluster/admin/calls.h"
 #include "cluster/dashboard/dashboard.h"
 #include "cluster/keyring_page.h"
+#include "cluster/notes/acme_board.h"
 #include "core/errands.h"
 #include "core/error.h"
 #include "core/log.h"
@@ -80,6 +81,8 @@ struct control {
 	struct crowd_counts *counts;   /* owned; of clients' connections */
 	struct control_probes *probes; /* owned */
 	struct control_drill *drill;   /* owned */
+	struct acme_board acme_board;
+	struct overlay *overlay; /* a reference: what it asks of us; NULL: nothing */
 	struct worker **workers;
 	size_t n_workers, n_drained;
 	bool draining;
@@ -133,6 +136,14 @@ void control_close_drills(struct control *control); /* as fault_point_close() */
 void control_free_drills(struct control *control);
 /* With each view, and each second. */
 void control_review_drills(struct control *control);
+
+/* ---- control_acme.c ------------------------------------------------------------------------- */
+
+/* The view is another; what comes of it is in the world of the next step. */
+void control_review_challenges(struct control *control);
+/* For the plan's present zones: a reference, or NULL. */
+struct overlay *control_overlay(struct control *control);
+void control_close_challenges(struct control *control);
 
 /* ---- control_probes.c ----------------------------------------------------------------------- */
 

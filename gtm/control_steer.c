@@ -79,6 +79,7 @@ void control_on_view(struct view *view, void *arg)
 	view_unref(control->view);
 	control->view = view;
 	control_review_probes(control);
+	control_review_challenges(control);
 	loop_defer_soon(control->loop, &control->steer_task);
 }
 

@@ -12,6 +12,7 @@ int control_renew_world(struct control *control)
 
 	if (r < 0)
 		return err_pass(r);
+	world->overlay = control_overlay(control);
 	steer_table_log_changes(control->world ? control->world->steer : NULL, world->steer);
 	gtm_world_unref(control->world);
 	control->world = world;

@@ -135,6 +135,16 @@ static const struct conf_section key_section = {
 	.help = "A secret that we share with another name server (TSIG, RFC 8945).",
 };
 
+static const struct conf_key acme_keys[] = {
+	CONF_LIST_OF(struct gtm_acme_conf, hosts,   n_hosts,   CONF_TYPE_STRING, CONF_REQUIRED, "each stands for itself and for its wildcard, whose challenges nobody can tell apart; the zone's file has a TXT record at `_acme-challenge.` before each"),
+	CONF_LIST_OF(struct gtm_acme_conf, regions, n_regions, CONF_TYPE_STRING, CONF_OPTIONAL, "whose edges may ask; none: all edges"),
+	CONF_END
+};
+static const struct conf_section acme_section = {
+	.name = "dns.zones[].acme[]", .struct_size = sizeof(struct gtm_acme_conf), .keys = acme_keys,
+	.help = "Hosts whose dns-01 challenges we answer when an edge asks: it gets a certificate for them by that.",
+};
+
 static const struct conf_key zone_keys[] = {
 	CONF_STRING(struct gtm_zone_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "the zone's name"),
 	CONF_PATH  (struct gtm_zone_conf, file, CONF_REQUIRED, CONF_NO_INITIAL, "an ordinary zone file: SOA, NS and all static names"),
@@ -142,6 +152,7 @@ static const struct conf_key zone_keys[] = {
 	CONF_LIST  (struct gtm_zone_conf, primaries, n_primaries, &primary_section, CONF_OPTIONAL, "name servers that we have the zone from: `file` is then written by us, and need not be there"),
 	CONF_LIST  (struct gtm_zone_conf, secondaries, n_secondaries, &secondary_section, CONF_OPTIONAL, "name servers that have the zone from us"),
 	CONF_LIST  (struct gtm_zone_conf, steer, n_steer, &steer_section, CONF_OPTIONAL, "names that are steered"),
+	CONF_LIST  (struct gtm_zone_conf, acme, n_acme, &acme_section, CONF_OPTIONAL, "names that edges may have certificates for"),
 	CONF_END
 };
 static const struct conf_section zone_section = {

@@ -79,6 +79,12 @@ struct gtm_key_conf {
 	int algorithm; /* index into tsig_algorithms */
 };
 
+/* For which hosts the edges of which regions may have certificates. */
+struct gtm_acme_conf {
+	const char **hosts, **regions;
+	size_t n_hosts, n_regions;
+};
+
 struct gtm_zone_conf {
 	const char *name, *file;
 	struct gtm_secondary_conf *secondaries, *primaries;
@@ -86,6 +92,8 @@ struct gtm_zone_conf {
 	struct gtm_dnssec_conf dnssec;
 	struct gtm_steer_conf *steer;
 	size_t n_steer;
+	struct gtm_acme_conf *acme;
+	size_t n_acme;
 };
 
 struct gtm_dns_conf {

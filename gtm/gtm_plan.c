@@ -10,6 +10,7 @@
 #include "core/log.h"
 #include "core/net/tls.h"
 #include "core/obj.h"
+#include "gtm/gtm_acme.h"
 #include "gtm/gtm_plain.h"
 #include "gtm/gtm_seal.h"
 #include "gtm/gtm_self.h"
@@ -316,6 +317,7 @@ static int fill(struct gtm_plan *plan, const struct gtm_plan_served *served,
 		r = load_zones(plan, served, zone_errors);
 	if (r < 0 || conf_n_errors(plan->conf) || zone_errors->len)
 		return err_pass(r);
+	gtm_acme_check(plan->conf, &plan->gtm->dns, plan->zones);
 	r = gtm_steering_read(plan->conf, plan->gtm, &plan->steering);
 	if (r == 0 && served->has_geography && plan->gtm->geography.database &&
 	    plan->gtm->n_regions && !plan->steering.geo)
@@ -372,6 +374,7 @@ static void world_free(struct snapshot *snapshot)
 	if (world->steer)
 		snapshot_unref(steer_table_snapshot(world->steer));
 	snapshot_unref(zone_set_snapshot(world->zones));
+	overlay_unref(world->overlay);
 	gtm_plan_unref(world->plan);
 	free(world);
 }

@@ -10,6 +10,7 @@
 #include "gtm/gtm_signing.h"
 #include "gtm/gtm_steering.h"
 #include "gtm/gtm_transfers.h"
+#include "gtm/server/overlay.h"
 #include "gtm/server/self.h"
 #include "gtm/sign/book.h"
 #include "gtm/zone/zone.h"
@@ -70,6 +71,7 @@ struct gtm_world {
 	struct gtm_plan *plan;     /* a reference */
 	struct zone_set *zones;    /* a reference: the plan's when this was made */
 	struct steer_table *steer; /* a reference; made from plan->steer */
+	struct overlay *overlay;   /* a reference, added before workers see it; NULL: none */
 };
 /* `course`: of the plan's steering. `before` only saves work, and may be NULL. Errors: -ENOMEM. */
 int gtm_world_new(struct gtm_plan *plan, struct course *course, const struct gtm_world *before,

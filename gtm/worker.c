@@ -72,6 +72,7 @@ static int take_world(struct worker *worker, struct gtm_world *world)
 	worker->world = world;
 	worker->serving.zones = world->zones;
 	worker->serving.steer = world->steer;
+	worker->serving.overlay = world->overlay;
 	worker->serving.snapshot = &world->snapshot;
 	worker->serving.keys = &world->plan->transfers.keys;
 	worker->serving.transfers = &world->plan->transfers.out;

@@ -23,6 +23,8 @@ bool content_allowed(uint32_t key, unsigned roles)
 	bool is_of_edges = key == CONTENT_LOAD || key == CONTENT_POST || content_is_services(key) ||
 			   content_is_roster(key);
 
+	if (key == CONTENT_NOTES + NOTE_ACME)
+		return true;
 	if (key == CONTENT_NOTES + NOTE_WAYS)
 		return (roles & ROLE_EDGE) != 0;
 	if (content_is_note(key))

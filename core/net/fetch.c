@@ -19,7 +19,7 @@
 
 enum {
 	MAX_KEPT_CONNECTIONS = 32,
-	FIELD_BYTES = 128,
+	FIELD_NAME_TEXT = 128,
 	CONNECT_TIMEOUT_MS = 10000,
 	KEEPALIVE_S = 15,
 };
@@ -32,8 +32,8 @@ struct http_fetch {
 	struct curl_slist *headers;
 	struct curl_slist *connect_to;
 	struct buf body;
-	char field[FIELD_BYTES]; /* its name; "": none is wanted */
-	fetch_piece_fn on_piece; /* NULL: the body is gathered */
+	char fields[FETCH_MAX_FIELDS][FIELD_NAME_TEXT]; /* names; "": none is wanted */
+	fetch_piece_fn on_piece;                        /* NULL: the body is gathered */
 	fetch_fn fn;
 	void *arg;
 	CURLcode code; /* when finished */
@@ -239,15 +239,15 @@ static int64_t certificate_until_s(const struct http_fetch *fetch)
 }
 
 /* False: it did not come. */
-static bool field_copy(const struct http_fetch *fetch, char *value)
+static bool field_copy(const struct http_fetch *fetch, size_t i, char *value)
 {
 	struct curl_header *header;
 
-	if (!fetch->field[0] ||
-	    curl_easy_header(fetch->easy, fetch->field, 0, CURLH_HEADER | CURLH_TRAILER, -1,
+	if (!fetch->fields[i][0] ||
+	    curl_easy_header(fetch->easy, fetch->fields[i], 0, CURLH_HEADER | CURLH_TRAILER, -1,
 			     &header) != CURLHE_OK)
 		return false;
-	snprintf(value, FIELD_BYTES, "%s", header->value);
+	snprintf(value, FETCH_FIELD_TEXT, "%s", header->value);
 	return true;
 }
 
@@ -269,9 +269,9 @@ static void on_task(void *arg)
 	response.is_our_fault = is_our_fault(fetch);
 	response.took_us = (uint64_t)took_us;
 	response.certificate_until_s = certificate_until_s(fetch);
-	char field[FIELD_BYTES];
-	if (field_copy(fetch, field))
-		response.field = field;
+	char values[FETCH_MAX_FIELDS][FETCH_FIELD_TEXT];
+	for (size_t i = 0; i < FETCH_MAX_FIELDS; i++)
+		response.fields[i] = field_copy(fetch, i, values[i]) ? values[i] : NULL;
 
 	/* Out of all lists before it is told: what the callback frees is not this one. */
 	fetch_fn fn = fetch->fn;
@@ -500,8 +500,8 @@ int fetch_start(struct fetcher *fetcher, const struct fetch_request *request, fe
 	fetch->cut_body = request->cut_body;
 	fetch->on_piece = request->on_piece;
 	buf_init(&fetch->body, request->max_body_bytes);
-	if (request->field)
-		snprintf(fetch->field, sizeof(fetch->field), "%s", request->field);
+	for (size_t i = 0; i < FETCH_MAX_FIELDS && request->fields[i]; i++)
+		snprintf(fetch->fields[i], FIELD_NAME_TEXT, "%s", request->fields[i]);
 	TAILQ_INSERT_TAIL(&fetcher->running, fetch, link);
 	fetch->easy = curl_easy_init();
 	if (!fetch->easy || !request_set(fetch, request) ||

@@ -19,13 +19,15 @@ void fetcher_free(struct fetcher *fetcher); /* aborts what is under way, without
  * begun or cancelled from inside. */
 typedef bool (*fetch_piece_fn)(long status, struct span piece, void *arg);
 
+enum { FETCH_MAX_FIELDS = 3, FETCH_FIELD_TEXT = 1024 };
+
 struct fetch_request {
 	const char *url;
-	const char *method;         /* NULL: GET */
-	const char *const *headers; /* "Name: value"…, NULL-terminated; may be NULL */
-	struct span body;           /* copied */
-	const char *field;          /* of the answer's head or trailers, to be told; NULL: none */
-	const char *unix_socket;    /* connect here whatever the URL says; NULL: no */
+	const char *method;                   /* NULL: GET */
+	const char *const *headers;           /* "Name: value"…, NULL-terminated; may be NULL */
+	struct span body;                     /* copied */
+	const char *fields[FETCH_MAX_FIELDS]; /* of the answer's head or trailers, to be told */
+	const char *unix_socket;              /* connect here whatever the URL says; NULL: no */
 	const struct addr *connect_to; /* connect here, keep the URL's host and SNI; NULL: no */
 	const char *ca_file;
 	struct span ca_pem; /* instead: these authorities, and no others */
@@ -49,10 +51,9 @@ struct fetch_response {
 	const char *error; /* libcurl's text when r < 0 */
 	bool is_our_fault; /* no descriptor, port, memory or authorities: the server may be well */
 	long status;
-	struct span body;  /* valid during the callback, as is: */
-	const char *field; /* the value of the one that was asked for, as far as it is short; NULL:
-			    * it did not come */
-	int64_t certificate_until_s; /* 0: none was asked for, or seen */
+	struct span body;                     /* valid during the callback, as is: */
+	const char *fields[FETCH_MAX_FIELDS]; /* their values, cut if long; NULL: did not come */
+	int64_t certificate_until_s;          /* 0: none was asked for, or seen */
 	uint64_t took_us;
 };
 typedef void (*fetch_fn)(const struct fetch_response *response, void *arg);

@@ -75,7 +75,7 @@ const char *tls_failure_text(const SSL *ssl)
 
 int tls_refuse(char *reterr, const char *file, const char *why, int r)
 {
-	snprintf(reterr, TLS_ERROR_TEXT, "%.160s: %.80s", file, why);
+	snprintf(reterr, TLS_ERROR_TEXT, "%.160s: %.80s", file ? file : "TLS", why);
 	return err_new(r);
 }
 

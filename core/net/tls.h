@@ -11,7 +11,7 @@
 struct tls_context; /* refcounted; any thread */
 
 struct tls_server_conf {
-	const char *certificate_file; /* PEM, leaf first */
+	const char *certificate_file; /* PEM, leaf first; NULL: none, and handshakes fail */
 	const char *key_file;         /* PEM; NULL: it stands in certificate_file */
 	int min_version;              /* 0x0303, 0x0304 */
 	int max_version;

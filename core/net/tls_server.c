@@ -349,7 +349,7 @@ int tls_server_new(const struct tls_server_conf *conf, struct tls_context **ret_
 	struct tls_context *tls = tls_context_of(ctx);
 	tls->is_server = true;
 	r = server_set(ctx, conf, reterr);
-	if (r == 0)
+	if (r == 0 && conf->certificate_file)
 		r = certificate_add(tls, conf->certificate_file, conf->key_file, reterr);
 	if (r < 0)
 		return err_pass(r);
@@ -511,10 +511,12 @@ static struct span asn1_span(const ASN1_STRING *string)
 void tls_server_names(const struct tls_context *tls, void (*fn)(struct span name, void *arg),
 		      void *arg)
 {
-	X509 *certificate = tls_server_leaf(tls, 0);
 	bool any = false;
 
 	MUST(tls->kind == TLS_KIND && tls->is_server);
+	if (tls->n_certificates == 0)
+		return;
+	X509 *certificate = tls_server_leaf(tls, 0);
 	GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
 	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
 		const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);

@@ -5,10 +5,16 @@
 #include "edge/conf/check_priv.h"
 #include "edge/listen/listener.h"
 
-static void certificates_check(struct conf *conf, const struct listener_section *listener)
+static void certificates_check(struct conf *conf, const struct edge_conf *edge,
+			       const struct listener_section *listener)
 {
 	for (size_t i = 0; i < listener->tls.n_certificates; i++) {
 		const struct certificate_conf *at = &listener->tls.certificates[i];
+		if (at->acme ? at->certificate || at->key : !at->certificate)
+			conf_fault(conf, &at->certificate,
+				   "expected either \"certificate\" with its \"key\", or \"acme\"");
+		if (at->acme)
+			acme_name_check(conf, edge, &at->acme);
 		secret_file_check(conf, at->key ? &at->key : &at->certificate);
 	}
 }
@@ -82,7 +88,7 @@ void listeners_check(struct conf *conf, const struct edge_conf *edge)
 		rescue_check(conf, edge, listener);
 		tcp_check(conf, edge, &listener->tcp);
 		guard_names_check(conf, edge, listener->guards, listener->n_guards);
-		certificates_check(conf, listener);
+		certificates_check(conf, edge, listener);
 		if (listener->tls.set)
 			versions_check(conf, &listener->tls.min_version,
 				       &listener->tls.max_version);

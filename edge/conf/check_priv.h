@@ -50,6 +50,8 @@ void proxy_pools_check(struct conf *conf, const struct edge_conf *edge,
 
 void access_logs_check(struct conf *conf, const struct edge_conf *edge);
 void listeners_check(struct conf *conf, const struct edge_conf *edge);
+void acme_check(struct conf *conf, const struct edge_conf *edge); /* after the listeners' */
+void acme_name_check(struct conf *conf, const struct edge_conf *edge, const char *const *name);
 void pools_check(struct conf *conf, const struct edge_conf *edge);
 void health_check_check(struct conf *conf, const struct pool_conf *pool);
 void discover_check(struct conf *conf, const struct pool_conf *pool);

@@ -63,6 +63,7 @@ void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 	log_section_check(conf, &edge->log);
 	process_section_check(conf, &edge->process);
 	listeners_check(conf, edge);
+	acme_check(conf, edge);
 	maps_check(conf, edge);
 	pools_check(conf, edge);
 	stores_check(conf, edge);

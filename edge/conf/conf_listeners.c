@@ -9,8 +9,9 @@
 const struct conf_choice tls_versions[] = { { "1.2", 0x0303 }, { "1.3", 0x0304 }, { NULL, 0 } };
 
 static const struct conf_key certificate_keys[] = {
-	CONF_PATH(struct certificate_conf, certificate, CONF_REQUIRED, CONF_NO_INITIAL, "PEM file: the certificate, then those between it and its authority"),
+	CONF_PATH(struct certificate_conf, certificate, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM file: the certificate, then those between it and its authority"),
 	CONF_PATH(struct certificate_conf, key,         CONF_OPTIONAL, CONF_NO_INITIAL, "PEM file: its private key; none: it stands in the file of the certificate"),
+	CONF_STRING(struct certificate_conf, acme,      CONF_OPTIONAL, CONF_NO_INITIAL, "instead of files: the name of one of `acme.certificates`"),
 	CONF_END
 };
 static const struct conf_section certificate_section = {

@@ -13,6 +13,7 @@ extern const struct conf_choice tls_versions[]; /* conf_listeners.c */
 extern const struct conf_section access_log_section;                       /* conf_access_log.c */
 extern const struct conf_section tracing_section;                          /* conf_tracing.c */
 extern const struct conf_section listener_section, tls_section;            /* conf_listeners.c */
+extern const struct conf_section acme_section;                             /* conf_acme.c */
 extern const struct conf_section tcp_section;                              /* conf_tcp.c */
 extern const struct conf_choice balance_policies[];                        /* conf_balance.c */
 extern const struct conf_section pool_hash_section, pool_sticky_section;   /* conf_balance.c */

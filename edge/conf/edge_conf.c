@@ -120,6 +120,7 @@ static const struct conf_key edge_keys[] = {
 	CONF_SECTION(struct edge_conf, process, &process_section, CONF_OPTIONAL, "the process itself"),
 	CONF_COUNT  (struct edge_conf, workers, 0, 512, "0", "threads that serve; 0: one for each processor. A change needs a restart"),
 	CONF_LIST   (struct edge_conf, listeners, n_listeners, &listener_section, CONF_REQUIRED, "where clients connect"),
+	CONF_SECTION_OPTIONAL(struct edge_conf, acme, &acme_section, "certificates that are ordered and renewed by themselves"),
 	CONF_LIST   (struct edge_conf, pools,     n_pools,     &pool_section,     CONF_OPTIONAL, "groups of origins"),
 	CONF_LIST   (struct edge_conf, stores,    n_stores,    &store_section,    CONF_OPTIONAL, "memory for responses"),
 	CONF_LIST   (struct edge_conf, guards,    n_guards,    &guard_section,    CONF_OPTIONAL, "rules for who may come, and how often"),
@@ -137,7 +138,7 @@ static const struct conf_key edge_keys[] = {
 	CONF_SECTION_OPTIONAL(struct edge_conf, tracing, &tracing_section, "requests as spans of traces; not given: traceparent passes as any field does"),
 	CONF_SECTION(struct edge_conf, geography, &geography_section, CONF_OPTIONAL, "where clients are"),
 	CONF_SECTION(struct edge_conf, resolver,  &resolver_section,  CONF_OPTIONAL, "how names are resolved"),
-	CONF_PATH   (struct edge_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "a folder for what shall outlast a restart: the servers that were discovered last, the addresses of their names, and what was changed by hand, once it is saved"),
+	CONF_PATH   (struct edge_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "a folder for what shall outlast a restart: certificates by ACME, the servers that were discovered last, the addresses of their names, and what was changed by hand, once it is saved"),
 	CONF_END
 };
 const struct conf_section edge_section = {

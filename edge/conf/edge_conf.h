@@ -7,6 +7,7 @@
 
 #include "cluster/cluster_conf.h"
 #include "core/common_conf.h"
+#include "edge/acme/acme_conf.h"
 #include "edge/cache/store.h"
 #include "edge/http/forward.h"
 #include "edge/origin/pool_conf.h"
@@ -19,6 +20,8 @@
 
 struct certificate_conf {
 	const char *certificate, *key; /* key: NULL: it stands beside the certificate */
+	const char
+		*acme; /* instead; the check then adds `certificate`, which may not be there yet */
 };
 
 enum client_verify { CLIENT_VERIFY_REQUIRED, CLIENT_VERIFY_OPTIONAL };
@@ -111,6 +114,7 @@ struct edge_conf {
 	uint32_t workers; /* 0: as many as there are processors */
 	struct listener_section *listeners;
 	size_t n_listeners;
+	struct acme_conf acme;
 	struct pool_conf *pools;
 	size_t n_pools;
 	struct cache_conf *stores;

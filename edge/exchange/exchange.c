@@ -256,6 +256,9 @@ static enum exchange_step step_route(struct exchange *x)
 	enum close_reason reason = x->guest ? guest_arrive(x) : client_arrive(x);
 	if (x->world->tracer)
 		traced_begin(x);
+	if (x->env->acme_tokens && (reason == REASON_DONE || reason == REASON_NO_SERVICE) &&
+	    reply_to_challenge(x))
+		return STEP_WAIT;
 	if (reason != REASON_DONE) {
 		exchange_refuse(x, reason);
 		return STEP_WAIT;

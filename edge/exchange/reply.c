@@ -4,6 +4,8 @@
  */
 #include "edge/exchange/reply.h"
 
+#include "edge/acme/tokens.h"
+
 void reply_text(struct exchange *x)
 {
 	const struct route_respond_conf *respond = &x->route->conf->respond;
@@ -45,12 +47,27 @@ void reply_elsewhere(struct exchange *x)
 	send_elsewhere(x, x->route->answer, (unsigned)x->route->conf->redirect.status);
 }
 
+bool reply_to_challenge(struct exchange *x)
+{
+	struct span body =
+		acme_tokens_find(x->env->acme_tokens, x->request->host, x->request->path);
+
+	if (body.len == 0 || x->request->method != HTTP_METHOD_GET)
+		return false;
+	body = arena_copy(x->arena, body);
+	if (body.at)
+		exchange_answer(x, 200, SPAN_LIT("application/octet-stream"), body);
+	else
+		exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
+	return true;
+}
+
 bool reply_by_https(struct exchange *x)
 {
 	enum { PERMANENT_REDIRECT = 308 }; /* keeps method and body */
 
 	if (!x->service->conf->https_only || x->client.secure ||
-	    span_starts(x->request->path, SPAN_LIT("/.well-known/acme-challenge/")))
+	    span_starts(x->request->path, SPAN_LIT(ACME_PATH)))
 		return false;
 	send_elsewhere(x, answer_https(), PERMANENT_REDIRECT);
 	return true;

@@ -7,6 +7,9 @@
 
 #include "edge/exchange/exchange_priv.h"
 
+/* An authority asks for a challenge that we know: true, it has its answer. No route or guard has a
+ * say, and the host need not be a service's. */
+bool reply_to_challenge(struct exchange *x);
 /* The service is for https, and the client came by http: true, it is told so. */
 bool reply_by_https(struct exchange *x);
 /* Max-Forwards ends here, or is none (RFC 9110 7.6.2): true, the client is told so. */

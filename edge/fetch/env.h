@@ -98,6 +98,7 @@ struct exchange_env {
 	int origin_max_fd;            /* see origin_setup.max_fd */
 	struct rng rng;               /* of requests' ids */
 	struct exchange_world *world; /* the present one: a reference */
+	struct snapshot *acme_tokens; /* likewise; edge/acme/tokens.h; NULL: none */
 	struct exchange_stock exchanges;
 	struct fetch_stock fetches;
 	uint32_t n_stocked_exchanges, n_stocked_fetches;

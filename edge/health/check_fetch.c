@@ -93,7 +93,7 @@ static int request_start(struct check_fetch *check, const struct check_question 
 		.method = question->method,
 		.headers = headers,
 		.body = question->body,
-		.field = question->field,
+		.fields = { question->field },
 		.connect_to = &target->addr,
 		.ca_file = target->ca_file,
 		.insecure = target->insecure,

@@ -52,7 +52,7 @@ static bool judge(const struct check_target *target, const struct fetch_response
 	(void)target;
 	if (response->status != 200)
 		snprintf(reason, CHECK_REASON_BYTES, "status %ld", response->status);
-	else if (!span_to_u64(span_str(response->field), UINT32_MAX, &status))
+	else if (!span_to_u64(span_str(response->fields[0]), UINT32_MAX, &status))
 		snprintf(reason, CHECK_REASON_BYTES, "an answer without a status of gRPC");
 	else if (status != 0)
 		snprintf(reason, CHECK_REASON_BYTES, "grpc-status %u%s", (unsigned)status,

@@ -213,7 +213,7 @@ int cert_set_add(struct cert_set *set, const char *certificate_file, const char 
 	}
 	r = context_add(set, tls);
 	if (r < 0)
-		snprintf(reterr, CERT_ERROR_TEXT, "%.160s: %s", certificate_file, err_text(r));
+		snprintf(reterr, CERT_ERROR_TEXT, "%s", err_text(r));
 	return r < 0 ? err_pass(r) : 0;
 }
 

@@ -26,6 +26,7 @@ int cert_set_new(const struct cert_set_conf *conf, struct cert_set **ret_set);
  * it holds (exact, and `*.` for one label) unless one that was added before has them; the first
  * serves also who asks for no name or an unknown one. One with the same names and another type of
  * key joins the one before: clients get what they can verify. Before the set is used, one thread.
+ * Without files, as the only one: all handshakes fail.
  * `reterr` (CERT_ERROR_TEXT) says what was wrong with which file. Errors: -EINVAL, -ENOENT,
  * -EACCES, -ENOMEM: the set is as it was. */
 int cert_set_add(struct cert_set *set, const char *certificate_file, const char *key_file,

@@ -19,6 +19,7 @@
 #include "gtm/steer/steer.h"
 #include "gtm/zone/zone.h"
 
+struct overlay;
 struct tls_context;
 struct transfer_rules;
 struct notify_bell;
@@ -35,6 +36,7 @@ struct serving {
 				    * reference */
 	const struct zone_set *zones;
 	const struct steer_table *steer;
+	const struct overlay *overlay; /* NULL: none */
 	const struct server_self *self;
 	const struct tsig_keys *keys;
 	const struct transfer_rules *transfers;

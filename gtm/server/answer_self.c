@@ -5,8 +5,6 @@
 #include "core/obj.h"
 #include "gtm/server/answer_priv.h"
 
-enum { TYPE_TXT = 16 };
-
 static struct span text_for(const struct server_self *self, struct span name)
 {
 	const struct {
@@ -31,7 +29,7 @@ void answer_from_self(struct answer *a)
 	struct span text = text_for(a->serving->self, span_of(q->name, q->name_len));
 	size_t len = IMAGE_RECORD_HEAD + 1 + text.len;
 
-	if (text.len == 0 || (q->type != TYPE_TXT && q->type != DNS_TYPE_ANY)) {
+	if (text.len == 0 || (q->type != DNS_TYPE_TXT && q->type != DNS_TYPE_ANY)) {
 		a->rcode = RCODE_REFUSED;
 		return;
 	}
@@ -40,7 +38,7 @@ void answer_from_self(struct answer *a)
 		return;
 	}
 	uint8_t *at = a->out + a->len;
-	wire_put_head(at, TYPE_TXT, 0, 1 + text.len);
+	wire_put_head(at, DNS_TYPE_TXT, 0, 1 + text.len);
 	wire_put_u16(at + 4, CLASS_CH);
 	at[IMAGE_RECORD_HEAD] = (uint8_t)text.len;
 	memcpy(at + IMAGE_RECORD_HEAD + 1, text.at, text.len);

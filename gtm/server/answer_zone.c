@@ -6,6 +6,7 @@
 #include "core/obj.h"
 #include "gtm/server/answer_priv.h"
 #include "gtm/server/gtm_metrics.h"
+#include "gtm/server/overlay.h"
 
 enum { MAX_ALIASES = 16 };
 
@@ -250,6 +251,21 @@ static bool has_data(const struct zone_node *node)
 	return node->n_sets && zone_node_images(node)->type != DNS_TYPE_NSEC;
 }
 
+/* False: the set is as its zone has it. */
+static bool answer_overlaid(struct answer *a, const struct step *step,
+			    const struct rr_image *original)
+{
+	const struct overlay_set *set = overlay_find(a->serving->overlay, original);
+
+	if (!set)
+		return false;
+	for (size_t i = 0; i < set->n_records; i++)
+		answer_add(a, SECTION_ANSWER, set->records[i], step->at);
+	if (set->signatures && query_of(a)->wants_dnssec)
+		answer_add(a, SECTION_ANSWER, set->signatures, step->at);
+	return true;
+}
+
 /* True: an alias leads to another name, which `step` has now. */
 static bool answer_node(struct answer *a, struct step *step)
 {
@@ -263,6 +279,8 @@ static bool answer_node(struct answer *a, struct step *step)
 	}
 	const struct rr_image *set = set_for(node, type == DNS_TYPE_IXFR ? DNS_TYPE_SOA : type);
 	if (set) {
+		if (a->serving->overlay && answer_overlaid(a, step, set))
+			return false;
 		step->named.at = a->len;
 		if (add_set(a, SECTION_ANSWER, node, set, step->at) && set->n_names)
 			step->named.set = set;

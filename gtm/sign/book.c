@@ -12,7 +12,7 @@
 #include "gtm/sign/resign.h"
 #include "gtm/zone/wire.h"
 
-enum { MAX_RECORDS = 16, MAX_ADDRESS = 16 };
+enum { MAX_ADDRESS = 16 };
 
 struct entry {
 	UT_hash_handle hh;
@@ -155,11 +155,11 @@ int sign_book_set(struct sign_book *book, const struct sign_whom *whom,
 		  const struct rr_image *const *records, size_t n,
 		  const struct rr_image **ret_signatures)
 {
-	struct span rdata[MAX_RECORDS];
+	struct span rdata[SIGN_BOOK_MAX_RECORDS];
 	struct rrset set = { whom->name, records[0]->type, image_ttl_s(records[0]), rdata, 0 };
 	struct buf key;
 
-	MUST(n <= MAX_RECORDS);
+	MUST(n <= SIGN_BOOK_MAX_RECORDS);
 	for (size_t i = 0; i < n; i++)
 		rdata[i] = span_of(records[i]->bytes + IMAGE_RECORD_HEAD,
 				   (size_t)records[i]->len - IMAGE_RECORD_HEAD);

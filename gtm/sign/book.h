@@ -12,6 +12,8 @@
 
 struct sign_book;
 
+enum { SIGN_BOOK_MAX_RECORDS = 16 }; /* of one set */
+
 /* All its signatures begin as if made at `now_s`. Errors: -ENOMEM. */
 int sign_book_new(int64_t now_s, struct sign_book **ret_book);
 struct snapshot *sign_book_snapshot(struct sign_book *book);

@@ -19,6 +19,7 @@ enum { /* types that code asks for (RFC 1035, 3596, 4034, 6672) */
        DNS_TYPE_NS = 2,
        DNS_TYPE_CNAME = 5,
        DNS_TYPE_SOA = 6,
+       DNS_TYPE_TXT = 16,
        DNS_TYPE_AAAA = 28,
        DNS_TYPE_DNAME = 39,
        DNS_TYPE_OPT = 41,

@@ -13,7 +13,7 @@ INCLUDE = re.compile(r'^\s*#\s*include\s+(["<])([^">]+)[">]')
 # A library's headers, and the only places that may see them.
 HOMES = [
     (re.compile(r"^(event2/|event\.h)"), ["core/loop.h", "core/loop.c", "core/admin.c", "core/admin_"]),
-    (re.compile(r"^openssl/"), ["core/net/", "edge/tls/", "edge/guard/jwt_key.c"]),
+    (re.compile(r"^openssl/"), ["core/net/", "edge/tls/", "edge/guard/jwt_key.c", "edge/acme/bundle.c", "edge/acme/jws.c"]),
     (re.compile(r"^curl/"), ["core/net/fetch.c"]),
     (re.compile(r"^ares"), ["core/net/resolver.c", "core/net/srv.c"]),
     (re.compile(r"^ldns/"), ["gtm/zone/", "gtm/sign/", "gtm/incoming.c"]),

@@ -1,3 +1,4 @@
+add_subdirectory(acme)
 add_subdirectory(action)
 add_subdirectory(balance)
 add_subdirectory(cache)

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * acme_conf: the `acme` section, bound to structs (edge/conf/conf_acme.c).
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+struct acme_certificate_conf {
+	const char *name;
+	const char **hosts, **regions;
+	size_t n_hosts, n_regions;
+	int challenge; /* enum acme_kind */
+	/* The check adds: */
+	uint64_t id; /* of the directory and the hosts */
+	const char *folder, *file, *state_file, *account_file;
+};
+
+struct acme_conf {
+	bool set;
+	const char *directory;
+	const char *directory_ca, *roots; /* NULL: the system's */
+	const char *contact;              /* NULL: none */
+	bool agree_to_terms;
+	int64_t settle_ms, retry_ms;
+	struct acme_certificate_conf *certificates;
+	size_t n_certificates;
+};
+
+/* The name that is challenged for a host (RFC 8555 7.1.4). */
+static inline const char *acme_host_base(const char *host)
+{
+	return host[0] == '*' && host[1] == '.' ? host + 2 : host;
+}
+/* Is it the base of one of the certificate's hosts? */
+static inline bool acme_certificate_has(const struct acme_certificate_conf *certificate,
+					const char *base)
+{
+	for (size_t i = 0; i < certificate->n_hosts; i++) {
+		if (strcmp(acme_host_base(certificate->hosts[i]), base) == 0)
+			return true;
+	}
+	return false;
+}

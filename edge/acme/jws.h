@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * jws: an account's key, and what it signs: ES256 in JSON, as RFC 8555 6.2 wants it. One thread.
+ */
+#pragma once
+
+#include "core/json.h"
+
+struct jws_key;
+
+enum { JWS_DIGEST_TEXT = 45 };
+
+/* Errors: -EINVAL (no private key on P-256), -ENOMEM, -EIO. */
+int jws_key_new(struct span pem, struct jws_key **ret_key);
+void jws_key_free(struct jws_key *key);                    /* NULL is fine */
+const char *jws_key_thumbprint(const struct jws_key *key); /* RFC 7638; borrowed */
+
+struct jws_message {
+	const char *url, *nonce;
+	const char *account;   /* its URL; empty: there is none yet, and the key itself is named */
+	const json_t *payload; /* NULL: POST-as-GET */
+};
+/* A request's body, behind what `out` holds. Errors: -ENOMEM, -EIO. */
+int jws_sign(const struct jws_key *key, const struct jws_message *message, struct buf *out);
+
+/* RFC 4648 5, without padding. */
+void jws_add_base64url(struct buf *out, struct span bytes);
+/* SHA-256, written so. Errors: -EIO. */
+int jws_digest(struct span bytes, char ret_text[JWS_DIGEST_TEXT]);

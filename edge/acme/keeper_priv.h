@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * keeper_priv: what keeper.c (the rounds), keeper_order.c (from the authority), keeper_share.c
+ * (from and to other edges), keeper_note.c (what the cluster hears) and keeper_report.c (what
+ * people do) share.
+ */
+#pragma once
+
+#include "core/error.h"
+#include "core/log.h"
+#include "core/metrics.h"
+#include "core/net/crypto.h"
+#include "core/rng.h"
+#include "edge/acme/holding.h"
+#include "edge/acme/keeper.h"
+#include "edge/acme/order.h"
+#include "edge/acme/turn.h"
+
+#define ACME_KEEPER_KIND OBJ_KIND('a', 'c', 'k', 'p')
+
+/* One certificate in our care. */
+struct charge {
+	struct holding holding;
+	struct metric_block *metrics;
+	mono_t turn_since; /* it is ours to order; MONO_NEVER: it is not */
+	unsigned n_misses; /* fetches in a row that brought nothing */
+	mono_t fetch_at;   /* not before */
+	mono_t complain_at;
+};
+
+struct acme_keeper {
+	uint32_t kind;
+	struct acme_keeper_setup setup;
+	const struct acme_conf *conf;
+	struct snapshot *owner; /* a reference: conf's */
+	struct charge *charges[ACME_MAX_CERTIFICATES];
+	size_t n_charges;
+	struct acme_board board;
+	struct loop_timer round;
+	struct rng rng;
+	uint8_t key[CRYPTO_KEY_BYTES], lock[CRYPTO_KEY_BYTES]; /* X25519, for this life */
+	uint64_t note_stamp, tokens_stamp;                     /* of what was told last */
+	bool has_new_files, hears_others;
+
+	struct keeper_ordering {
+		struct charge *charge; /* NULL: no order is under way */
+		struct acme_order *order;
+		struct snapshot *owner; /* a reference: of the configuration that it began with */
+		mono_t began_at, halted_at, answered_at; /* MONO_NEVER: not yet */
+	} ordering;
+	struct keeper_fetching {
+		struct charge *charge; /* likewise */
+		struct call *call;
+		int64_t edition;
+		char from[VIEW_NAME_MAX];
+	} fetching;
+};
+
+static inline mono_t keeper_now(const struct acme_keeper *keeper)
+{
+	return loop_now(keeper->setup.loop);
+}
+static inline int64_t keeper_wall_s(const struct acme_keeper *keeper)
+{
+	return loop_wall_s(keeper->setup.loop);
+}
+static inline bool keeper_is_ward(const struct acme_keeper *keeper)
+{
+	return *keeper->setup.view && (*keeper->setup.view)->is_regional;
+}
+static inline struct acme_circle keeper_circle(const struct acme_keeper *keeper,
+					       const struct charge *charge)
+{
+	return (struct acme_circle){ &keeper->board, charge->holding.wanted,
+				     keeper_wall_s(keeper) };
+}
+static inline struct log_field kv_charge(const struct charge *charge)
+{
+	return kv_str("name", charge->holding.wanted->name);
+}
+
+/* keeper.c */
+struct charge *keeper_find(const struct acme_keeper *keeper, uint64_t id); /* NULL: none */
+/* Has it been so for that long? `since` begins as MONO_NEVER. */
+bool keeper_has_lasted(const struct acme_keeper *keeper, mono_t *since, int64_t wait_ms);
+/* As holding_take(); listeners get it. */
+bool keeper_take(struct acme_keeper *keeper, struct charge *charge, struct span bundle,
+		 int64_t edition, char *reterr);
+
+/* keeper_order.c */
+void keeper_order_start(struct acme_keeper *keeper, struct charge *charge);
+void keeper_order_tend(struct acme_keeper *keeper);
+void keeper_order_stop(struct acme_keeper *keeper); /* also when there is none */
+
+/* keeper_share.c */
+/* Fetches a newer edition when it is time. True: there is one, and hope to get it. */
+bool keeper_fetch(struct acme_keeper *keeper, struct charge *charge);
+void keeper_fetch_stop(struct acme_keeper *keeper); /* likewise */
+
+/* keeper_note.c */
+/* Workers and the cluster hear what has changed. */
+void keeper_tell(struct acme_keeper *keeper);
+enum keeper_echo { ECHO_ALL, ECHO_NOT_YET, ECHO_REFUSED };
+/* Do all answer our order's challenges whom the authority may ask? If not, `reterr`
+ * (ACME_PROBLEM_TEXT) says who does not. */
+enum keeper_echo keeper_echo(const struct acme_keeper *keeper, char *reterr);
+
+/* keeper_report.c */
+int keeper_report_open(struct charge *charge); /* Errors: -ENOMEM. */
+void keeper_report(const struct acme_keeper *keeper, struct charge *charge);
+void keeper_report_failure(const struct acme_keeper *keeper, struct charge *charge, const char *why,
+			   int64_t pause_s);

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * objects: see the header.
+ */
+#include "edge/acme/objects.h"
+
+#include "edge/http/date.h"
+
+#define ERROR_PREFIX "urn:ietf:params:acme:error:"
+
+enum { MAX_TOKEN_BYTES = 128, MAX_URL_BYTES = 1000 };
+
+const char *acme_text(const json_t *object, const char *key)
+{
+	const char *text = json_string_value(json_object_get(object, key));
+
+	return text ? text : "";
+}
+
+bool acme_has_status(const json_t *object, const char *status)
+{
+	return strcmp(acme_text(object, "status"), status) == 0;
+}
+
+bool acme_is_url(const char *text)
+{
+	struct span url = span_str(text);
+
+	for (size_t i = 0; i < url.len; i++) {
+		if (url.at[i] <= ' ' || url.at[i] > '~')
+			return false;
+	}
+	return url.len <= MAX_URL_BYTES && span_starts(url, SPAN_LIT("https://"));
+}
+
+const char *acme_problem_type(const json_t *problem)
+{
+	const char *type = acme_text(problem, "type");
+
+	return span_starts(span_str(type), SPAN_LIT(ERROR_PREFIX)) ? type + strlen(ERROR_PREFIX)
+								   : type;
+}
+
+int64_t acme_retry_after_s(const char *field, int64_t now_s)
+{
+	uint64_t wait_s;
+	int64_t then_s;
+
+	if (!field)
+		return 0;
+	if (span_to_u64(span_str(field), INT64_MAX, &wait_s))
+		return MIN((int64_t)wait_s, ACME_MAX_WAIT_S);
+	if (http_date_parse(span_str(field), now_s, &then_s) && then_s > now_s)
+		return MIN(then_s - now_s, ACME_MAX_WAIT_S);
+	return 0;
+}
+
+const char *acme_kind_name(enum acme_kind kind)
+{
+	return kind == ACME_DNS_01 ? "dns-01" : "http-01";
+}
+
+static bool is_token(const char *text)
+{
+	return acme_is_answer(text) && !strchr(text, '.') && strlen(text) <= MAX_TOKEN_BYTES;
+}
+
+bool acme_offer_read(const json_t *authorization, enum acme_kind kind, struct acme_offer *ret_offer)
+{
+	const json_t *all = json_object_get(authorization, "challenges"), *ours = NULL;
+
+	for (size_t i = 0; i < json_array_size(all); i++) {
+		if (strcmp(acme_text(json_array_get(all, i), "type"), acme_kind_name(kind)) == 0)
+			ours = json_array_get(all, i);
+	}
+	*ret_offer = (struct acme_offer){
+		.host = acme_text(json_object_get(authorization, "identifier"), "value"),
+		.url = acme_text(ours, "url"),
+		.token = acme_text(ours, "token"),
+		.is_pending = acme_has_status(ours, "pending"),
+		.problem = json_object_get(ours, "error"),
+	};
+	return acme_is_host(ret_offer->host) && acme_is_url(ret_offer->url) &&
+	       is_token(ret_offer->token);
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * order: one certificate, from the account to the chain (RFC 8555 7). It halts once, until its
+ * owner has seen to it that the challenges are answered. It calls nobody, and has no deadline: the
+ * owner looks at how far it is. Control thread.
+ */
+#pragma once
+
+#include "cluster/notes/acme_board.h"
+#include "core/loop.h"
+#include "edge/acme/acme_conf.h"
+
+struct acme_order;
+
+enum acme_order_state { ACME_ORDER_BUSY, ACME_ORDER_HALTED, ACME_ORDER_ISSUED, ACME_ORDER_FAILED };
+
+struct acme_progress {
+	enum acme_order_state state;
+	struct acme_challenge challenges[ACME_MAX_HOSTS]; /* to be answered until it is over */
+	size_t n_challenges;
+	struct buf bundle;               /* ISSUED: nobody has looked into it */
+	char problem[ACME_PROBLEM_TEXT]; /* FAILED */
+	int64_t retry_after_s;           /* as the authority said last; 0: it did not */
+};
+
+/* Both configurations are borrowed for its life. Errors: -EINVAL (the key), -ENOMEM, -EIO. */
+int acme_order_new(struct loop *loop, const struct acme_conf *conf,
+		   const struct acme_certificate_conf *wanted, struct span account_key,
+		   struct acme_order **ret_order);
+void acme_order_free(struct acme_order *order); /* at any time; NULL is fine */
+const struct acme_progress *acme_order_progress(const struct acme_order *order);
+/* HALTED: the authority may come and look. */
+void acme_order_resume(struct acme_order *order);

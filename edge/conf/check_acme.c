@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * check_acme: what no authority would issue is said before one is asked. Adds what follows from the
+ * section: ids, and the files, also to the listeners that serve them.
+ */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "core/error.h"
+#include "core/hash.h"
+#include "edge/acme/objects.h"
+#include "edge/conf/check_priv.h"
+
+enum { MAX_NAME_BYTES = 100 };
+
+static const char *path_of(struct conf *conf, const struct edge_conf *edge, const char *name,
+			   const char *ending)
+{
+	size_t size = strlen(edge->state_folder) + sizeof("/acme/") + strlen(name) + strlen(ending);
+	char *path = conf_alloc(conf, size);
+
+	if (path)
+		snprintf(path, size, "%s/acme/%s%s", edge->state_folder, name, ending);
+	else
+		conf_fault(conf, &edge->state_folder, "out of memory");
+	return path;
+}
+
+/* A hash of them, whatever their order. */
+static uint64_t hosts_check(struct conf *conf, const struct acme_certificate_conf *wanted)
+{
+	struct name *seen = NULL;
+	uint64_t hash = 0;
+
+	if (wanted->n_hosts == 0 || wanted->n_hosts > ACME_MAX_HOSTS)
+		conf_fault(conf, &wanted->hosts, "expected 1 to %d hosts", ACME_MAX_HOSTS);
+	for (size_t i = 0; i < wanted->n_hosts && wanted->hosts[i]; i++) {
+		const char *const *host = &wanted->hosts[i], *base = acme_host_base(*host);
+		name_check(conf, &seen, host, "host");
+		if (!acme_is_host(base))
+			conf_fault(conf, host,
+				   "\"%s\" is no host: expected a name in lower case, or \"*.\" "
+				   "and one",
+				   *host);
+		else if (base != *host && wanted->challenge != ACME_DNS_01)
+			conf_fault(conf, host, "a wildcard needs \"challenge: dns-01\"");
+		hash += hash_fixed(span_str(*host), 0);
+	}
+	names_free(&seen);
+	return hash;
+}
+
+/* False: none names it. */
+static bool listeners_give(const struct edge_conf *edge, const struct acme_certificate_conf *wanted)
+{
+	bool is_served = false;
+
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		const struct listener_tls_conf *tls = &edge->listeners[i].tls;
+		for (size_t k = 0; k < tls->n_certificates; k++) {
+			if (!tls->certificates[k].acme ||
+			    strcmp(tls->certificates[k].acme, wanted->name) != 0)
+				continue;
+			tls->certificates[k].certificate = wanted->file;
+			is_served = true;
+		}
+	}
+	return is_served;
+}
+
+static void wanted_check(struct conf *conf, const struct edge_conf *edge,
+			 struct acme_certificate_conf *wanted)
+{
+	wanted->id = hash_fixed(span_str(edge->acme.directory), hosts_check(conf, wanted));
+	wanted->file = path_of(conf, edge, wanted->name, ".pem");
+	wanted->state_file = path_of(conf, edge, wanted->name, ".json");
+	if (!acme_is_host(wanted->name) || strlen(wanted->name) > MAX_NAME_BYTES)
+		conf_fault(
+			conf, &wanted->name,
+			"expected a short name of letters in lower case, digits, \"-\" and \".\"");
+	if (!listeners_give(edge, wanted))
+		conf_fault(conf, &wanted->name,
+			   "no listener serves it: put {acme: %s} into the tls.certificates of one",
+			   wanted->name);
+	if (wanted->challenge == ACME_DNS_01 && !edge->cluster.set)
+		conf_fault(conf, &wanted->challenge,
+			   "dns-01 is answered by GTMs, and this edge has no \"cluster\"");
+	if (!acme_region_is_among(edge->node.region, wanted->regions, wanted->n_regions))
+		conf_fault(conf, &wanted->regions, "this edge's own region is not among them");
+	for (const struct acme_certificate_conf *other = edge->acme.certificates; other < wanted;
+	     other++) {
+		if (other->id == wanted->id)
+			conf_fault(conf, &wanted->hosts, "\"%s\" has the same hosts", other->name);
+	}
+}
+
+static void readable_check(struct conf *conf, const char *const *file)
+{
+	if (*file && access(*file, R_OK) < 0)
+		conf_fault(conf, file, "%s: %s", *file, err_text(-errno));
+}
+
+static void authority_check(struct conf *conf, const struct acme_conf *acme)
+{
+	if (acme->directory && !acme_is_url(acme->directory))
+		conf_fault(conf, &acme->directory, "expected a URL that begins with https://");
+	if (!acme->agree_to_terms)
+		conf_fault(
+			conf, &acme->agree_to_terms,
+			"read the authority's terms of service, then say \"agree_to_terms: true\"");
+	if (acme->contact && (!strchr(acme->contact, '@') || strpbrk(acme->contact, ":, ")))
+		conf_fault(conf, &acme->contact, "expected one mail address, as ops@example.com");
+	readable_check(conf, &acme->directory_ca);
+	readable_check(conf, &acme->roots);
+}
+
+void acme_check(struct conf *conf, const struct edge_conf *edge)
+{
+	const struct acme_conf *acme = &edge->acme;
+	struct name *seen = NULL;
+
+	if (!acme->set)
+		return;
+	authority_check(conf, acme);
+	if (!edge->state_folder) {
+		conf_fault(conf, &acme->certificates,
+			   "they need a place on disk: \"state_folder\" is missing");
+		return;
+	}
+	if (acme->n_certificates > ACME_MAX_CERTIFICATES) {
+		conf_fault(conf, &acme->certificates, "expected %d at most", ACME_MAX_CERTIFICATES);
+		return;
+	}
+	const char *folder = path_of(conf, edge, "", ""),
+		   *account = path_of(conf, edge, "account", ".key");
+	for (size_t i = 0; i < acme->n_certificates; i++) {
+		struct acme_certificate_conf *wanted = &acme->certificates[i];
+		wanted->folder = folder;
+		wanted->account_file = account;
+		name_check(conf, &seen, &wanted->name, "certificate");
+		if (wanted->name)
+			wanted_check(conf, edge, wanted);
+	}
+	names_free(&seen);
+}
+
+void acme_name_check(struct conf *conf, const struct edge_conf *edge, const char *const *name)
+{
+	for (size_t i = 0; i < edge->acme.n_certificates; i++) {
+		if (span_eq(span_str(edge->acme.certificates[i].name), span_str(*name)))
+			return;
+	}
+	conf_fault(conf, name, "there is no \"%s\" in acme.certificates", *name);
+}

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * fuzz: what members say of certificates, what an authority answers, and what is sent as a bundle.
+ */
+#include "edge/acme/bundle.h"
+#include "edge/acme/objects.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void as_note(struct span bytes)
+{
+	CLEANUP(acme_board_fini) struct acme_board board = { 0 };
+	struct view *view = view_new(1);
+
+	MUST(view);
+	view->members[0] = (struct view_member){ .id = { { 1 } },
+						 .roles = ROLE_EDGE,
+						 .notes[NOTE_ACME] = bytes };
+	acme_board_read(&board, view);
+	for (size_t i = 0; i < board.n_standings; i++)
+		MUST(board.standings[i].edition >= 0 &&
+		     acme_board_find(&board, board.standings[i].id) <= i);
+	for (size_t i = 0; i < board.n_challenges; i++)
+		MUST(!strpbrk(board.challenges[i].host, "\\*/ ") &&
+		     !strpbrk(board.challenges[i].answer, "<\r\n"));
+	view_unref(view);
+}
+
+static void as_answer(struct span bytes)
+{
+	char why[ACME_PROBLEM_TEXT];
+	CLEANUP(json_drop) json_t *json = json_from(bytes, BUNDLE_MAX_BYTES, why, sizeof(why));
+	struct acme_offer offer;
+
+	if (acme_offer_read(json, ACME_HTTP_01, &offer))
+		MUST(!strpbrk(offer.token, "./<") && !strpbrk(offer.url, " \r\n"));
+	MUST(acme_problem_type(offer.problem));
+	int64_t wait_s =
+		acme_retry_after_s(json_string_value(json_object_get(json, "wait")), 1700000000);
+	MUST(wait_s >= 0 && wait_s <= ACME_MAX_WAIT_S);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	const char *host = "a.test";
+	const struct acme_certificate_conf wanted = { .hosts = &host, .n_hosts = 1 };
+	struct validity validity;
+
+	as_note(span_of(data, size));
+	as_answer(span_of(data, size));
+	bundle_read(span_of(data, size), &wanted, &validity);
+	return 0;
+}
