@@ -24,10 +24,10 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 	[CONTROL_METRIC_CERTS]          = { "meridian_certificate_reloads_total",   METRIC_COUNTER, "changed files of certificates that were taken" },
 	[CONTROL_METRIC_CERTS_FAILED]   = { "meridian_certificate_reloads_failed_total", METRIC_COUNTER, "changed files of certificates that were refused" },
 	[CONTROL_METRIC_ORIGINS]        = { "meridian_edge_origins",                METRIC_GAUGE,   "origins of all pools" },
-	[CONTROL_METRIC_ORIGINS_UP]     = { "meridian_edge_origins_up",             METRIC_GAUGE,   "of them those that may be used" },
+	[CONTROL_METRIC_ORIGINS_UP]     = { "meridian_edge_origins_up",             METRIC_GAUGE,   "origins of all pools that may be used" },
 	[CONTROL_METRIC_POOLS_OLD]      = { "meridian_edge_pools_old",              METRIC_GAUGE,   "pools whose servers may be out of date: their source does not answer, or is not believed" },
 	[CONTROL_METRIC_CACHE_OBJECTS]  = { "meridian_edge_cache_objects",          METRIC_GAUGE,   "responses in the memory of all stores" },
-	[CONTROL_METRIC_CACHE_BYTES]    = { "meridian_edge_cache_bytes",            METRIC_GAUGE,   "bytes that they take" },
+	[CONTROL_METRIC_CACHE_BYTES]    = { "meridian_edge_cache_bytes",            METRIC_GAUGE,   "bytes of the responses in the memory of all stores" },
 	[CONTROL_METRIC_CACHE_FLIGHTS]  = { "meridian_edge_cache_flights",          METRIC_GAUGE,   "responses being fetched for a store now" },
 };
 /* clang-format on */

@@ -20,7 +20,7 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 	[METRIC_SITES_DOWN]     = { "meridian_gtm_sites_down",              METRIC_GAUGE,   "services that are down, once for each region" },
 	[METRIC_SITES_SPILLED]  = { "meridian_gtm_sites_spilled",           METRIC_GAUGE,   "services that admit only a part of their clients, once for each region" },
 	[METRIC_NETWORKS]       = { "meridian_gtm_measured_networks",       METRIC_GAUGE,   "networks of clients of which edges have told a latency" },
-	[METRIC_TRIALS]         = { "meridian_gtm_trial_networks",          METRIC_GAUGE,   "of them, those that are sent elsewhere now, to learn" },
+	[METRIC_TRIALS]         = { "meridian_gtm_trial_networks",          METRIC_GAUGE,   "networks of clients that are sent elsewhere now, to learn" },
 	[METRIC_ROWS_DROPPED]   = { "meridian_gtm_latency_dropped_total",   METRIC_COUNTER, "measurements for which steering.latency.max_networks had no room" },
 };
 /* clang-format on */

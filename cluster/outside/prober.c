@@ -42,11 +42,11 @@ enum {
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
 	[METRIC_LOOKS]   = { "meridian_probe_looks_total",         METRIC_COUNTER, "looks at a service in another region" },
-	[METRIC_FAILED]  = { "meridian_probe_looks_failed_total",  METRIC_COUNTER, "of them those that got no good answer" },
-	[METRIC_BLIND]   = { "meridian_probe_looks_blind_total",   METRIC_COUNTER, "of them those that a fault of this host has kept from seeing" },
+	[METRIC_FAILED]  = { "meridian_probe_looks_failed_total",  METRIC_COUNTER, "looks at another region that got no good answer" },
+	[METRIC_BLIND]   = { "meridian_probe_looks_blind_total",   METRIC_COUNTER, "looks that a fault of this host has kept from seeing" },
 	[METRIC_DELAYED] = { "meridian_probe_looks_delayed_total", METRIC_COUNTER, "looks that had to wait, since too many were under way" },
 	[METRIC_TARGETS] = { "meridian_probe_targets",             METRIC_GAUGE,   "pairs of service and region that this member is a vantage point for" },
-	[METRIC_FAILING] = { "meridian_probe_targets_failing",     METRIC_GAUGE,   "of them those that have failed three times in a row" },
+	[METRIC_FAILING] = { "meridian_probe_targets_failing",     METRIC_GAUGE,   "pairs of service and region that have failed three looks in a row" },
 };
 /* clang-format on */
 
