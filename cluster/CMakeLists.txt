@@ -32,6 +32,10 @@ target_sources(cluster PRIVATE
 	events/events_do.c
 	events/events_talk.c
 	events/events_tally.c
+	clients/clients.c
+	clients/clients_page.c
+	clients/script.c
+	clients/visit.c
 	groups/census.c
 	groups/describe.c
 	groups/groups.c

@@ -8,6 +8,7 @@ target_sources(ctl-lib PRIVATE
 	cmd_complete.c
 	cmd_dnssec.c
 	cmd_drain.c
+	cmd_drill.c
 	cmd_events.c
 	cmd_explain.c
 	cmd_help.c
@@ -21,7 +22,25 @@ target_sources(ctl-lib PRIVATE
 	glance.c
 	table.c
 	watch.c
+	drill/aborts.c
+	drill/chart.c
+	drill/conductor.c
+	drill/eyes.c
+	drill/file.c
+	drill/file_keys.c
+	drill/judge.c
+	drill/page.c
+	drill/plan.c
+	drill/record.c
+	drill/report.c
+	drill/run.c
+	drill/shelf.c
+	drill/sights.c
+	drill/survey.c
+	drill/text.c
+	drill/words.c
 )
+meridian_embed(ctl-lib drill_page_css drill/page.css)
 target_link_libraries(ctl-lib PUBLIC cluster core)
 
 add_executable(meridianctl main.c)

@@ -9,6 +9,7 @@
 #include "core/error.h"
 #include "gtm/dnssec_page.h"
 #include "gtm/override_page.h"
+#include "gtm/steer/sight.h"
 
 static json_t *zones_json(const struct zone_set *zones)
 {
@@ -128,6 +129,23 @@ static void on_explain(struct admin_request *request, void *arg)
 	json_into(request->out, root);
 }
 
+static void on_sight(struct admin_request *request, void *arg)
+{
+	const struct control *control = arg;
+	const struct steer_conf *steer = &control_plan(control)->steering.conf;
+	const char *name = admin_query(request, "name");
+	size_t index;
+
+	if (!find_name(steer, name, &index)) {
+		fail_unknown(request, steer, name ? name : "");
+		return;
+	}
+	json_t *sight = steer_sight(control_world(control)->steer, index, control_view(control));
+	if (admin_query(request, "addresses"))
+		json_object_set_new(sight, "addresses", steer_owners(steer, control_view(control)));
+	admin_say(request, sight);
+}
+
 int gtm_admin_pages(struct admin *admin, struct control *control)
 {
 	int r = admin_page(admin, "/status", ADMIN_GET, on_status, control,
@@ -137,6 +155,9 @@ int gtm_admin_pages(struct admin *admin, struct control *control)
 		r = admin_page(admin, "/explain", ADMIN_GET, on_explain, control,
 			       "?name=NAME&client=PREFIX: which region, and why");
 	if (r == 0)
+		r = admin_page(admin, "/drill/sight", ADMIN_GET, on_sight, control,
+			       "?name=NAME: its regions, and members that are not well");
+	if (r == 0)
 		r = dnssec_page(admin, control);
 	if (r == 0)
 		r = override_page(admin, control);
@@ -144,6 +165,7 @@ int gtm_admin_pages(struct admin *admin, struct control *control)
 		return err_pass(r);
 	admin_share(admin, "/status", 0);
 	admin_share(admin, "/explain", 0);
+	admin_share(admin, "/drill/sight", 0);
 	admin_share(admin, "/dnssec", 0);
 	admin_share(admin, "/override", ROLE_GTM);
 	return 0;

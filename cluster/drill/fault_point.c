@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "cluster/clients/clients_page.h"
 #include "core/error.h"
 #include "core/log.h"
 #include "core/metrics.h"
@@ -29,6 +30,7 @@ struct fault_point {
 	struct fault_host host;
 	const struct calls_setup *home;
 	struct metric_block *metrics;
+	struct clients_page *clients; /* who may take a fault may also observe one */
 	struct loop_timer tick;
 	bool is_closed;
 
@@ -267,6 +269,13 @@ static void on_page(struct admin_request *request, void *arg)
 
 /* ---- life ---- */
 
+static bool allows_drills(void *arg)
+{
+	const struct fault_point *point = OBJ_CAST(struct fault_point, arg, POINT_KIND);
+
+	return point->host.conf(point->host.arg)->allow;
+}
+
 int fault_point_new(const struct fault_host *host, struct fault_point **ret_point)
 {
 	struct fault_point *point = OBJ_NEW(struct fault_point, POINT_KIND);
@@ -280,6 +289,9 @@ int fault_point_new(const struct fault_host *host, struct fault_point **ret_poin
 	if (r == 0)
 		r = admin_page(point->home->admin, "/drill/fault", ADMIN_GET | ADMIN_POST, on_page,
 			       point, "what a drill does to this member; POST ?do=end ends it");
+	if (r == 0)
+		r = clients_page_new(point->home->loop, point->home->admin, allows_drills, point,
+				     &point->clients);
 	if (r < 0) {
 		fault_point_free(point);
 		return err_pass(r);
@@ -303,6 +315,7 @@ void fault_point_free(struct fault_point *point)
 	if (!point)
 		return;
 	fault_point_close(point);
+	clients_page_free(point->clients);
 	metric_block_free(point->metrics);
 	OBJ_FREE(point);
 }

@@ -14,12 +14,14 @@
 
 #include "core/buf.h"
 #include "core/error.h"
+#include "core/net/crypto.h"
 #include "core/obj.h"
 
 #define RESOLVER_KIND OBJ_KIND('r', 's', 'l', 'v')
 #define QUESTION_KIND OBJ_KIND('q', 's', 't', 'n')
 
 enum { TIMEOUT_MS = 2000, TRIES = 3, MIN_TTL_MS = 1000 };
+enum { TYPE_A = 1, TYPE_AAAA = 28, OPTION_SUBNET = 8, QUERY_BYTES = 512 };
 
 struct question {
 	uint32_t kind;
@@ -303,6 +305,84 @@ int resolver_ask(struct resolver *resolver, const char *name, resolver_fn fn, vo
 		return 0;
 	}
 	ares_getaddrinfo(resolver->channel, name, NULL, &hints, on_answer, question);
+	timer_update(resolver);
+	return 0;
+}
+
+static void addr_add(struct resolved *resolved, struct span ip, int ttl_s)
+{
+	if (resolved->n_addrs == RESOLVER_MAX_ADDRS)
+		return;
+	resolved->addrs[resolved->n_addrs++] = addr_from_ip(ip, 0);
+	resolved->ttl_s = MIN(resolved->ttl_s, (uint32_t)MAX(ttl_s, 0));
+}
+
+static void on_answer_for(void *arg, int status, int n_timeouts, unsigned char *message, int len)
+{
+	struct question *question = OBJ_CAST(struct question, arg, QUESTION_KIND);
+	struct resolved *resolved = &question->resolved;
+	struct ares_addrttl v4[RESOLVER_MAX_ADDRS];
+	struct ares_addr6ttl v6[RESOLVER_MAX_ADDRS];
+	int n_v4 = RESOLVER_MAX_ADDRS, n_v6 = RESOLVER_MAX_ADDRS;
+
+	(void)n_timeouts;
+	*resolved = (struct resolved){ .r = error_of(status), .ttl_s = UINT32_MAX };
+	if (resolved->r < 0 || ares_parse_a_reply(message, len, NULL, v4, &n_v4) != ARES_SUCCESS)
+		n_v4 = 0;
+	if (resolved->r < 0 || ares_parse_aaaa_reply(message, len, NULL, v6, &n_v6) != ARES_SUCCESS)
+		n_v6 = 0;
+	for (int i = 0; i < n_v4; i++)
+		addr_add(resolved, span_of(&v4[i].ipaddr, sizeof(v4[i].ipaddr)), v4[i].ttl);
+	for (int i = 0; i < n_v6; i++)
+		addr_add(resolved, span_of(&v6[i].ip6addr, sizeof(v6[i].ip6addr)), v6[i].ttl);
+	if (resolved->r == 0 && resolved->n_addrs == 0)
+		resolved->r = -ENOENT;
+	loop_defer(question->resolver->loop, &question->task);
+}
+
+/* c-ares knows no options. Its query ends with an empty OPT record, whose length is written anew.
+ */
+static int query_for(struct buf *query, const char *name, int family, const struct prefix *subnet)
+{
+	const struct span ip = span_of(subnet->ip, (subnet->bits + 7U) / 8);
+	unsigned char *bare;
+	uint16_t id;
+	int len;
+
+	int r = crypto_random(&id, sizeof(id));
+	if (r < 0)
+		return err_pass(r);
+	if (ares_create_query(name, SRV_CLASS, family == AF_INET ? TYPE_A : TYPE_AAAA, id, true,
+			      &bare, &len, QUERY_BYTES) != ARES_SUCCESS)
+		return err_new(-EINVAL);
+	buf_add(query, span_of(bare, (size_t)len - sizeof(uint16_t)));
+	ares_free_string(bare);
+	buf_add_u16(query, subnet->len ? 8 + ip.len : 0);
+	if (subnet->len) {
+		buf_add_u16(query, OPTION_SUBNET);
+		buf_add_u16(query, 4 + ip.len);
+		buf_add_u16(query, subnet->len == 4 ? 1 : 2);
+		buf_add_byte(query, subnet->bits);
+		buf_add_byte(query, 0); /* the scope is the server's to say */
+		buf_add(query, ip);
+	}
+	return query->failed ? err_new(-ENOMEM) : 0;
+}
+
+int resolver_ask_for(struct resolver *resolver, const char *name, int family,
+		     const struct prefix *subnet, resolver_fn fn, void *arg)
+{
+	CLEANUP(buf_fini) struct buf query;
+
+	buf_init(&query, QUERY_BYTES);
+	int r = query_for(&query, name, family, subnet);
+	if (r < 0)
+		return err_pass(r);
+	struct question *question = question_new(resolver, arg);
+	if (!question)
+		return err_new(-ENOMEM);
+	question->fn = fn;
+	ares_send(resolver->channel, query.at, (int)query.len, on_answer_for, question);
 	timer_update(resolver);
 	return 0;
 }

@@ -33,6 +33,12 @@ typedef void (*resolver_fn)(const struct resolved *resolved, void *arg);
  * looked at. fn runs once, in a later turn. */
 int resolver_ask(struct resolver *resolver, const char *name, resolver_fn fn, void *arg);
 
+/* The addresses of one family (AF_INET, AF_INET6) that a client in `subnet` is given (RFC 7871; len
+ * 0: nobody is named). The name is asked as it stands; files are not looked at. Errors: -ENOMEM,
+ * -EINVAL (no name). */
+int resolver_ask_for(struct resolver *resolver, const char *name, int family,
+		     const struct prefix *subnet, resolver_fn fn, void *arg);
+
 struct resolved_srv {
 	int r; /* as above; -EPROTO: the answer is malformed */
 	uint32_t ttl_s;

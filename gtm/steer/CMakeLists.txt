@@ -5,6 +5,7 @@ target_sources(gtm-lib PRIVATE
 	report.c
 	route.c
 	seal.c
+	sight.c
 	steer.c
 	table.c
 )

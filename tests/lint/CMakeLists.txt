@@ -13,7 +13,7 @@ meridian_lint(untested /usr/bin/python3 ${lint}/untested.py)
 meridian_lint(metrics /usr/bin/python3 ${lint}/metrics.py)
 meridian_lint(man bash ${lint}/man $<TARGET_FILE:meridianctl>)
 if(TARGET meridian-edge AND TARGET meridian-gtm)
-	meridian_lint(reference bash ${lint}/reference $<TARGET_FILE:meridian-edge> $<TARGET_FILE:meridian-gtm>)
+	meridian_lint(reference bash ${lint}/reference $<TARGET_FILE:meridian-edge> $<TARGET_FILE:meridian-gtm> $<TARGET_FILE:meridianctl>)
 endif()
 
 add_test(NAME tidy.all COMMAND bash ${lint}/tidy ${CMAKE_BINARY_DIR} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})

@@ -2,6 +2,7 @@
 add_subdirectory(dashboard)
 add_subdirectory(drill)
 add_subdirectory(events)
+add_subdirectory(clients)
 add_subdirectory(groups)
 add_subdirectory(identity)
 add_subdirectory(latency)

@@ -1,4 +1,5 @@
 # tests/unit/ctl
+add_subdirectory(drill)
 meridian_unit_test(test_ask.c ctl-lib)
 meridian_unit_test(test_cmd_cluster.c ctl-lib)
 meridian_unit_test(test_cmd_dnssec.c ctl-lib)

@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * meridianctl drill: failover is rehearsed. The work is in drill/.
+ */
+#include "core/error.h"
+#include "ctl/drill/page.h"
+#include "ctl/drill/report.h"
+#include "ctl/drill/run.h"
+#include "ctl/drill/shelf.h"
+#include "ctl/drill/text.h"
+
+#define USUAL_FOLDER "state/drills"
+
+struct given {
+	const char *word; /* behind the verb; NULL: none */
+	const char *folder, *reason;
+	bool as_html;
+};
+
+static int show(struct ctl *ctl, const json_t *json, int (*print)(struct buf *, const json_t *),
+		bool is_well)
+{
+	if (ctl->as_json)
+		report_add_json(&ctl->out, json);
+	else if (print(&ctl->out, json) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "out of memory");
+	return is_well ? COMMAND_OK : COMMAND_NO;
+}
+
+static int run_and_report(struct ctl *ctl, const struct drill *drill, const struct survey *survey,
+			  const char *folder)
+{
+	CLEANUP(json_drop) json_t *report = NULL;
+	int r = shelf_prepare(folder);
+
+	if (r < 0)
+		return command_fail(ctl, COMMAND_FAILED,
+				    "%s: %s; name a folder for the report with --out", folder,
+				    err_text(r));
+	int status = drill_run(ctl, drill, survey, &report);
+	if (status != COMMAND_OK)
+		return status;
+	buf_add_byte(&ctl->err, '\n');
+	command_flush(ctl);
+	r = shelf_put(folder, report);
+	status = show(ctl, report, drill_print_report,
+		      strcmp(string_at(report, "outcome"), "pass") == 0);
+	if (r < 0)
+		return command_fail(ctl, COMMAND_FAILED, "%s: the report is not saved: %s", folder,
+				    err_text(r));
+	return status;
+}
+
+/* `folder` NULL: a dry run. */
+static int rehearse(struct ctl *ctl, const struct drill *drill, const char *folder)
+{
+	CLEANUP(survey_fini) struct survey survey;
+	int status = survey_take(ctl, drill, &survey);
+
+	if (status != COMMAND_OK)
+		return status;
+	if (folder && survey.is_clear)
+		return run_and_report(ctl, drill, &survey, folder);
+	status = show(ctl, survey.plan, drill_print_plan, survey.is_clear);
+	if (!ctl->as_json)
+		buf_printf(&ctl->out, "\n%s %s. Nothing was changed.\n", drill->name,
+			   survey.is_clear ? "may begin" : "may NOT begin");
+	return status;
+}
+
+static int rehearse_file(struct ctl *ctl, const char *path, const char *folder)
+{
+	struct conf *conf;
+	void *drill;
+	int status = COMMAND_CONFIG;
+
+	if (!path)
+		return command_usage(ctl);
+	if (conf_read_file(path, &drill_section, &conf, &drill) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "out of memory");
+	drill_check(conf, drill);
+	if (conf_n_errors(conf) > 0)
+		conf_print_errors(conf, &ctl->err);
+	else
+		status = rehearse(ctl, drill, folder);
+	conf_free(conf);
+	return status;
+}
+
+static int do_plan(struct ctl *ctl, const struct given *given)
+{
+	return rehearse_file(ctl, given->word, NULL);
+}
+
+static int do_run(struct ctl *ctl, const struct given *given)
+{
+	return rehearse_file(ctl, given->word, given->folder);
+}
+
+static int order(struct ctl *ctl, const char *what, const char *reason, const char *done)
+{
+	CLEANUP(buf_fini) struct buf path;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	buf_printf(&path, "/drill?do=%s", what);
+	path_add(&path, "reason", reason);
+	return command_do(ctl,
+			  &(struct ask){ .path = buf_text(&path), .method = "POST", .at = "@gtm" },
+			  "%s", done);
+}
+
+/* Who names a drill in a hurry is not sent away: there is only one. */
+static int do_abort(struct ctl *ctl, const struct given *given)
+{
+	return order(ctl, "abort", given->reason,
+		     "the drill is aborted: its members end their faults");
+}
+
+static int do_incident(struct ctl *ctl, const struct given *given)
+{
+	if (given->word && strcmp(given->word, "open") == 0 && given->reason)
+		return order(ctl, "open-incident", given->reason,
+			     "an incident is open: no drill runs until it is closed");
+	if (given->word && strcmp(given->word, "close") == 0)
+		return order(ctl, "close-incident", NULL, "no incident is open: drills may run");
+	return command_usage(ctl);
+}
+
+static int do_list(struct ctl *ctl, const struct given *given)
+{
+	static const struct command_view view = { .print = drill_print_leases };
+
+	if (given->word)
+		return command_usage(ctl);
+	return command_show(ctl, &(struct ask){ .path = "/drill", .at = "@gtm" }, &view);
+}
+
+static int do_report(struct ctl *ctl, const struct given *given)
+{
+	const bool is_file = given->word && strpbrk(given->word, "./");
+	CLEANUP(json_drop)
+	json_t *report = is_file ? shelf_read(given->word) : shelf_find(given->folder, given->word);
+
+	if (!report && is_file)
+		return command_fail(ctl, COMMAND_FAILED,
+				    "%s cannot be read as a drill's report in JSON", given->word);
+	if (!report)
+		return command_fail(
+			ctl, COMMAND_FAILED,
+			"%s has no such report: they lie where the drill was run, see --out",
+			given->folder);
+	if (!given->as_html)
+		return show(ctl, report, drill_print_report, true);
+	page_write(&ctl->out, report);
+	return COMMAND_OK;
+}
+
+static int do_reference(struct ctl *ctl, const struct given *given)
+{
+	if (given->word)
+		return command_usage(ctl);
+	conf_print_reference(&drill_section, &ctl->out);
+	return COMMAND_OK;
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	static const struct {
+		const char *word;
+		int (*fn)(struct ctl *ctl, const struct given *given);
+	} verbs[] = {
+		{ "plan", do_plan },           { "run", do_run },       { "abort", do_abort },
+		{ "list", do_list },           { "report", do_report }, { "incident", do_incident },
+		{ "reference", do_reference },
+	};
+	struct given given = { .folder = USUAL_FOLDER };
+	const struct command_option options[] = {
+		{ "out", &given.folder, NULL },
+		{ "reason", &given.reason, NULL },
+		{ "html", NULL, &given.as_html },
+		{ .name = NULL },
+	};
+
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	given.word = argc == 3 ? argv[2] : NULL;
+	for (size_t i = 0; (argc == 2 || argc == 3) && i < ARRAY_LEN(verbs); i++) {
+		if (strcmp(argv[1], verbs[i].word) == 0)
+			return verbs[i].fn(ctl, &given);
+	}
+	return command_usage(ctl);
+}
+
+const struct command command_drill = {
+	.name = "drill",
+	.summary = "rehearse a failover",
+	.forms = COMMAND_FORMS(
+		{ "plan FILE", "A dry run at a GTM: what would move where, and whether the "
+			       "pre-checks hold. Exits with 2 if not." },
+		{ "run FILE [--out FOLDER]",
+		  "Runs the drill through a GTM, and writes its report as HTML and JSON into the "
+		  "folder, " USUAL_FOLDER
+		  " by default. Ctrl-C takes the fault back. Exits with 2 unless it has passed." },
+		{ "abort [--reason TEXT]",
+		  "Ends the drill that is running, whoever has begun it." },
+		{ "list", "The drill that is running, the last ones, and the incident flag." },
+		{ "report [NAME] [--out FOLDER] [--html]",
+		  "Shows the newest report in the folder, or that of a drill's name, of an id, or "
+		  "in a file." },
+		{ "incident open --reason TEXT", "Aborts any drill, and lets none begin." },
+		{ "incident close", "Lets drills begin again." },
+		{ "reference", "All keys of a drill's file, in Markdown." }),
+	.run = run,
+};

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * file: a drill as its owner has written it. docs/reference/drill.md is printed from its tables.
+ */
+#pragma once
+
+#include "cluster/clients/script.h"
+#include "core/conf.h"
+
+enum { DRILL_MAX_OBSERVERS = 16, DRILL_TEXT_MAX = 120 };
+
+enum drill_kind {
+	DRILL_DRAIN = 1,
+	DRILL_STOP,
+	DRILL_KILL,
+	DRILL_BLACKHOLE,
+	DRILL_PARTITION,
+	DRILL_BROWNOUT,
+	DRILL_ORIGINS,
+};
+
+/* Shares are in percent. What each field means stands in file_keys.c. */
+struct drill {
+	const char *name, *owner, *hypothesis;
+	struct drill_target {
+		const char *region, *service;
+		const char **members;
+		size_t n_members;
+		uint32_t share;
+	} target;
+	struct drill_fault {
+		int kind; /* enum drill_kind */
+		bool real;
+		const char **from;
+		size_t n_from;
+		int direction;
+		int64_t latency_ms;
+		uint32_t errors, capacity_cut;
+	} fault;
+	int64_t baseline_ms, ramp_ms, duration_ms;
+	struct drill_schedule {
+		const char **days;
+		size_t n_days;
+		uint32_t from_hour, until_hour;
+		unsigned weekdays; /* derived: bit 0 is Sunday */
+	} schedule;
+	struct drill_limits {
+		uint32_t regions, regions_up, capacity, full;
+	} limits;
+	struct drill_abort {
+		double errors, p99_factor;
+		int64_t p99_floor_ms, blind_ms;
+		uint32_t full;
+	} abort;
+	struct drill_objectives {
+		int64_t decided_ms, moved_ms, errors_end_ms, p99_ms, recovered_ms;
+		double availability;
+	} objectives;
+	struct drill_budget {
+		double availability;
+		int64_t period_ms;
+	} budget;
+	struct drill_clients {
+		const char *url, *steered_name, *ca, *expect;
+		struct addr *resolvers;
+		size_t n_resolvers;
+		int64_t timeout_ms, max_age_ms;
+	} clients;
+	struct drill_observer {
+		const char *name, *member;
+		struct addr *resolvers;
+		const char **regions;
+		size_t n_resolvers, n_regions;
+		struct prefix subnet;
+		bool ipv6;
+		uint32_t clients;
+		struct script script; /* derived */
+	} * observers;
+	size_t n_observers;
+	char target_text[DRILL_TEXT_MAX]; /* derived: for people */
+};
+extern const struct conf_section drill_section;
+const char *drill_kind_word(const struct drill *drill);
+const char *drill_direction_word(const struct drill *drill);
+
+/* What no table can check, as errors of `conf`; and all that is derived. */
+void drill_check(struct conf *conf, struct drill *drill);
+
+/* As the members' pages want them (docs/mechanism/drills.md): "fault=…&…", and "&region=…". */
+void drill_add_fault_query(const struct drill *drill, struct buf *out);
+void drill_add_target_query(const struct drill *drill, struct buf *out);
+bool drill_is_gradual(const struct drill *drill); /* else it is all or nothing at one member */
+
+static inline int64_t drill_fault_ms(const struct drill *drill)
+{
+	return drill->ramp_ms + drill->duration_ms;
+}

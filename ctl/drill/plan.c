@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * plan: each check says what it has found, also when that is fine.
+ */
+#include "ctl/drill/plan.h"
+
+#include <stdio.h>
+
+#include "core/clock.h"
+
+enum { MIN_BASELINE_MS = 5000, MAX_BASELINE_MS = 3600 * 1000 };
+
+static bool rows_have(const json_t *rows, const char *key, const char *value)
+{
+	JSON_EACH (row, rows) {
+		if (strcmp(string_at(row, key), value) == 0)
+			return true;
+	}
+	return false;
+}
+
+bool plan_targets(const json_t *plan, const char *member)
+{
+	return rows_have(json_object_get(plan, "members"), "name", member);
+}
+
+bool plan_targets_edges(const json_t *plan)
+{
+	return rows_have(json_object_get(plan, "members"), "role", "edge");
+}
+
+int64_t plan_baseline_ms(const json_t *plan, const struct drill *drill)
+{
+	const int64_t two_ttls_ms = 2 * MS_PER_S * (uint32_t)number_at(plan, "ttl_s");
+
+	return drill->baseline_ms ? drill->baseline_ms
+				  : MIN(MAX(two_ttls_ms, MIN_BASELINE_MS), MAX_BASELINE_MS);
+}
+
+__attribute__((format(printf, 4, 5))) static void say(json_t *plan, const char *check, bool is_ok,
+						      const char *fmt, ...)
+{
+	json_t *row = json_pack("{s:s, s:b}", "check", check, "ok", is_ok);
+	va_list args;
+
+	va_start(args, fmt);
+	json_object_set_new(row, "text", json_vsprintf(fmt, args));
+	va_end(args);
+	json_array_append_new(json_object_get(plan, "checks"), row);
+}
+
+static void check_calm(json_t *plan)
+{
+	const json_t *lease = json_object_get(plan, "lease");
+	const json_t *other = json_object_get(lease, "drill");
+	const json_t *incident = json_object_get(lease, "incident");
+
+	if (!flag_at(lease, "allowed"))
+		say(plan, "allowed", false, "%s does not allow drills: see `drills.allow`",
+		    string_at(plan, "gtm"));
+	if (json_is_object(other))
+		say(plan, "alone", false, "the drill %s of %s is running", string_at(other, "name"),
+		    string_at(other, "owner"));
+	else
+		say(plan, "alone", true, "no other drill is running");
+	if (json_is_object(incident))
+		say(plan, "incident", false, "an incident is open: %s",
+		    string_at(incident, "reason"));
+	else
+		say(plan, "incident", true, "no incident is open");
+}
+
+static void check_schedule(json_t *plan, const struct drill_schedule *schedule, time_t wall_s)
+{
+	struct tm now;
+	char text[32];
+
+	gmtime_r(&wall_s, &now);
+	strftime(text, sizeof(text), "%a %H:%M", &now);
+	const bool is_after = (uint32_t)now.tm_hour >= schedule->from_hour;
+	const bool is_before = (uint32_t)now.tm_hour < schedule->until_hour;
+	const bool is_ok = (schedule->weekdays >> now.tm_wday & 1) &&
+			   (schedule->from_hour <= schedule->until_hour ? is_after && is_before
+									: is_after || is_before);
+	say(plan, "schedule", is_ok, "%s UTC is %s the schedule", text,
+	    is_ok ? "within" : "outside");
+}
+
+/* Of {member: why}. */
+static void check_nobody(json_t *plan, const char *check, const char *key, const char *all_well)
+{
+	json_t *members = json_object_get(plan, key), *why;
+	const char *member;
+
+	json_object_foreach(members, member, why)
+		say(plan, check, false, "%s: %s", member, string_at(members, member));
+	if (json_object_size(members) == 0)
+		say(plan, check, true, "%s", all_well);
+}
+
+static void check_fresh(json_t *plan)
+{
+	if (flag_at(plan, "cut_off")) {
+		say(plan, "fresh", false, "%s does not hear most regions", string_at(plan, "gtm"));
+		return;
+	}
+	JSON_EACH (region, json_object_get(plan, "regions")) {
+		if (flag_at(region, "targeted") && !flag_at(region, "up")) {
+			say(plan, "fresh", false, "%s is down already",
+			    string_at(region, "region"));
+			return;
+		}
+		if (flag_at(region, "up") && !flag_at(region, "fresh")) {
+			say(plan, "fresh", false, "not all edges of %s are heard",
+			    string_at(region, "region"));
+			return;
+		}
+	}
+	say(plan, "fresh", true, "all regions that are up are heard");
+}
+
+static void check_headroom(json_t *plan, const struct drill *drill)
+{
+	const char *fullest = NULL;
+	long long full_pct = -1;
+
+	JSON_EACH (region, json_object_get(plan, "regions")) {
+		const char *name = string_at(region, "region");
+
+		if (!span_eq(span_str(name), span_str(drill->target.region)) &&
+		    has_number_at(region, "full_after_pct") &&
+		    number_at(region, "full_after_pct") > full_pct) {
+			fullest = name;
+			full_pct = number_at(region, "full_after_pct");
+		}
+	}
+	if (fullest)
+		say(plan, "headroom", full_pct <= drill->limits.full,
+		    "the fullest region, %s, would be %lld%% full (limits.full: %u)", fullest,
+		    full_pct, drill->limits.full);
+	else
+		say(plan, "headroom", true, "not known: no edge says its capacity");
+}
+
+static void check_limits(json_t *plan, const struct drill_limits *limits)
+{
+	const long long n_up = number_at(plan, "regions_left_up");
+	const long long capacity_pct = number_at(plan, "capacity_affected_pct");
+	const long long n_gtms = number_at(plan, "gtms_left");
+	unsigned n_regions = 0;
+
+	JSON_EACH (region, json_object_get(plan, "regions"))
+		n_regions += flag_at(region, "targeted");
+	say(plan, "regions", n_regions <= limits->regions,
+	    "regions with the fault: %u (limits.regions: %u)", n_regions, limits->regions);
+	say(plan, "regions_up", n_up >= limits->regions_up,
+	    "regions that stay up: %lld (limits.regions_up: %u)", n_up, limits->regions_up);
+	say(plan, "capacity", capacity_pct <= limits->capacity,
+	    "capacity affected: %lld%% (limits.capacity: %u)", capacity_pct, limits->capacity);
+	say(plan, "gtms", n_gtms > 0, "GTMs that stay: %lld", n_gtms);
+}
+
+static void check_observer(json_t *plan, const struct drill_observer *observer)
+{
+	if (observer->member && plan_targets(plan, observer->member))
+		say(plan, "observers", false, "%s cannot observe: its member %s has the fault",
+		    observer->name, observer->member);
+	for (size_t i = 0; i < observer->n_regions; i++) {
+		if (!rows_have(json_object_get(plan, "regions"), "region", observer->regions[i]))
+			say(plan, "observers", false, "%s names a region that is none: %s",
+			    observer->name, observer->regions[i]);
+	}
+}
+
+bool plan_check(json_t *plan, const struct drill *drill, int64_t wall_s)
+{
+	if (json_object_set_new(plan, "checks", json_array()) < 0)
+		return false;
+	check_calm(plan);
+	check_schedule(plan, &drill->schedule, wall_s);
+	check_fresh(plan);
+	check_nobody(plan, "agreed", "dissent", "all GTMs see the regions alike");
+	check_nobody(plan, "willing", "refusals", "all targets and observers take part");
+	check_limits(plan, &drill->limits);
+	check_headroom(plan, drill);
+	for (size_t i = 0; i < drill->n_observers; i++)
+		check_observer(plan, &drill->observers[i]);
+	JSON_EACH (check, json_object_get(plan, "checks")) {
+		if (!flag_at(check, "ok"))
+			return false;
+	}
+	return true;
+}

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * plan: what is known before a drill, and whether it may begin. A plan is the answer of a GTM's
+ * /drill/plan (docs/mechanism/drills.md), to which survey.c has added:
+ *
+ *     "lease"     the answer of /drill
+ *     "ttl_s"     of the name that the clients ask for
+ *     "dissent"   {GTM: why} of those that do not see the regions as this one does
+ *     "refusals"  {member: why} of targets and observers that would not take part
+ *
+ * Pure.
+ */
+#pragma once
+
+#include "ctl/drill/file.h"
+#include "ctl/drill/words.h"
+
+bool plan_targets(const json_t *plan, const char *member);
+bool plan_targets_edges(const json_t *plan);
+int64_t plan_baseline_ms(const json_t *plan, const struct drill *drill);
+
+/* Adds "checks": [{"check", "ok", "text"}], the pre-checks and limits. True: all are ok. */
+bool plan_check(json_t *plan, const struct drill *drill, int64_t wall_s);

@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * record: every visit is kept, so that all percentiles are exact: 20 bytes each, 58 MB an hour at
+ * most.
+ */
+#include "ctl/drill/record.h"
+
+#include <stdio.h>
+
+enum { FIRST_ENTRIES = 4096, MAX_ERROR_KINDS = 16 };
+
+void record_init(struct record *record, const struct drill *drill, json_t *plan,
+		 const json_t *addresses)
+{
+	*record = (struct record){
+		.drill = drill,
+		.plan = plan,
+		.addresses = addresses,
+		.errors = json_object(),
+		.sights = json_object(),
+		.sights_before = json_object(),
+		.decided = json_object(),
+		.events = json_array(),
+		.loads = json_array(),
+	};
+	for (size_t i = 0; i < N_STAMPS; i++)
+		record->stamps_ms[i] = NEVER_MS;
+}
+
+void record_fini(struct record *record)
+{
+	free(record->entries);
+	free(record->scratch);
+	json_decref(record->errors);
+	json_decref(record->sights);
+	json_decref(record->sights_before);
+	json_decref(record->decided);
+	json_decref(record->events);
+	json_decref(record->loads);
+}
+
+size_t record_n_regions(const struct record *record)
+{
+	return MIN(json_array_size(json_object_get(record->plan, "regions")), REGION_ELSEWHERE);
+}
+
+const char *record_region_name(const struct record *record, size_t region)
+{
+	if (region == REGION_ELSEWHERE)
+		return "elsewhere";
+	return string_at(json_array_get(json_object_get(record->plan, "regions"), region),
+			 "region");
+}
+
+static uint8_t region_find(const struct record *record, const char *name)
+{
+	for (size_t i = 0; i < record_n_regions(record); i++) {
+		if (strcmp(record_region_name(record, i), name) == 0)
+			return (uint8_t)i;
+	}
+	return REGION_ELSEWHERE;
+}
+
+static bool is_right_for(const struct drill_observer *observer, const char *region)
+{
+	for (size_t i = 0; i < observer->n_regions; i++) {
+		if (strcmp(observer->regions[i], region) == 0)
+			return true;
+	}
+	return observer->n_regions == 0;
+}
+
+static bool make_room(struct record *record)
+{
+	const size_t n = MAX(2 * record->max_entries, FIRST_ENTRIES);
+	struct entry *entries = reallocarray(record->entries, n, sizeof(*entries));
+
+	if (!entries)
+		return false;
+	record->entries = entries;
+	uint32_t *scratch = reallocarray(record->scratch, n, sizeof(*scratch));
+	if (!scratch)
+		return false;
+	record->scratch = scratch;
+	record->max_entries = n;
+	return true;
+}
+
+static void count_error(struct record *record, const struct entry *entry, const struct visit *visit)
+{
+	char text[320];
+
+	snprintf(text, sizeof(text), "%s%s%s%s%s", fate_text(entry->fate),
+		 visit->ip[0] ? " at " : "", visit->ip, visit->error[0] ? ": " : "", visit->error);
+	const long long n = number_at(record->errors, text);
+	if (n > 0 || json_object_size(record->errors) < MAX_ERROR_KINDS)
+		json_object_set_new(record->errors, text, json_integer(n + 1));
+}
+
+void record_visit(struct record *record, size_t observer, const struct visit *visit, int64_t now_ms)
+{
+	const json_t *owner = json_object_get(record->addresses, visit->ip);
+	const char *region = string_at(owner, "region");
+	struct entry entry = {
+		.at_ms = (int32_t)MAX(mono_diff_ms(visit->at, MONO_ZERO), 0),
+		.took_us = visit->took_us,
+		.observer = (uint8_t)observer,
+		.client = visit->client,
+		.region = region_find(record, region),
+		.fate = (uint8_t)visit->fate,
+		.is_at_target = plan_targets(record->plan, string_at(owner, "member")),
+	};
+
+	MUST(observer < record->drill->n_observers && visit->client < SCRIPT_MAX_CLIENTS);
+	if (record->n_entries == record->max_entries && !make_room(record))
+		return;
+	if (entry.fate == FATE_SERVED && !is_right_for(&record->drill->observers[observer], region))
+		entry.fate = FATE_WRONG_REGION;
+	if (entry.fate != FATE_SERVED)
+		count_error(record, &entry, visit);
+	/* What was under way when the fault came, and has failed, is not the baseline's. */
+	const int64_t injected_ms = record->stamps_ms[STAMP_INJECTED];
+	if (entry.fate != FATE_SERVED && entry.at_ms + (int64_t)entry.took_us / 1000 >= injected_ms)
+		entry.at_ms = (int32_t)MAX(entry.at_ms, injected_ms);
+	record->entries[record->n_entries++] = entry;
+	record->heard_ms[observer] = now_ms;
+}
+
+void record_stamp(struct record *record, enum stamp stamp, int64_t at_ms)
+{
+	record->stamps_ms[stamp] = MIN(record->stamps_ms[stamp], at_ms);
+}
+
+struct window record_baseline(const struct record *record)
+{
+	return (struct window){ .until_ms = record->stamps_ms[STAMP_INJECTED] };
+}
+
+struct window record_fault(const struct record *record)
+{
+	return (struct window){ .from_ms = record->stamps_ms[STAMP_INJECTED],
+				.until_ms = record->stamps_ms[STAMP_RESTORED] };
+}
+
+static int by_time_taken(const void *a, const void *b)
+{
+	const uint32_t *left = a, *right = b;
+
+	return (*left > *right) - (*left < *right);
+}
+
+struct tally record_tally(const struct record *record, struct window window)
+{
+	struct tally tally = { 0 };
+	size_t n_served = 0;
+
+	for (size_t i = window.first_entry; i < record->n_entries; i++) {
+		const struct entry *entry = &record->entries[i];
+
+		if (entry->at_ms < window.from_ms || entry->at_ms >= window.until_ms ||
+		    (window.observer &&
+		     window.observer != &record->drill->observers[entry->observer]))
+			continue;
+		tally.n_visits++;
+		tally.n_at_target += entry->is_at_target;
+		tally.by_fate[entry->fate]++;
+		if (entry->fate == FATE_SERVED) {
+			tally.by_region[entry->region]++;
+			record->scratch[n_served++] = entry->took_us;
+		}
+	}
+	tally.n_failed = tally.n_visits - tally.by_fate[FATE_SERVED];
+	if (n_served > 0) {
+		qsort(record->scratch, n_served, sizeof(*record->scratch), by_time_taken);
+		tally.p50_ms = record->scratch[(n_served * 50 - 1) / 100] / 1e3;
+		tally.p99_ms = record->scratch[(n_served * 99 - 1) / 100] / 1e3;
+	}
+	return tally;
+}
+
+double tally_pct(const struct tally *tally, uint32_t n)
+{
+	return tally->n_visits ? 100.0 * n / tally->n_visits : 0;
+}

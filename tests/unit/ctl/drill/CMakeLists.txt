@@ -1,0 +1,9 @@
+# tests/unit/ctl/drill
+meridian_unit_test(test_aborts.c ctl-lib)
+meridian_unit_test(test_file.c ctl-lib)
+meridian_unit_test(test_judge.c ctl-lib)
+meridian_unit_test(test_plan.c ctl-lib)
+meridian_unit_test(test_record.c ctl-lib)
+meridian_unit_test(test_report.c ctl-lib)
+meridian_unit_test(test_sights.c ctl-lib)
+meridian_unit_test(test_words.c ctl-lib)
