@@ -171,6 +171,38 @@ groups:
 
   - name: meridian-certificates
     rules:
+      - alert: MeridianCertificateExpiring
+        expr: min by (name) (meridian_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.name }} ends in {{ $value | humanizeDuration }}"
+          runbook: runbooks.md#meridiancertificateexpiring
+
+      - alert: MeridianCertificateEnding
+        expr: min by (name) (meridian_certificate_expiry_timestamp_seconds) - time() < 2 * 86400
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The certificate of {{ $labels.name }} ends in {{ $value | humanizeDuration }}"
+          runbook: runbooks.md#meridiancertificateending
+
+      - alert: MeridianAcmeFailing
+        expr: increase(meridian_acme_failures_total[12h]) > 2
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps failing to order a certificate for {{ $labels.name }}"
+          runbook: runbooks.md#meridianacmefailing
+
+      - alert: MeridianAcmeOverdue
+        expr: max by (name) (meridian_acme_overdue) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "An edge has no certificate for {{ $labels.name }}, or one in the last quarter of its life"
+          runbook: runbooks.md#meridianacmeoverdue
+
       - alert: MeridianMemberCertificateExpiring
         expr: meridian_cluster_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 15m

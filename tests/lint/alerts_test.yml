@@ -193,6 +193,42 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'meridian_certificate_expiry_timestamp_seconds{name="bad"}', values: 1123200+0x90}
+      - {series: 'meridian_certificate_expiry_timestamp_seconds{name="good"}', values: 1296000+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianCertificateExpiring",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{name="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_certificate_expiry_timestamp_seconds{name="bad"}', values: 86400+0x90}
+      - {series: 'meridian_certificate_expiry_timestamp_seconds{name="good"}', values: 259200+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianCertificateEnding",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{name="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_acme_failures_total{instance="bad"}', values: 0+1x5 5+0x85}
+      - {series: 'meridian_acme_failures_total{instance="good"}', values: 0 1+0x89}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianAcmeFailing",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_acme_overdue{name="bad"}', values: 1+0x90}
+      - {series: 'meridian_acme_overdue{name="good"}', values: 0+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianAcmeOverdue",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{name="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'meridian_cluster_certificate_expiry_timestamp_seconds{instance="bad"}', values: 1123200+0x90}
       - {series: 'meridian_cluster_certificate_expiry_timestamp_seconds{instance="good"}', values: 1296000+0x90}
     promql_expr_test:
