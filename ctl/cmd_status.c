@@ -44,10 +44,13 @@ static const char *role_text(const json_t *member)
 	return edge ? "edge" : gtm ? "gtm" : "";
 }
 
-/* Before a load that is not its own, but its share of its region's. */
-static const char *about(const json_t *member)
+/* The last word of one who has gone counts no more. "~": not its own, but its share of its region's. */
+static void count_cell(struct grid *table, const json_t *member, long long n)
 {
-	return json_is_true(json_object_get(member, "load_is_share")) ? "~" : "";
+	if (is_alive(member))
+		grid_cell(table, "%s%lld", json_is_true(json_object_get(member, "load_is_share")) ? "~" : "", n);
+	else
+		grid_cell(table, "-");
 }
 
 static int print_members(struct buf *out, const json_t *members, const char *self)
@@ -73,9 +76,9 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 			  json_is_true(json_object_get(member, "remembered")) ? ", remembered"
 									      : "");
 		grid_cell(table, "%s", string_at(member, "gossip"));
-		grid_cell(table, "%s%lld", about(member), number_at(member, "load_rps"));
-		load_cell(table, number_at(member, "load_rps"), number_at(member, "capacity_rps"));
-		grid_cell(table, "%s%lld", about(member), number_at(member, "open_connections"));
+		count_cell(table, member, number_at(member, "load_rps"));
+		load_cell(table, number_at(member, "load_rps"), is_alive(member) ? number_at(member, "capacity_rps") : 0);
+		count_cell(table, member, number_at(member, "open_connections"));
 		grid_cell(table, "%.16s", string_at(member, "version"));
 	}
 	r = grid_print(table, out);
@@ -111,15 +114,15 @@ static void service_row(struct grid *table, const json_t *member, const json_t *
 	grid_cell(table, "%.24s", string_at(member, "region"));
 	grid_cell(table, "%.40s", string_at(member, "name"));
 	grid_cell(table, "%s", is_alive(member) ? string_at(service, "health") : "gone");
-	if (json_object_get(service, "origins")) {
+	if (is_alive(member) && json_object_get(service, "origins")) {
 		grid_cell(table, "%lld/%lld", number_at(service, "origins_up"),
 			  number_at(service, "origins"));
 		grid_cell(table, "%lld%%", number_at(service, "share_pct"));
-	} else { /* known in its region alone */
+	} else { /* gone, or known in its region alone */
 		grid_cell(table, "-");
 		grid_cell(table, "-");
 	}
-	grid_cell(table, "%s%lld", about(member), number_at(service, "load_rps"));
+	count_cell(table, member, number_at(service, "load_rps"));
 }
 
 static int print_services(struct buf *out, const json_t *members)

@@ -3,7 +3,7 @@
 import { svg } from "./dom.js";
 import { byName, count } from "./words.js";
 
-const WEST = -170, NORTH = 79, SOUTH = -57, STRETCH = 1.16; // true to shape at 30 degrees
+const WEST = -170, NORTH = 84, SOUTH = -57, STRETCH = 1.16; // true to shape at 30 degrees
 
 // Large cities, as latitude and longitude. They stand for the clients around them.
 const CITIES = [
@@ -58,13 +58,13 @@ function placeLabels(pins) {
   }
 }
 
-function marker({ name, state, why, load_rps, x, y, r, labelY }) {
+function marker({ name, state, why, site, x, y, r, labelY }) {
   return svg("g.pin", { "data-region": name, "data-state": state, transform: `translate(${x} ${y})` },
     svg("title", {}, `${name}: ${why ?? state}`),
     svg("circle.halo", { r: r + 6 }),
     svg("circle.core", { r }),
     labelY && [svg("text", { y: labelY }, name),
-      svg("text.small", { y: labelY + 13 }, state === "up" ? `${count(load_rps)} req/s` : state)]);
+      svg("text.small", { y: labelY + 13 }, state === "up" ? `${count(site?.load_rps ?? 0)} req/s` : state)]);
 }
 
 export function map({ regions, total }, service, width) {
@@ -72,14 +72,14 @@ export function map({ regions, total }, service, width) {
   const project = ({ latitude, longitude }) => ({ x: ((longitude - WEST + 360) % 360) * scale, y: (NORTH - latitude) * scale * STRETCH });
   const radius = (region) => Math.round(4 + scale * (1 + 2.5 * Math.sqrt(region.load_rps / (total.load_rps || 1))));
   const pins = byName(regions).filter(([, region]) => region.location)
-    .map(([name, region]) => ({ ...region, ...project(region.location), name, r: radius(region) }));
+    .map(([name, region]) => ({ ...region, ...project(region.location), name, r: radius(region), site: service?.regions[name] }));
   const pin = (name) => pins.find((each) => each.name === name);
   const homes = pins.filter(({ name }) => service?.by_distance && flows.some(({ from }) => from === name));
   const origin = project({ latitude: 0, longitude: 0 });
 
   placeLabels(pins);
   return svg("svg", { viewBox: `0 0 ${width} ${(NORTH - SOUTH) * scale * STRETCH}`, role: "img", "aria-label": "The regions on a map" },
-    svg("use.land", { href: "dashboard/land.svg#land", transform: `translate(${origin.x} ${origin.y}) scale(${scale} ${scale * STRETCH})` }),
+    svg("use.land", { href: "#coasts", transform: `translate(${origin.x} ${origin.y}) scale(${scale} ${scale * STRETCH})` }),
     svg("g", {}, homes.length > 0 && CITIES.map((place) => city(place, project(place), homes, flows))),
     svg("g", {}, flows.map(({ from, to, share_pct }) => from !== to && pin(from) && pin(to) && move(pin(from), pin(to), share_pct))),
     svg("g", {}, pins.map(marker)));
