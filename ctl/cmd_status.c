@@ -44,11 +44,13 @@ static const char *role_text(const json_t *member)
 	return edge ? "edge" : gtm ? "gtm" : "";
 }
 
-/* The last word of one who has gone counts no more. "~": not its own, but its share of its region's. */
+/* The last word of one who has gone counts no more. "~": not its own, but its share of its
+ * region's. */
 static void count_cell(struct grid *table, const json_t *member, long long n)
 {
 	if (is_alive(member))
-		grid_cell(table, "%s%lld", json_is_true(json_object_get(member, "load_is_share")) ? "~" : "", n);
+		grid_cell(table, "%s%lld",
+			  json_is_true(json_object_get(member, "load_is_share")) ? "~" : "", n);
 	else
 		grid_cell(table, "-");
 }
@@ -77,7 +79,8 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 									      : "");
 		grid_cell(table, "%s", string_at(member, "gossip"));
 		count_cell(table, member, number_at(member, "load_rps"));
-		load_cell(table, number_at(member, "load_rps"), is_alive(member) ? number_at(member, "capacity_rps") : 0);
+		load_cell(table, number_at(member, "load_rps"),
+			  is_alive(member) ? number_at(member, "capacity_rps") : 0);
 		count_cell(table, member, number_at(member, "open_connections"));
 		grid_cell(table, "%.16s", string_at(member, "version"));
 	}

@@ -39,12 +39,30 @@ struct dashboard {
 
 /* ---- events ---- */
 
-static json_t *own_events(const struct dashboard *dashboard, int64_t after_us, size_t max)
+/* Who has made a change, and its query, are for those who may read the audit log. */
+static void hide_author(json_t *event)
+{
+	json_t *fields = json_object_get(event, "fields");
+	struct span name = span_str(json_string_value(json_object_get(event, "event"))),
+		    target = span_str(json_string_value(json_object_get(fields, "target")));
+
+	if (!span_eq(name, SPAN_LIT("admin.change")))
+		return;
+	json_object_del(fields, "who");
+	json_object_del(fields, "hash");
+	json_set_span(fields, "target", span_first(target, span_find(target, '?')));
+}
+
+static json_t *own_events(const struct dashboard *dashboard, int64_t after_us, size_t max,
+			  bool may_audit)
 {
 	json_t *events = timeline_to_json(after_us, max);
 
-	for (size_t i = 0; i < json_array_size(events); i++)
+	for (size_t i = 0; i < json_array_size(events); i++) {
 		json_set_span(json_array_get(events, i), "member", span_str(dashboard->setup.name));
+		if (!may_audit)
+			hide_author(json_array_get(events, i));
+	}
 	return events;
 }
 
@@ -54,12 +72,14 @@ static void serve_events(struct admin_request *request, void *arg)
 	const char *after = admin_query(request, "after");
 	uint64_t after_us = 0;
 
-	if (after && !span_to_u64(span_str(after), INT64_MAX, &after_us))
+	if (after && !span_to_u64(span_str(after), INT64_MAX, &after_us)) {
 		admin_fail(request, 400, "after: expected the at_us of an event");
-	else
-		admin_say(request,
-			  json_pack("{s:s, s:o}", "member", dashboard->setup.name, "events",
-				    own_events(dashboard, (int64_t)after_us, TIMELINE_MAX_EVENTS)));
+		return;
+	}
+	json_t *events = own_events(dashboard, (int64_t)after_us, TIMELINE_MAX_EVENTS,
+				    request->caller.may_change);
+	admin_say(request,
+		  json_pack("{s:s, s:o}", "member", dashboard->setup.name, "events", events));
 }
 
 /* ---- a round ---- */
@@ -97,7 +117,7 @@ static void stream_text(struct dashboard *dashboard, const struct buf *text)
 /* `overview` NULL: there was no memory. */
 static void round_end(struct dashboard *dashboard, json_t *overview, int64_t began_us)
 {
-	CLEANUP(json_drop) json_t *events = own_events(dashboard, 0, N_EVENTS);
+	CLEANUP(json_drop) json_t *events = own_events(dashboard, 0, N_EVENTS, false);
 	CLEANUP(buf_fini) struct buf text;
 
 	json_set_span(overview, "member", span_str(dashboard->setup.name));

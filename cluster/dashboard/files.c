@@ -9,7 +9,8 @@
 extern const struct span page_index_html, page_style_css, page_main_js, page_dom_js, page_map_js,
 	page_panels_js, page_stream_js, page_words_js, page_land_svg, page_icon_svg;
 
-static const struct page_file {
+/* Never written; a page's argument cannot be const. */
+static struct page_file {
 	const char *path, *content_type;
 	const struct span *bytes;
 } files[] = {
@@ -38,8 +39,7 @@ int dashboard_files_open(struct admin *admin)
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
-		r = admin_page(admin, files[i].path, ADMIN_GET, serve_file,
-			       (void *)(uintptr_t)&files[i],
+		r = admin_page(admin, files[i].path, ADMIN_GET, serve_file, &files[i],
 			       i == 0 ? "the cluster, live, for a browser" : "");
 	return err_pass(r);
 }

@@ -66,6 +66,9 @@ def test_status_at_an_edge_says_who_answers_what_as_dns_does(site):
             until(lambda: re.search(line, printed()), line)
     site.override("gtm-1", "eu-west", "clear", "--ramp", "0s")
     until(lambda: re.search(r"steer.override .*new switches(?s:.*)admin.change", site.ctl(US, "events")), "it is in the timeline")
+    assert 'who="uid' in site.ctl("gtm-1", "events")
+    for page in ("events", "overview"):
+        assert not re.search(r'"who"|kind=drain', curl(f"http://{site.admin('gtm-1')}/{page}").body), "the audit log is not for readers"
 
 
 def test_events_are_followed_each_once_also_over_a_restart(site):
