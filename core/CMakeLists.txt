@@ -15,6 +15,7 @@ target_sources(core PRIVATE
 	conf_errors.c
 	conf_help.c
 	conf_scalar.c
+	conf_tree.c
 	errands.c
 	error.c
 	file_watch.c
@@ -45,10 +46,12 @@ target_sources(core PRIVATE
 	timeline.c
 	url_user.c
 	var.c
+	watchdog.c
 )
 target_link_libraries(core PUBLIC
 	meridian-flags Threads::Threads
 	PkgConfig::LIBEVENT PkgConfig::OPENSSL PkgConfig::CARES PkgConfig::CURL
 	PkgConfig::YAML PkgConfig::JANSSON PkgConfig::BSD PkgConfig::MAXMINDDB PkgConfig::XXHASH
 	PkgConfig::SECCOMP)
+add_subdirectory(change)
 add_subdirectory(net)

@@ -103,6 +103,7 @@ static const struct conf_key process_keys[] = {
 	CONF_STRING(struct process_section, user, CONF_OPTIONAL, CONF_NO_INITIAL, "the user to become once all sockets are bound; what is read later (keys at a reload, identities) must be readable to it"),
 	CONF_PATH  (struct process_section, pid_file, CONF_OPTIONAL, CONF_NO_INITIAL, "where to write the process id"),
 	CONF_PATH  (struct process_section, takeover, CONF_OPTIONAL, CONF_NO_INITIAL, "a unix socket by which a newly started process takes over all listening sockets; the old one then drains"),
+	CONF_BOOL  (struct process_section, watch, "no", "reload when this file, or a zone's, has changed and was left alone for a second"),
 	CONF_CHOICE(struct process_section, sandbox, sandboxes, "enforce", "system calls that serving does not need: `enforce` refuses, counts and logs them; `log` lets them pass, and the kernel's log names them; `off`"),
 	CONF_BOOL  (struct process_section, core_dumps, "no", "for debugging: let a crash write our memory, with all keys in it, to a file, and let our user's other processes look into it"),
 	CONF_END

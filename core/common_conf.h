@@ -49,6 +49,7 @@ struct process_section {
 	const char *takeover; /* unix socket by which a successor takes the sockets; NULL: never */
 	int sandbox;          /* enum sandbox_mode */
 	bool core_dumps;
+	bool watch; /* the file, for reloads */
 };
 extern const struct conf_section process_section;
 void process_section_check(struct conf *conf, const struct process_section *process);

@@ -40,6 +40,7 @@ static int conf_new(const char *name, const struct conf_section *section, struct
 		return err_new(-ENOMEM);
 	arena_init(&conf->arena, ARENA_BYTES);
 	snprintf(conf->file, sizeof(conf->file), "%s", name);
+	conf->section = section;
 	conf->folder = folder_of(name);
 	conf->root = conf_alloc(conf, section->struct_size);
 	if (!conf->folder || !conf->root)
@@ -73,6 +74,15 @@ void conf_each_path(const struct conf *conf, void (*fn)(const char *path))
 const void *conf_root(const struct conf *conf)
 {
 	return conf->root;
+}
+
+const void *conf_part(const struct conf *conf, const struct conf_section *section)
+{
+	const struct conf_key *key = conf->section->keys;
+
+	for (; key->section != section; key++)
+		MUST(key->type != CONF_TYPE_END);
+	return (const uint8_t *)conf->root + key->offset;
 }
 
 void *conf_alloc(struct conf *conf, size_t len)
@@ -150,11 +160,12 @@ static void conf_parse(struct conf *conf, struct span text, const struct conf_se
 		conf_error_add(conf, 0, 0, "larger than 8MiB");
 		return;
 	}
-	if (!yaml_parser_initialize(&parser)) {
+	conf->text = span_of(arena_copy_str(&conf->arena, text), text.len);
+	if (!conf->text.at || !yaml_parser_initialize(&parser)) {
 		conf->no_memory = true;
 		return;
 	}
-	yaml_parser_set_input_string(&parser, text.at ? text.at : (const uint8_t *)"", text.len);
+	yaml_parser_set_input_string(&parser, conf->text.at, text.len);
 	if (yaml_parser_load(&parser, &document)) {
 		bool empty = !yaml_document_get_root_node(&document);
 		conf_bind_document(conf, &document, section, root);

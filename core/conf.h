@@ -151,6 +151,8 @@ const char *conf_nearest(const char *word, const char *const *words, size_t n_wo
 void conf_each_path(const struct conf *conf, void (*fn)(const char *path));
 /* The struct that the whole file is bound to, for checks of a value that look elsewhere. */
 const void *conf_root(const struct conf *conf);
+/* The struct of a section that the root has. */
+const void *conf_part(const struct conf *conf, const struct conf_section *section);
 /* Memory of the document, for what checks derive. */
 void *conf_alloc(struct conf *conf, size_t len);
 

@@ -19,11 +19,6 @@ struct spot {
 
 static void bind_value(struct conf *conf, const struct conf_key *key, struct spot spot, void *base);
 
-static struct span node_text(const yaml_node_t *node)
-{
-	return span_of(node->data.scalar.value, node->data.scalar.length);
-}
-
 /* What YAML reads as nothing: an empty value, ~ or null, if not in quotes. */
 static bool node_is_null(const yaml_node_t *node)
 {
@@ -33,7 +28,7 @@ static bool node_is_null(const yaml_node_t *node)
 		return true;
 	if (node->type != YAML_SCALAR_NODE || node->data.scalar.style != YAML_PLAIN_SCALAR_STYLE)
 		return false;
-	text = node_text(node);
+	text = conf_node_text(node);
 	return text.len == 0 || span_eq(text, SPAN_LIT("~")) || span_ieq(text, SPAN_LIT("null"));
 }
 
@@ -46,7 +41,7 @@ static const char *node_found(const yaml_node_t *node, char *out)
 		return "a list";
 	if (node->type == YAML_MAPPING_NODE)
 		return "a section of keys and values";
-	return conf_quote(node_text(node), out);
+	return conf_quote(conf_node_text(node), out);
 }
 
 __attribute__((format(printf, 3, 4))) static void fault_at(struct conf *conf, yaml_mark_t mark,
@@ -125,7 +120,7 @@ static void fault_choice(struct conf *conf, const struct conf_key *key, struct s
 	}
 	if (spot.node->type == YAML_SCALAR_NODE)
 		snprintf(word, sizeof(word), "%.*s",
-			 SPAN_FMT(span_first(node_text(spot.node), 63)));
+			 SPAN_FMT(span_first(conf_node_text(spot.node), 63)));
 	const char *near = word[0] ? conf_nearest(word, words, n) : NULL;
 	fault_at(conf, spot.mark, "expected one of %.*s, found %s%s%s%s", SPAN_FMT(buf_span(&list)),
 		 node_found(spot.node, quote), near ? ": did you mean " : "", near ? near : "",
@@ -174,9 +169,14 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 		fault_scalar(conf, key, type, spot);
 		return false;
 	}
-	struct span text = node_text(spot.node);
+	struct span text = conf_node_text(spot.node);
 	if (span_find(text, 0) < text.len) {
 		fault_at(conf, spot.mark, "the text holds a zero byte");
+		return false;
+	}
+	if (span_starts(text, SPAN_LIT(CONF_HIDDEN))) {
+		fault_at(conf, spot.mark,
+			 "this is what is shown instead of a secret: put the secret here");
 		return false;
 	}
 	if (!conf_scalar_parse(conf, key, type, text, &value)) {
@@ -233,8 +233,8 @@ static void fault_unknown_key(struct conf *conf, const struct conf_section *sect
 static bool pair_name(struct conf *conf, const yaml_node_t *key_node, struct span *ret_name)
 {
 	if (key_node->type == YAML_SCALAR_NODE && key_node->data.scalar.length > 0 &&
-	    span_find(node_text(key_node), 0) == key_node->data.scalar.length) {
-		*ret_name = node_text(key_node);
+	    span_find(conf_node_text(key_node), 0) == key_node->data.scalar.length) {
+		*ret_name = conf_node_text(key_node);
 		return true;
 	}
 	fault_at(conf, key_node->start_mark, "expected a key");
@@ -290,7 +290,7 @@ static bool pair_is_merge(struct conf *conf, const yaml_node_pair_t *pair)
 	const yaml_node_t *key = node_at(conf, pair->key);
 
 	return key->type == YAML_SCALAR_NODE && key->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
-	       span_eq(node_text(key), SPAN_LIT("<<"));
+	       span_eq(conf_node_text(key), SPAN_LIT("<<"));
 }
 
 /* Its own keys; returns where it merges another, NULL: nowhere. */
@@ -333,9 +333,7 @@ static void bind_mapping(struct conf *conf, const struct conf_section *section, 
 	}
 }
 
-/* The key named "" that takes a value which is written without keys; NULL: this one has keys. */
-static const struct conf_key *direct_key(const struct conf_section *section,
-					 const yaml_node_t *node)
+const struct conf_key *conf_direct_key(const struct conf_section *section, const yaml_node_t *node)
 {
 	const struct conf_key *key = section->keys;
 
@@ -348,7 +346,7 @@ static const struct conf_key *direct_key(const struct conf_section *section,
 static void bind_struct(struct conf *conf, const struct conf_section *section, struct spot spot,
 			void *at)
 {
-	const struct conf_key *direct = direct_key(section, spot.node);
+	const struct conf_key *direct = conf_direct_key(section, spot.node);
 
 	conf_place_add(conf, at, section->struct_size, spot.mark);
 	if (conf->depth >= CONF_MAX_DEPTH) {

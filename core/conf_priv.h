@@ -12,6 +12,9 @@
 
 #define CONF_KIND OBJ_KIND('c', 'o', 'n', 'f')
 
+/* How conf_tree() begins what stands for a secret. */
+#define CONF_HIDDEN "(hidden secret "
+
 enum {
 	CONF_MAX_BYTES = 8 << 20,
 	CONF_MAX_NODES = 200000, /* bound values: aliases can multiply what a small file says */
@@ -41,8 +44,10 @@ struct conf_errors {
 struct conf {
 	uint32_t kind;
 	struct arena arena;
-	void *root;   /* what is bound */
-	char *folder; /* of the file, absolute; paths are relative to it */
+	void *root;                         /* what is bound */
+	const struct conf_section *section; /* to which */
+	struct span text;                   /* from which; in the arena */
+	char *folder;                       /* of the file, absolute; paths are relative to it */
 	char file[sizeof(((struct conf_error *)NULL)->file)];
 	struct conf_errors errors, warnings;
 	struct conf_place *places; /* owned; inner after outer */
@@ -81,6 +86,12 @@ const char *conf_type_word(enum conf_type type);
 void conf_range_print(const struct conf_key *key, enum conf_type type, struct buf *out);
 
 /* conf_bind.c */
+/* The key named "" that takes a value which is written without keys; NULL: this one has keys. */
+const struct conf_key *conf_direct_key(const struct conf_section *section, const yaml_node_t *node);
+static inline struct span conf_node_text(const yaml_node_t *node)
+{
+	return span_of(node->data.scalar.value, node->data.scalar.length);
+}
 void conf_bind_defaults(struct conf *conf, const struct conf_section *section, void *at);
 /* Binds the whole document to the root struct, whose defaults are set. */
 void conf_bind_document(struct conf *conf, yaml_document_t *document,

@@ -483,6 +483,11 @@ int log_open(const struct log_conf *conf)
 	return 0;
 }
 
+void log_set_level(enum log_level level)
+{
+	atomic_store(&the_log.level, (int)level);
+}
+
 int log_give_file(uid_t uid, gid_t gid)
 {
 	int r = 0;

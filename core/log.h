@@ -114,6 +114,7 @@ int log_open(const struct log_conf *conf);
 /* The log's file, if it is one, is that user's from now on, who has to open it anew one day. For
  * root, before he becomes him. Errors: -EPERM. */
 int log_give_file(uid_t uid, gid_t gid);
+void log_set_level(enum log_level level);
 void log_reopen(void); /* after a rotation; any thread but a signal handler */
 void log_close(void);
 /* So many lines went out that did not arrive; the next says so as lost=N. Any thread. */

@@ -232,6 +232,25 @@ void process_notify(const char *state)
 		LOG_WARN("process.notify_failed", kv_str("socket", name), kv_err(-errno));
 }
 
+uint64_t process_env_number(const char *name)
+{
+	const char *text = getenv(name);
+	uint64_t number;
+
+	return text && span_to_u64(span_str(text), INT64_MAX, &number) ? number : 0;
+}
+
+void process_succeed(struct sock_heir *heir)
+{
+	char state[PID_TEXT_BYTES];
+
+	if (!heir)
+		return;
+	snprintf(state, sizeof(state), "MAINPID=%d", (int)getpid());
+	process_notify(state);
+	sock_heir_ready(heir);
+}
+
 void process_ready(int ready_fd)
 {
 	static const char line[] = "ready\n";
@@ -308,12 +327,11 @@ int process_sockets(const struct process_section *section, struct sock_registry 
 	if (r < 0)
 		return err_pass(r);
 	sock_set_owner(*ret_socks, user.uid);
-	if (!section->takeover)
-		return 0;
-	r = sock_take_over(*ret_socks, section->takeover, ret_heir);
+	if (section->takeover)
+		r = sock_take_over(*ret_socks, section->takeover, ret_heir);
 	if (r < 0)
 		LOG_ERROR("takeover.failed", kv_str("path", section->takeover), kv_err(r));
-	return r < 0 ? err_pass(r) : 0;
+	return err_pass(r < 0 ? r : sock_borrow(*ret_socks));
 }
 
 /* No filter is no reason not to serve: some containers have none to give. */
@@ -381,12 +399,21 @@ int process_settle(struct process *process, const struct process_section *sectio
 	return err_pass(sandbox_start(process, section));
 }
 
-size_t process_n_workers(uint32_t configured)
+static size_t n_processors(void)
 {
 	cpu_set_t cpus;
 
-	if (configured)
-		return configured;
 	return sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? (size_t)MAX(CPU_COUNT(&cpus), 1)
 							      : 1;
+}
+
+size_t process_n_workers(uint32_t configured, size_t n_slots)
+{
+	size_t n = configured ? configured : n_processors();
+
+	if (n < n_slots)
+		LOG_WARN("process.workers_kept", kv_uint("wanted", n), kv_uint("workers", n_slots),
+			 kv_str("advice",
+				"fewer would lose clients now: it takes a stop and a start"));
+	return MAX(n, n_slots);
 }

@@ -41,8 +41,14 @@ void process_free(struct process *process); /* NULL is fine */
 
 /* Raises the soft limit of descriptors to the hard one; returns it. */
 uint64_t process_raise_fd_limit(void);
-/* How many workers to run: as configured, or one for each processor that we may use. */
-size_t process_n_workers(uint32_t configured);
+/* How many workers to run: as configured, or one for each processor that we may use. Never fewer
+ * than the slots that were taken over: who waits at a socket that is closed is lost. */
+size_t process_n_workers(uint32_t configured, size_t n_slots);
+/* A number that the supervisor has left in the environment; 0: none. */
+uint64_t process_env_number(const char *name);
+/* We serve: the supervisor hears that we are the main process, and only then the one before us
+ * (NULL: none) that he may end. Frees heir. */
+void process_succeed(struct sock_heir *heir);
 /* Says that we serve: sd_notify READY=1 (with MAINPID) where NOTIFY_SOCKET is set, and the line
  * "ready\n" on the descriptor that --ready-fd named (-1: none), which is then closed. */
 void process_ready(int ready_fd);

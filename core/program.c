@@ -7,6 +7,7 @@
 #include <getopt.h>
 #include <stdio.h>
 
+#include "core/change/renew.h"
 #include "core/obj.h"
 #include "core/process_metrics.h"
 #include "core/rights.h"
@@ -16,7 +17,7 @@ enum { MAX_TEXT_BYTES = 4 << 20, MAX_FD = 1 << 20 };
 
 struct options {
 	const char *path;
-	bool check, print_help;
+	bool check, reload, print_help;
 	int ready_fd;
 };
 
@@ -25,6 +26,7 @@ static void print_usage(const struct program *program, FILE *to)
 	fprintf(to,
 		"usage: %1$s [--ready-fd N] FILE   serve as FILE says\n"
 		"       %1$s --check FILE          say all that is wrong with FILE\n"
+		"       %1$s --reload FILE         reload the one that serves FILE, or upgrade it\n"
 		"       %1$s --print-config-help   print every key of the file, in Markdown\n"
 		"       %1$s --version\n",
 		program->name);
@@ -53,6 +55,9 @@ static bool read_option(const struct program *program, int c, struct options *op
 	case 'c':
 		options->check = true;
 		return true;
+	case 'l':
+		options->reload = true;
+		return true;
 	case 'p':
 		options->print_help = true;
 		return true;
@@ -79,6 +84,7 @@ static bool read_options(const struct program *program, int argc, char **argv,
 		{ "check", no_argument, NULL, 'c' },
 		{ "print-config-help", no_argument, NULL, 'p' },
 		{ "ready-fd", required_argument, NULL, 'r' },
+		{ "reload", no_argument, NULL, 'l' },
 		{ "version", no_argument, NULL, 'v' },
 		{ "help", no_argument, NULL, 'h' },
 		{ 0 },
@@ -160,6 +166,8 @@ int program_main(const struct program *program, int argc, char **argv)
 		return status;
 	if (options.print_help)
 		return print_reference(program);
+	if (options.reload && !options.check)
+		return (int)renew(program->section, options.path);
 	rights_set_core_dumps(false); /* keys are read next; the file may allow them later */
 	void *plan = read_plan(program, options.path, &status);
 	if (!plan)

@@ -4,6 +4,7 @@
  *
  *     PROGRAM [--ready-fd N] FILE    serve as FILE says
  *     PROGRAM --check FILE           say all that is wrong with FILE; 78 when something is
+ *     PROGRAM --reload FILE          reload the one that serves FILE, or upgrade it
  *     PROGRAM --print-config-help    print every key and variable of the file, in Markdown
  *     PROGRAM --version
  */

@@ -6,6 +6,7 @@ target_sources(ctl-lib PRIVATE
 	cmd_certificates.c
 	cmd_cluster.c
 	cmd_complete.c
+	cmd_config.c
 	cmd_dnssec.c
 	cmd_drain.c
 	cmd_drill.c
@@ -19,9 +20,11 @@ target_sources(ctl-lib PRIVATE
 	cmd_status.c
 	cmd_top.c
 	command.c
+	config_check.c
 	glance.c
 	table.c
 	watch.c
+	yaml_text.c
 	drill/aborts.c
 	drill/chart.c
 	drill/conductor.c

@@ -208,12 +208,17 @@ int command_ask(struct ctl *ctl, const struct ask *ask, json_t **ret_json)
 		return COMMAND_OK;
 	}
 	json_decref(answer.json);
+	return command_refused(ctl, &answer);
+}
+
+int command_refused(struct ctl *ctl, const struct ask_answer *answer)
+{
 	buf_add_str(&ctl->err, "meridianctl: ");
-	text_add_plain(&ctl->err, answer.error);
+	text_add_plain(&ctl->err, answer->error);
 	buf_add_byte(&ctl->err, '\n');
-	return answer.r == -EHOSTUNREACH ? COMMAND_UNREACHABLE
-	       : answer.r == -EACCES     ? COMMAND_FORBIDDEN
-					 : COMMAND_FAILED;
+	return answer->r == -EHOSTUNREACH ? COMMAND_UNREACHABLE
+	       : answer->r == -EACCES     ? COMMAND_FORBIDDEN
+					  : COMMAND_FAILED;
 }
 
 int command_do(struct ctl *ctl, const struct ask *ask, const char *fmt, ...)

@@ -70,6 +70,7 @@ int command_options(struct ctl *ctl, const struct command_option *options, int *
 /* Asks a member; what fails is said, as is a path that is NULL for its length. The JSON is the
  * caller's. Returns enum command_exit. */
 int command_ask(struct ctl *ctl, const struct ask *ask, json_t **ret_json);
+int command_refused(struct ctl *ctl, const struct ask_answer *answer); /* its second half */
 /* Asks, and says that it is done: by this line, or by the answer's JSON. */
 __attribute__((format(printf, 3, 4))) int command_do(struct ctl *ctl, const struct ask *ask,
 						     const char *fmt, ...);

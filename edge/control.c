@@ -19,8 +19,6 @@ enum { RESOLVE_WAIT_MS = 3000, OWN_FDS = 64 };
 
 /* clang-format off */
 static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
-	[CONTROL_METRIC_RELOADS]        = { "meridian_config_reloads_total",        METRIC_COUNTER, "configurations taken at a reload" },
-	[CONTROL_METRIC_RELOADS_FAILED] = { "meridian_config_reloads_failed_total", METRIC_COUNTER, "configurations refused at a reload" },
 	[CONTROL_METRIC_CERTS]          = { "meridian_certificate_reloads_total",   METRIC_COUNTER, "changed files of certificates that were taken" },
 	[CONTROL_METRIC_CERTS_FAILED]   = { "meridian_certificate_reloads_failed_total", METRIC_COUNTER, "changed files of certificates that were refused" },
 	[CONTROL_METRIC_ORIGINS]        = { "meridian_edge_origins",                METRIC_GAUGE,   "origins of all pools" },
@@ -116,6 +114,7 @@ static void on_stop(void *arg, bool at_once)
 	}
 	if (control->phase != CONTROL_SERVING)
 		return;
+	reload_stop(control->reload);
 	process_notify("STOPPING=1");
 	phase_goto(control, CONTROL_NOTICE);
 	control_set_drain(control, DRAIN_TO_STOP, true);
@@ -135,9 +134,12 @@ static void on_taken(void *arg)
 	control_drill_close(control);
 	if (control->cluster)
 		cluster_hand_over(TAKE(control->cluster));
+	reload_stop(control->reload);
+	watchdog_stop(&control->watchdog);
 	prober_free(TAKE(control->prober));
 	control_acme_stop(control);
 	control_purge_forget(control);
+	control_cache_hand_over(control);
 	admin_close(TAKE(control->admin));
 	drain(control, false);
 }
@@ -169,18 +171,11 @@ static void on_timer(void *arg)
 /* ---- the beginning -----------------------------------------------------------------------------
  */
 
-static void on_unused(int fd, void *arg)
-{
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-
-	sock_give_up(control->socks, fd);
-}
-
 static int workers_start(struct control *control)
 {
-	CLEANUP(free_drop) int *fds = NULL;
+	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
 	size_t n_listeners = control->plan->edge->n_listeners;
-	int r = control_sockets(control, control->plan, &fds);
+	int r = control_sockets(control, control->plan, &sockets);
 
 	if (r < 0)
 		return err_pass(r);
@@ -188,11 +183,11 @@ static int workers_start(struct control *control)
 		const struct worker_orders orders = {
 			.plan = control->plan,
 			.origins = control->origins,
-			.fds = &fds[i * n_listeners],
+			.sockets = &sockets[i * n_listeners],
 		};
 		r = worker_set_plan(control->workers[i], &orders);
 		if (r == 0)
-			r = worker_start(control->workers[i]);
+			r = worker_start(control->workers[i], &control->watchdog);
 		if (r < 0)
 			return err_pass(r);
 	}
@@ -226,10 +221,12 @@ static int serve(struct control *control, enum process_exit *ret_exit)
 	if (r < 0)
 		return err_pass(r);
 	sock_drop_unclaimed(control->socks);
-	sock_heir_ready(TAKE(control->heir));
+	process_succeed(TAKE(control->heir));
+	watchdog_start(&control->watchdog, control->loop);
 	control_report_services(control);
 	control_report_start(control);
 	process_ready(control->ready_fd);
+	reload_start(control->reload);
 	return 0;
 }
 
@@ -250,8 +247,7 @@ static void on_reload(void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
-	if (control->phase == CONTROL_SERVING)
-		control_reload(control);
+	reload_ask(control->reload);
 }
 
 static void on_reopen(void *arg)
@@ -276,7 +272,7 @@ static void fds_share(int *ret_client_max, int *ret_origin_max)
 static int workers_make(struct control *control)
 {
 	const struct edge_conf *edge = control->first->edge;
-	size_t n = process_n_workers(edge->workers);
+	size_t n = process_n_workers(edge->workers, sock_n_slots(control->socks, "http"));
 	int client_max_fd, origin_max_fd;
 
 	fds_share(&client_max_fd, &origin_max_fd);
@@ -298,7 +294,7 @@ static int workers_make(struct control *control)
 			.origin_max_fd = origin_max_fd,
 			.control = &control->mailbox,
 			.on_drained = on_worker_drained,
-			.on_unused = on_unused,
+			.socks = control->socks,
 			.on_samples = edge->cluster.set ? control_report_rtts : NULL,
 			.arg = control,
 		};
@@ -327,12 +323,9 @@ static int dashboard_open(struct control *control)
 /* All that can be busy, and all that root is needed for. */
 static int sockets_bind(struct control *control)
 {
-	CLEANUP(free_drop) int *fds = NULL;
-	int r = process_sockets(&control->first->edge->process, &control->socks, &control->heir);
+	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
+	int r = control_sockets(control, control->first, &sockets);
 
-	if (r < 0)
-		return err_pass(r);
-	r = control_sockets(control, control->first, &fds);
 	if (r == 0)
 		r = admin_open(control->loop, control->socks, &control->first->edge->admin,
 			       &control->admin);
@@ -349,6 +342,8 @@ static int sockets_bind(struct control *control)
 		r = control_drill_open(control);
 	if (r == 0)
 		r = control_acme_pages(control);
+	if (r == 0)
+		r = reload_pages(control->reload, control->admin);
 	control->keyring_pages =
 		(struct keyring_pages){ .cluster = &control->cluster, .view = &control->view };
 	if (r == 0)
@@ -370,6 +365,8 @@ static int process_make(struct control *control)
 		r = metric_block_new(metric_defs, CONTROL_METRIC_N, NULL, &control->metrics);
 	if (r == 0)
 		r = process_new(control->loop, &handlers, &control->process);
+	if (r == 0)
+		r = control_reload_new(control);
 	process_raise_fd_limit();
 	control_gauges_start(control);
 	return err_pass(r);
@@ -380,6 +377,9 @@ static int control_make(struct control *control, enum process_exit *ret_exit)
 	int r = process_make(control);
 
 	*ret_exit = PROCESS_EXIT_FAILED;
+	if (r == 0)
+		r = process_sockets(&control->first->edge->process, &control->socks,
+				    &control->heir);
 	if (r == 0)
 		r = workers_make(control);
 	if (r < 0)
@@ -475,6 +475,8 @@ void control_free(struct control *control)
 	for (size_t i = 0; i < control->n_workers; i++)
 		worker_free(control->workers[i]);
 	free(control->workers);
+	reload_free(control->reload);
+	watchdog_fini(&control->watchdog);
 	crowd_counts_free(control->counts);
 	control_logs_end(control);
 	trace_exporter_free(control->exporter);

@@ -62,3 +62,9 @@ void control_cache_taken(struct control *control)
 	else
 		loop_timer_stop(&control->sweep);
 }
+
+void control_cache_hand_over(struct control *control)
+{
+	for (size_t i = 0; i < control->plan->edge->n_stores; i++)
+		cache_leave_disk(control->plan->caches[i]);
+}

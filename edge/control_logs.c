@@ -63,6 +63,9 @@ int control_logs_open(struct control *control, struct edge_plan *plan)
 		r = writer_for(control, &rules->conf->target, &writer);
 		if (r == 0)
 			rules->writer = access_log_writer_ref(writer);
+		else
+			conf_fault(plan->conf, &rules->conf->target.file, "cannot be opened: %s",
+				   err_text(r));
 	}
 	sweep(control);
 	return err_pass(r);

@@ -15,12 +15,15 @@ enum { UNSENT_BYTES = 64 * 1024 }; /* tests/bench/results.md: under attack */
 /* ---- sockets -----------------------------------------------------------------------------------
  */
 
-int control_sockets(struct control *control, const struct edge_plan *plan, int **ret_fds)
+int control_sockets(struct control *control, const struct edge_plan *plan,
+		    struct worker_socket **ret_sockets)
 {
 	size_t n_listeners = plan->edge->n_listeners;
-	CLEANUP(free_drop) int *fds = calloc(control->n_workers * n_listeners + 1, sizeof(*fds));
+	CLEANUP(free_drop)
+	struct worker_socket *sockets =
+		calloc(control->n_workers * n_listeners + 1, sizeof(*sockets));
 
-	if (!fds)
+	if (!sockets)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < control->n_workers * n_listeners; i++) {
 		const struct sock_wish wish = {
@@ -31,13 +34,16 @@ int control_sockets(struct control *control, const struct edge_plan *plan, int *
 			.unsent_bytes = UNSENT_BYTES,
 		};
 		struct addr got;
-		int r = sock_get(control->socks, &wish, &fds[i], &got);
+		int r = sock_get(control->socks, &wish, &sockets[i].fd, &got);
 		if (r < 0) {
 			sock_error_log(&wish, r);
+			conf_fault(plan->conf, &plan->edge->listeners[i % n_listeners].address,
+				   "cannot listen there: %s", err_text(r));
 			return err_pass(r);
 		}
+		sockets[i].is_lent = sock_is_lent(control->socks, sockets[i].fd);
 	}
-	*ret_fds = TAKE(fds);
+	*ret_sockets = TAKE(sockets);
 	return 0;
 }
 
@@ -158,60 +164,30 @@ int control_watch(struct control *control, const struct edge_plan *plan)
 /* ---- reload ------------------------------------------------------------------------------------
  */
 
-static void errors_log(struct buf *errors, bool wrong)
+/* The cluster is told it once. */
+static const char *rescue_key(const void *first, const void *next)
 {
-	struct span rest = buf_span(errors), line;
+	const struct addr told = edge_conf_rescue_addr(first),
+			  to_tell = edge_conf_rescue_addr(next);
 
-	while (span_cut(&rest, '\n', &line)) {
-		if (line.len && wrong)
-			LOG_ERROR("config.wrong", kv_span("at", line));
-		else if (line.len)
-			LOG_WARN("config.odd", kv_span("at", line));
-	}
-}
-
-static bool same_text(const char *a, const char *b)
-{
-	return a == b || (a && b && strcmp(a, b) == 0);
-}
-
-/* What was fixed when the process began. */
-static void restart_check(const struct edge_conf *first, const struct edge_conf *now)
-{
-	const struct addr told = edge_conf_rescue_addr(first), to_tell = edge_conf_rescue_addr(now);
-	const char *key = NULL;
-
-	if (first->workers != now->workers)
-		key = "workers";
-	else if (!same_text(first->node.name, now->node.name) ||
-		 !same_text(first->node.region, now->node.region))
-		key = "node";
-	else if (first->cluster.set != now->cluster.set ||
-		 !addr_eq(&first->cluster.conf.listen, &now->cluster.conf.listen))
-		key = "cluster";
-	else if (first->admin.set != now->admin.set ||
-		 !addr_eq(&first->admin.listen, &now->admin.listen) ||
-		 !same_text(first->admin.socket, now->admin.socket))
-		key = "admin";
-	else if (!addr_eq(&told, &to_tell))
-		key = "listeners[].rescue";
-	if (key)
-		LOG_WARN("config.restart-needed", kv_str("key", key));
+	return addr_eq(&told, &to_tell) ? NULL : "listeners[].rescue";
 }
 
 static int plan_swap(struct control *control, struct edge_plan *plan)
 {
-	CLEANUP(free_drop) int *fds = NULL;
+	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
 	int r = control_rescue_equip(control, plan);
 
+	sock_review_begin(control->socks, "http");
 	if (r == 0)
-		r = control_sockets(control, plan, &fds);
+		r = control_sockets(control, plan, &sockets);
 	if (r == 0)
 		r = control_logs_open(control, plan);
 	if (r == 0)
 		r = control_traces_equip(control, plan);
 	if (r == 0)
 		r = control_watch(control, plan);
+	sock_review_end(control->socks, r == 0);
 	if (r < 0)
 		return err_pass(r);
 	edge_plan_unref(control->plan);
@@ -224,7 +200,7 @@ static int plan_swap(struct control *control, struct edge_plan *plan)
 		const struct worker_orders orders = {
 			.plan = plan,
 			.origins = control->origins,
-			.fds = &fds[i * plan->edge->n_listeners],
+			.sockets = &sockets[i * plan->edge->n_listeners],
 		};
 		r = worker_set_plan(control->workers[i], &orders);
 		if (r < 0) /* this one goes on with the old; the next reload mends it */
@@ -234,32 +210,36 @@ static int plan_swap(struct control *control, struct edge_plan *plan)
 	return 0;
 }
 
-static int reload(struct control *control)
+static void begin(struct conf *conf, bool is_trial, void *arg)
 {
-	struct edge_plan *plan;
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_plan *plan = NULL;
 	struct buf errors;
 
 	buf_init(&errors, MAX_ERRORS_BYTES);
-	int r = edge_plan_read(control->path, control->plan, &errors, &plan);
-	if (r >= 0)
-		errors_log(&errors, r == EDGE_PLAN_WRONG);
-	buf_fini(&errors);
-	if (r != EDGE_PLAN_MADE)
-		return r < 0 ? err_pass(r) : err_new(-EINVAL);
-	restart_check(control->first->edge, plan->edge);
-	r = plan_swap(control, plan);
+	int r = edge_plan_make(conf, control->plan, &errors, &plan);
+	if (r == EDGE_PLAN_MADE && !is_trial)
+		r = sock_offer_has_heir(control->offer) ? -EBUSY : plan_swap(control, plan);
+	if (plan && conf_n_errors(plan->conf))
+		conf_print_errors(plan->conf, &errors);
+	reload_end(control->reload, r, buf_span(&errors));
 	edge_plan_unref(plan);
-	return err_pass(r);
+	buf_fini(&errors);
 }
 
-void control_reload(struct control *control)
+int control_reload_new(struct control *control)
 {
-	int r = reload(control);
+	static const char *const fixed_keys[] = {
+		"workers",       "purge", "limits.buffers", "tls.key_log", "tls.ticket_rotation",
+		"stores[].disk", NULL
+	};
+	static const struct reload_program program = {
+		.section = &edge_section,
+		.fixed_keys = fixed_keys,
+		.fixed_key = rescue_key,
+		.begin = begin,
+	};
 
-	metric_add(control->metrics, r < 0 ? CONTROL_METRIC_RELOADS_FAILED : CONTROL_METRIC_RELOADS,
-		   1);
-	if (r < 0)
-		LOG_ERROR("config.kept", kv_str("file", control->path), kv_err(r));
-	else
-		LOG_INFO("config.loaded", kv_str("file", control->path));
+	return err_pass(reload_new(control->loop, &program, control->path, control->first->conf,
+				   control, &control->reload));
 }

@@ -10,6 +10,7 @@
 #include "cluster/dashboard/dashboard.h"
 #include "cluster/keyring_page.h"
 #include "cluster/outside/prober.h"
+#include "core/change/reload.h"
 #include "core/metrics.h"
 #include "core/net/crypto.h"
 #include "edge/balance/ejector.h"
@@ -31,6 +32,8 @@ struct control {
 	int ready_fd;
 	struct mailbox mailbox;
 	struct process *process;
+	struct watchdog watchdog;
+	struct reload *reload;
 	struct sock_registry *socks;
 	struct sock_heir *heir;   /* the old process, until we serve; NULL: none */
 	struct sock_offer *offer; /* for the next one; NULL: none */
@@ -105,8 +108,6 @@ struct control {
 };
 
 enum control_metric {
-	CONTROL_METRIC_RELOADS,
-	CONTROL_METRIC_RELOADS_FAILED,
 	CONTROL_METRIC_CERTS,
 	CONTROL_METRIC_CERTS_FAILED,
 	CONTROL_METRIC_ORIGINS,
@@ -127,16 +128,17 @@ void control_origins_known(struct control *control);
 /* ---- control_plan.c ----------------------------------------------------------------------------
  */
 
-/* The descriptors of all listeners for all workers: fds[worker * n_listeners + listener]; owned by
- * the caller, as is the array. Errors: those of sock_get(), which were logged. */
-int control_sockets(struct control *control, const struct edge_plan *plan, int **ret_fds);
+/* The descriptors of all listeners for all workers: sockets[worker * n_listeners + listener]; owned
+ * by the caller, as is the array. Errors: those of sock_get(), which were logged. */
+int control_sockets(struct control *control, const struct edge_plan *plan,
+		    struct worker_socket **ret_sockets);
 /* Begins to watch the plan's origins. */
 int control_watch(struct control *control, const struct edge_plan *plan);
 int control_ejector_new(struct control *control);
 /* The plan and the origins at hand are what counts from now on. */
 void control_origins_taken(struct control *control);
-/* SIGHUP. */
-void control_reload(struct control *control);
+/* Errors: -ENOMEM. */
+int control_reload_new(struct control *control);
 
 /* ---- control_gauges.c ----------------------------------------------------------------------- */
 
@@ -233,6 +235,7 @@ uint32_t control_drill_busy_permille(const struct control *control);
  */
 
 void control_cache_start(struct control *control);
+void control_cache_hand_over(struct control *control); /* the disks, to a successor */
 /* The plan's stores are as large as it says from now on. */
 void control_cache_taken(struct control *control);
 

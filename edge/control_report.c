@@ -114,7 +114,7 @@ static unsigned pools_old(const struct control *control)
 static uint32_t take_busy(struct control *control, uint32_t n_open)
 {
 	struct busy_sample sample = { .at = loop_now(control->loop), .n_open = n_open };
-	size_t n_processors = process_n_workers(0);
+	size_t n_processors = process_n_workers(0, 0);
 
 	for (size_t i = 0; i < control->n_workers; i++)
 		sample.cpu_ns += worker_cpu_ns(control->workers[i]) /

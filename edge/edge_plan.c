@@ -436,19 +436,26 @@ static void key_log_open(struct edge_plan *plan)
 int edge_plan_read(const char *path, const struct edge_plan *before, struct buf *errors,
 		   struct edge_plan **ret_plan)
 {
-	struct edge_plan *plan = calloc(1, sizeof(*plan));
-	void *root = NULL;
+	struct conf *conf;
+	void *root;
+	int r = conf_read_file(path, &edge_section, &conf, &root);
 
-	if (!plan)
+	return r < 0 ? err_pass(r) : edge_plan_make(conf, before, errors, ret_plan);
+}
+
+int edge_plan_make(struct conf *conf, const struct edge_plan *before, struct buf *errors,
+		   struct edge_plan **ret_plan)
+{
+	struct edge_plan *plan = calloc(1, sizeof(*plan));
+
+	if (!plan) {
+		conf_free(conf);
 		return err_new(-ENOMEM);
-	snapshot_init(&plan->snapshot, plan_free);
-	int r = conf_read_file(path, &edge_section, &plan->conf, &root);
-	if (r < 0) {
-		free(plan);
-		return err_pass(r);
 	}
-	plan->edge = root;
-	r = tickets_make(plan, before);
+	snapshot_init(&plan->snapshot, plan_free);
+	plan->conf = conf;
+	plan->edge = conf_root(conf);
+	int r = tickets_make(plan, before);
 	if (!before)
 		key_log_open(plan);
 	if (r == 0)

@@ -33,6 +33,7 @@ struct port {
 	struct addr address;
 	char *name; /* owned: a listener outlives the plan that it came from */
 	int fd;     /* the registry's */
+	bool is_lent;
 	/* A reference: its plan has what the listener borrows, also when a newer one is here. */
 	struct exchange_world *world;
 	struct listener *listener;
@@ -63,34 +64,6 @@ struct worker {
 
 /* ---- what the worker tells the control ---------------------------------------------------------
  */
-
-struct unused_mail {
-	struct mail mail;
-	struct worker_setup setup;
-	int fd;
-};
-
-static void on_unused_mail(struct mail *mail, bool dropped)
-{
-	struct unused_mail *unused = CONTAINER_OF(mail, struct unused_mail, mail);
-
-	if (!dropped)
-		unused->setup.on_unused(unused->fd, unused->setup.arg);
-	free(unused);
-}
-
-/* Without memory the socket stays open, unused, until the process ends. */
-static void unused_tell(const struct worker *worker, int fd)
-{
-	struct unused_mail *unused = calloc(1, sizeof(*unused));
-
-	if (!unused)
-		return;
-	unused->mail.fn = on_unused_mail;
-	unused->setup = worker->setup;
-	unused->fd = fd;
-	mailbox_post(worker->setup.control, &unused->mail);
-}
 
 static void on_drained_mail(struct mail *mail, bool dropped)
 {
@@ -140,7 +113,7 @@ static void on_port_empty(void *arg)
 	struct worker *worker = port->worker;
 
 	if (port->leaving)
-		unused_tell(worker, port->fd);
+		sock_give_back(worker->setup.socks, worker->setup.control, port->fd);
 	port_free(port);
 	drained_check(worker);
 }
@@ -242,7 +215,8 @@ static void on_port_closing(void *arg)
 	shutdown(port->fd, SHUT_RD);
 }
 
-static int port_open(struct worker *worker, const struct edge_plan *plan, size_t i, int fd)
+static int port_open(struct worker *worker, const struct edge_plan *plan, size_t i,
+		     struct worker_socket socket)
 {
 	const struct listener_section *section = &plan->edge->listeners[i];
 	struct port *port = OBJ_NEW(struct port, PORT_KIND);
@@ -255,7 +229,8 @@ static int port_open(struct worker *worker, const struct edge_plan *plan, size_t
 			       .index = i,
 			       .address = section->address,
 			       .name = strdup(section->name),
-			       .fd = fd,
+			       .fd = socket.fd,
+			       .is_lent = socket.is_lent,
 			       .world = exchange_world_ref(worker->env.world) };
 	TAILQ_INSERT_TAIL(&worker->ports, port, link);
 	loop_timer_init(&port->closing, worker->thread.loop, on_port_closing, port);
@@ -305,7 +280,7 @@ static void port_drain(struct port *port, bool close_socket)
 {
 	struct loop *loop = port->worker->thread.loop;
 
-	if (!close_socket) {
+	if (!close_socket || port->is_lent) {
 		listener_drain(port->listener);
 		return;
 	}
@@ -325,7 +300,8 @@ static void port_renew(struct port *port, const struct edge_plan *plan, size_t i
 	exchange_world_unref(before);
 }
 
-static void ports_renew(struct worker *worker, const struct edge_plan *plan, const int *fds)
+static void ports_renew(struct worker *worker, const struct edge_plan *plan,
+			const struct worker_socket *sockets)
 {
 	struct port *port, *next;
 
@@ -335,7 +311,7 @@ static void ports_renew(struct worker *worker, const struct edge_plan *plan, con
 			port_renew(port, plan, i);
 			continue;
 		}
-		int r = port_open(worker, plan, i, fds[i]);
+		int r = port_open(worker, plan, i, sockets[i]);
 		if (r < 0)
 			LOG_ERROR("listener.open",
 				  kv_str("listener", plan->edge->listeners[i].name), kv_err(r));
@@ -356,7 +332,7 @@ struct plan_mail {
 	struct worker *worker;
 	struct edge_plan *plan;
 	struct origin_view *origins;
-	int fds[];
+	struct worker_socket sockets[];
 };
 
 static void chart_apply(struct worker *worker)
@@ -400,7 +376,7 @@ static int plan_take(struct worker *worker, const struct plan_mail *order)
 	splice_pool_set_max(worker->pipes, order->plan->edge->limits.splice_pipes);
 	coder_pool_set_max(worker->coders, order->plan->edge->limits.compression_bytes);
 	if (!worker->draining)
-		ports_renew(worker, order->plan, order->fds);
+		ports_renew(worker, order->plan, order->sockets);
 	return 0;
 }
 
@@ -418,8 +394,8 @@ static void on_plan_mail(struct mail *mail, bool dropped)
 
 int worker_set_plan(struct worker *worker, const struct worker_orders *orders)
 {
-	size_t n_fds = orders->plan->edge->n_listeners;
-	struct plan_mail *order = calloc(1, sizeof(*order) + n_fds * sizeof(int));
+	size_t n = orders->plan->edge->n_listeners;
+	struct plan_mail *order = calloc(1, sizeof(*order) + n * sizeof(struct worker_socket));
 
 	if (!order)
 		return err_new(-ENOMEM);
@@ -428,7 +404,7 @@ int worker_set_plan(struct worker *worker, const struct worker_orders *orders)
 	order->plan = edge_plan_ref(orders->plan);
 	snapshot_ref(&orders->origins->snapshot);
 	order->origins = orders->origins;
-	memcpy(order->fds, orders->fds, n_fds * sizeof(int));
+	memcpy(order->sockets, orders->sockets, n * sizeof(struct worker_socket));
 	mailbox_post(&worker->thread.mailbox, &order->mail);
 	return 0;
 }
@@ -659,9 +635,13 @@ int worker_new(const struct worker_setup *setup, struct worker **ret_worker)
 	return 0;
 }
 
-int worker_start(struct worker *worker)
+int worker_start(struct worker *worker, struct watchdog *watchdog)
 {
-	return err_pass(loop_thread_start(&worker->thread));
+	int r = watchdog_watch(watchdog, &worker->thread.mailbox);
+
+	if (r == 0)
+		r = loop_thread_start(&worker->thread);
+	return err_pass(r);
 }
 
 int64_t worker_cpu_ns(const struct worker *worker)

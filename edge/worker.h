@@ -5,7 +5,8 @@
  */
 #pragma once
 
-#include "core/mailbox.h"
+#include "core/net/sock.h"
+#include "core/watchdog.h"
 #include "edge/edge_plan.h"
 #include "edge/listen/sampler.h"
 #include "edge/origin/origin_view.h"
@@ -15,31 +16,36 @@ struct worker;
 
 struct worker_setup {
 	unsigned slot;
-	const char *node, *region;            /* borrowed for the worker's life */
-	size_t max_blocks;                    /* of its slab */
-	_Atomic int64_t *n_open;              /* borrowed: clients' connections, of all workers */
-	struct crowd_counts *counts;          /* borrowed: the same by client */
-	int client_max_fd, origin_max_fd;     /* no higher descriptor is for these */
-	struct mailbox *control;              /* borrowed: where the worker answers */
-	void (*on_drained)(void *arg);        /* in the control's thread, after worker_drain() */
-	void (*on_unused)(int fd, void *arg); /* a listener has gone: its descriptor is not used */
-	sampler_fn on_samples;                /* NULL: none are taken */
+	const char *node, *region;        /* borrowed for the worker's life */
+	size_t max_blocks;                /* of its slab */
+	_Atomic int64_t *n_open;          /* borrowed: clients' connections, of all workers */
+	struct crowd_counts *counts;      /* borrowed: the same by client */
+	int client_max_fd, origin_max_fd; /* no higher descriptor is for these */
+	struct mailbox *control;          /* borrowed: where the worker answers */
+	void (*on_drained)(void *arg);    /* in the control's thread, after worker_drain() */
+	struct sock_registry *socks;      /* gets back the sockets of listeners that are gone */
+	sampler_fn on_samples;            /* NULL: none are taken */
 	void *arg;
 };
 
 /* Nothing runs yet. Errors: -ENOMEM, those of the kernel. */
 int worker_new(const struct worker_setup *setup, struct worker **ret_worker);
 /* Starts the thread. */
-int worker_start(struct worker *worker);
+int worker_start(struct worker *worker, struct watchdog *watchdog);
 /* Stops the thread and ends what is open. What it has posted is still under way. NULL is fine. */
 void worker_stop(struct worker *worker);
 /* Stops it, if it has not been, and frees: no mail of it may be under way. NULL is fine. */
 void worker_free(struct worker *worker);
 
+struct worker_socket {
+	int fd;
+	bool is_lent; /* sock_is_lent() */
+};
+
 struct worker_orders {
 	struct edge_plan *plan;
 	struct origin_view *origins;
-	const int *fds; /* one for each of the plan's listeners */
+	const struct worker_socket *sockets; /* one for each of the plan's listeners */
 };
 /* From now on it serves as the plan says, with these origins. All is copied or referenced. Errors:
  * -ENOMEM (nothing changed). */

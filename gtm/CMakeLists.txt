@@ -10,6 +10,7 @@ target_sources(gtm-lib PRIVATE
 	control_logbook.c
 	control_probes.c
 	control_reload.c
+	control_sockets.c
 	control_steer.c
 	control_zones.c
 	dnssec_page.c
@@ -31,6 +32,7 @@ target_sources(gtm-lib PRIVATE
 	override_page.c
 	parents.c
 	pin.c
+	ports.c
 	probe_asks.c
 	probe_conf.c
 	pull.c

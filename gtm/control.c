@@ -9,12 +9,10 @@
 #include "gtm/gtm_overview.h"
 #include "gtm/pin.h"
 
-enum { UDP_BUFFER_BYTES = 4 << 20, COOKIE_ROTATION_MS = 24 * 3600 * 1000 };
+enum { COOKIE_ROTATION_MS = 24 * 3600 * 1000 };
 
 /* clang-format off */
 static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
-	[METRIC_RELOADS]        = { "meridian_config_reloads_total",        METRIC_COUNTER, "configurations taken at a reload" },
-	[METRIC_RELOADS_FAILED] = { "meridian_config_reloads_failed_total", METRIC_COUNTER, "configurations refused at a reload" },
 	[METRIC_TABLES]         = { "meridian_gtm_steer_tables_total",      METRIC_COUNTER, "steer tables made, from views and reloads" },
 	[METRIC_CUT_OFF]        = { "meridian_gtm_fail_static",             METRIC_GAUGE,   "1: most regions are not heard, and are answered as they last were" },
 	[METRIC_SITES_DOWN]     = { "meridian_gtm_sites_down",              METRIC_GAUGE,   "services that are down, once for each region" },
@@ -55,23 +53,34 @@ static void on_stop(void *arg, bool at_once)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
-	process_notify("STOPPING=1");
+	reload_stop(control->reload);
+	if (!control->has_successor) /* else the service goes on */
+		process_notify("STOPPING=1");
 	if (at_once)
 		end(control, PROCESS_EXIT_OK);
 	else
 		drain(control);
 }
 
-/* A successor has our sockets and answers: it is the same member, so the cluster hears nothing. */
+/* A successor has our sockets and answers: it is the same member, so the cluster hears nothing.
+ * The operator speaks to it alone. */
 static void on_taken(void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
 	if (control->cluster)
 		cluster_hand_over(TAKE(control->cluster));
+	reload_stop(control->reload);
+	watchdog_stop(&control->watchdog);
 	control->has_successor = true;
+	admin_close(TAKE(control->admin));
 	LOG_INFO("gtm.succeeded");
 	drain(control);
+}
+
+static void on_reload(void *arg)
+{
+	reload_ask(OBJ_CAST(struct control, arg, CONTROL_KIND)->reload);
 }
 
 static void on_reopen(void *arg)
@@ -82,60 +91,13 @@ static void on_reopen(void *arg)
 
 /* ---- the beginning ------------------------------------------------------------------------- */
 
-static int get_socket(struct control *control, enum sock_type type, const struct addr *addr,
-		      unsigned slot, int *ret_fd)
-{
-	const struct sock_wish wish = {
-		.purpose = "dns",
-		.type = type,
-		.addr = *addr,
-		.slot = slot,
-		.receive_bytes = type == SOCK_TYPE_DATAGRAM ? UDP_BUFFER_BYTES : 0,
-		.send_bytes = type == SOCK_TYPE_DATAGRAM ? UDP_BUFFER_BYTES : 0,
-	};
-	struct addr got;
-	int r = sock_get(control->socks, &wish, ret_fd, &got);
-
-	if (r < 0)
-		sock_error_log(&wish, r);
-	return err_pass(r);
-}
-
-/* One for each address; *fds moves on behind them. */
-static int get_sockets(struct control *control, enum sock_type type, const struct addr *addrs,
-		       size_t n, unsigned slot, int **fds)
-{
-	int r = 0;
-
-	for (size_t i = 0; r == 0 && i < n; i++)
-		r = get_socket(control, type, &addrs[i], slot, (*fds)++);
-	return err_pass(r);
-}
-
 static int make_worker(struct control *control, unsigned slot)
 {
 	const struct gtm_dns_conf *dns = &control->first->gtm->dns;
-	CLEANUP(free_drop)
-	int *fds = calloc(dns->n_listen * 2 + dns->tls.n_listen + 1, sizeof(*fds));
-	int *next = fds;
-
-	if (!fds)
-		return err_new(-ENOMEM);
-	int r = get_sockets(control, SOCK_TYPE_DATAGRAM, dns->listen, dns->n_listen, slot, &next);
-	if (r == 0)
-		r = get_sockets(control, SOCK_TYPE_STREAM, dns->listen, dns->n_listen, slot, &next);
-	if (r == 0)
-		r = get_sockets(control, SOCK_TYPE_STREAM, dns->tls.listen, dns->tls.n_listen, slot,
-				&next);
-	if (r < 0)
-		return err_pass(r);
 	const struct worker_setup setup = {
 		.slot = slot,
 		.cpu = dns->pin_workers ? pin_cpu_of(slot) : PIN_NONE,
-		.dns = dns,
-		.udp_fds = fds,
-		.tcp_fds = fds + dns->n_listen,
-		.tls_fds = fds + 2 * dns->n_listen,
+		.socks = control->socks,
 		.counts = control->counts,
 		.bell = follower_bell(control->follower),
 		.world = control->world,
@@ -143,14 +105,15 @@ static int make_worker(struct control *control, unsigned slot)
 		.on_drained = on_worker_drained,
 		.arg = control,
 	};
-	for (const int *fd = fds; fd < next; fd++)
-		pin_socket(*fd, setup.cpu);
+
 	return err_pass(worker_new(&setup, &control->workers[slot]));
 }
 
 static int make_workers(struct control *control)
 {
-	size_t n = process_n_workers(control->first->gtm->dns.workers);
+	size_t n = process_n_workers(control->first->gtm->dns.workers,
+				     sock_n_slots(control->socks, "dns"));
+	CLEANUP(free_drop) struct port_socket *sockets = NULL;
 	int r = 0;
 
 	control->workers = calloc(n, sizeof(struct worker *));
@@ -160,6 +123,10 @@ static int make_workers(struct control *control)
 		r = make_worker(control, (unsigned)control->n_workers);
 		control->n_workers += r == 0;
 	}
+	if (r == 0)
+		r = control_get_sockets(control, control->plan, &sockets);
+	if (r == 0)
+		r = control_deal_sockets(control, sockets);
 	return err_pass(r);
 }
 
@@ -198,6 +165,8 @@ static int bind_all(struct control *control)
 		r = gtm_admin_pages(control->admin, control);
 	if (r == 0)
 		r = control_open_drills(control);
+	if (r == 0)
+		r = reload_pages(control->reload, control->admin);
 	control->keyring_pages =
 		(struct keyring_pages){ .cluster = &control->cluster, .view = &control->view };
 	if (r == 0)
@@ -254,15 +223,17 @@ static int go(struct control *control)
 	int r = join_cluster(control);
 
 	for (size_t i = 0; r == 0 && i < control->n_workers; i++)
-		r = worker_start(control->workers[i]);
+		r = worker_start(control->workers[i], &control->watchdog);
 	if (r == 0 && takeover)
 		r = sock_offer_open(control->socks, control->loop, takeover, on_taken, control,
 				    &control->offer);
 	if (r < 0)
 		return err_pass(r);
 	sock_drop_unclaimed(control->socks);
-	sock_heir_ready(TAKE(control->heir));
+	process_succeed(TAKE(control->heir));
+	watchdog_start(&control->watchdog, control->loop);
 	process_ready(control->ready_fd);
+	reload_start(control->reload);
 	notifier_tell(control->notifier, control->plan, NULL);
 	control_watch_zones(control);
 	LOG_INFO("gtm.serving", kv_uint("zones", zone_set_n_zones(control->plan->zones)),
@@ -272,13 +243,15 @@ static int go(struct control *control)
 
 static int make(struct control *control)
 {
-	const struct process_handlers handlers = { on_stop, control_on_reload, on_reopen, control };
+	const struct process_handlers handlers = { on_stop, on_reload, on_reopen, control };
 	int r = mailbox_open(&control->mailbox, control->loop);
 
 	if (r == 0)
 		r = metric_block_new(metric_defs, CONTROL_METRIC_N, NULL, &control->metrics);
 	if (r == 0)
 		r = process_new(control->loop, &handlers, &control->process);
+	if (r == 0)
+		r = control_reload_new(control);
 	process_raise_fd_limit();
 	control_gauges_start(control);
 	if (r == 0)
@@ -357,6 +330,8 @@ void control_free(struct control *control)
 	for (size_t i = 0; i < control->n_workers; i++)
 		worker_free(control->workers[i]);
 	free(control->workers);
+	reload_free(control->reload);
+	watchdog_fini(&control->watchdog);
 	control_close_probes(control);
 	control_close_challenges(control);
 	follower_free(control->follower);

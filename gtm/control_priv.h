@@ -10,6 +10,7 @@
 #include "cluster/dashboard/dashboard.h"
 #include "cluster/keyring_page.h"
 #include "cluster/notes/acme_board.h"
+#include "core/change/reload.h"
 #include "core/errands.h"
 #include "core/error.h"
 #include "core/log.h"
@@ -24,8 +25,6 @@
 #include "gtm/zone_changes.h"
 
 enum control_metric {
-	METRIC_RELOADS,
-	METRIC_RELOADS_FAILED,
 	METRIC_TABLES,
 	METRIC_CUT_OFF,
 	METRIC_SITES_DOWN,
@@ -46,6 +45,8 @@ struct control {
 	struct metric_block *metrics;
 	struct metric_source gauges; /* control_gauges.c */
 	struct process *process;
+	struct watchdog watchdog;
+	struct reload *reload;
 	struct sock_registry *socks;
 	struct sock_heir *heir;
 	struct sock_offer *offer;
@@ -71,8 +72,6 @@ struct control {
 	 * configuration, zones of primaries, signatures. Who has work for it sends it an errand. */
 	struct errands *toil;
 	_Atomic bool ending;           /* whoever toils gives up */
-	struct control_reload *reload; /* under way; NULL: none is */
-	bool reload_again;             /* when it is done: files may have changed since it began */
 	struct zone_changes *changes;  /* owned */
 	struct refresher *refresher;   /* owned */
 	struct notifier *notifier;     /* owned */
@@ -153,6 +152,16 @@ void control_close_probes(struct control *control);
 /* The plan or the view is another. */
 void control_review_probes(struct control *control);
 
+/* ---- control_sockets.c ---------------------------------------------------------------------- */
+
+/* Of all workers; the array is the caller's. Errors: those of sock_get(), which are logged, and
+ * faults of the plan's configuration. */
+int control_get_sockets(struct control *control, const struct gtm_plan *plan,
+			struct port_socket **ret_sockets);
+/* Those of the present plan, to the workers. Errors: those of worker_set_sockets(). */
+int control_deal_sockets(struct control *control, const struct port_socket *sockets);
+
 /* ---- control_reload.c ----------------------------------------------------------------------- */
 
-void control_on_reload(void *arg);
+/* Errors: -ENOMEM. */
+int control_reload_new(struct control *control);

@@ -9,7 +9,9 @@ enum { MAX_ERRORS_BYTES = 64 * 1024 };
 
 struct control_reload {
 	struct errand errand;
-	struct control *control; /* its path and `ending` are there for all threads */
+	struct control *control; /* its `ending` is there for all threads */
+	struct conf *conf;       /* owned, until a plan is made of it */
+	bool is_trial;
 	/* What was served from when it began; references. */
 	struct gtm_plan *before;
 	struct zone_set *zones_before;
@@ -29,8 +31,8 @@ static void run_reload(struct errand *errand)
 	const struct gtm_plan_served served = { reload->zones_before, &reload->control->ending,
 						before->steering.geo != NULL };
 
-	reload->r = gtm_plan_read(reload->control->path, &served, &reload->errors, &reload->plan);
-	if (reload->r != GTM_PLAN_MADE)
+	reload->r = gtm_plan_make(TAKE(reload->conf), &served, &reload->errors, &reload->plan);
+	if (reload->r != GTM_PLAN_MADE || reload->is_trial)
 		return;
 	const struct gtm_plan *plan = reload->plan;
 	gtm_transfers_follow(
@@ -42,56 +44,11 @@ static void run_reload(struct errand *errand)
 
 /* ---- on the control's ----------------------------------------------------------------------- */
 
-/* A reload must leave alone what only a restart can change. */
-static bool same_addresses(const struct addr *a, size_t n_a, const struct addr *b, size_t n_b)
-{
-	if (n_a != n_b)
-		return false;
-	for (size_t i = 0; i < n_a; i++) {
-		if (!addr_eq(&a[i], &b[i]))
-			return false;
-	}
-	return true;
-}
-
-static void warn_of_sockets(const struct gtm_dns_conf *first, const struct gtm_dns_conf *now)
-{
-	if (!same_addresses(first->listen, first->n_listen, now->listen, now->n_listen))
-		LOG_WARN("config.restart-needed", kv_str("key", "dns.listen"));
-	if (!same_addresses(first->tls.listen, first->tls.n_listen, now->tls.listen,
-			    now->tls.n_listen))
-		LOG_WARN("config.restart-needed", kv_str("key", "dns.tls.listen"));
-	if (first->pin_workers != now->pin_workers)
-		LOG_WARN("config.restart-needed", kv_str("key", "dns.pin_workers"));
-}
-
-static void say(struct span errors, bool wrong)
-{
-	struct span line;
-
-	while (span_cut(&errors, '\n', &line)) {
-		if (line.len && wrong)
-			LOG_ERROR("config.wrong", kv_span("at", line));
-		else if (line.len)
-			LOG_WARN("config.odd", kv_span("at", line));
-	}
-}
-
-/* `r`: 0 when it is the configuration that is wrong. */
-static void fail(struct control *control, int r)
-{
-	metric_add(control->metrics, METRIC_RELOADS_FAILED, 1);
-	LOG_ERROR("config.reload", kv_str("file", control->path),
-		  kv_str("reason", r < 0 ? err_text(r) : "something in it is wrong"),
-		  kv_str("then", "the old configuration stays in use"));
-}
-
 /* All that has happened meanwhile holds for the new plan as well: it gets the newest view. */
 static int take_plan(struct control *control, struct gtm_plan *plan)
 {
 	struct gtm_plan *old = control->plan;
 
-	warn_of_sockets(&control->first->gtm->dns, &plan->gtm->dns);
 	int r = gtm_plan_begin(plan);
 	if (r < 0)
 		return err_pass(r);
@@ -109,23 +66,38 @@ static int take_plan(struct control *control, struct gtm_plan *plan)
 	return 0;
 }
 
-static void finish(struct control *control, const struct control_reload *reload)
+static int take_with_sockets(struct control *control, struct gtm_plan *plan)
 {
+	CLEANUP(free_drop) struct port_socket *sockets = NULL;
+
+	sock_review_begin(control->socks, "dns");
+	int r = control_get_sockets(control, plan, &sockets);
+	if (r == 0)
+		r = take_plan(control, plan);
+	sock_review_end(control->socks, r == 0);
+	if (r < 0)
+		return err_pass(r);
+	r = control_deal_sockets(control, sockets);
+	if (r < 0) /* the next reload mends it */
+		LOG_ERROR("listener.open", kv_err(r));
+	return 0;
+}
+
+static void finish(struct control *control, struct control_reload *reload)
+{
+	struct gtm_plan *plan = reload->plan;
 	int r = reload->r;
 
-	say(buf_span(&reload->errors), r == GTM_PLAN_WRONG);
-	if (r == GTM_PLAN_MADE)
-		r = take_plan(control, reload->plan);
-	if (r != 0) {
-		fail(control, MIN(r, 0));
-		return;
-	}
-	metric_add(control->metrics, METRIC_RELOADS, 1);
-	LOG_INFO("config.reloaded", kv_str("file", control->path));
+	if (r == GTM_PLAN_MADE && !reload->is_trial)
+		r = sock_offer_has_heir(control->offer) ? -EBUSY : take_with_sockets(control, plan);
+	if (plan && conf_n_errors(plan->conf))
+		conf_print_errors(plan->conf, &reload->errors);
+	reload_end(control->reload, r, buf_span(&reload->errors));
 }
 
 static void free_reload(struct control_reload *reload)
 {
+	conf_free(reload->conf);
 	gtm_plan_unref(reload->plan);
 	gtm_plan_unref(reload->before);
 	snapshot_unref(zone_set_snapshot(reload->zones_before));
@@ -139,45 +111,58 @@ static void on_read(struct mail *mail, bool dropped)
 	struct control_reload *reload = CONTAINER_OF(mail, struct control_reload, errand.mail);
 	struct control *control = reload->control;
 
-	control->reload = NULL;
-	if (!dropped && !control->draining) {
+	if (!dropped && !control->draining)
 		finish(control, reload);
-		if (control->reload_again)
-			control_on_reload(control);
-	}
 	free_reload(reload);
 }
 
-static int begin(struct control *control)
+static void begin(struct conf *conf, bool is_trial, void *arg)
 {
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 	struct control_reload *reload = calloc(1, sizeof(*reload));
 
-	if (!reload)
-		return err_new(-ENOMEM);
+	if (!reload) {
+		conf_free(conf);
+		reload_end(control->reload, -ENOMEM, SPAN_NONE);
+		return;
+	}
 	*reload = (struct control_reload){
 		.errand = { .run = run_reload, .mail = { .fn = on_read } },
 		.control = control,
+		.conf = conf,
+		.is_trial = is_trial,
 		.before = gtm_plan_ref(control->plan),
 		.zones_before = zone_set_of(snapshot_ref(zone_set_snapshot(control->plan->zones))),
 		.view = control->view ? view_ref(control->view) : NULL,
 	};
 	buf_init(&reload->errors, MAX_ERRORS_BYTES);
 	int r = errands_send(control->toil, &reload->errand);
-	if (r < 0)
+	if (r < 0) {
 		free_reload(reload);
-	else
-		control->reload = reload;
-	return err_pass(r);
+		reload_end(control->reload, r, SPAN_NONE);
+	}
 }
 
-void control_on_reload(void *arg)
+/* The file of a zone that has primaries is written by us. */
+static void see_zones(const void *root, struct quiet *quiet)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	const struct gtm_conf *gtm = root;
 
-	control->reload_again = control->reload != NULL;
-	if (control->reload || control->draining)
-		return;
-	int r = begin(control);
-	if (r < 0)
-		fail(control, r);
+	for (size_t i = 0; i < gtm->dns.n_zones; i++)
+		if (gtm->dns.zones[i].n_primaries == 0)
+			quiet_see(quiet, gtm->dns.zones[i].file);
+}
+
+int control_reload_new(struct control *control)
+{
+	static const char *const fixed_keys[] = { "dns.workers", "dns.pin_workers", NULL };
+	static const struct reload_program program = {
+		.section = &gtm_section,
+		.fixed_keys = fixed_keys,
+		.see_files = see_zones,
+		.begin = begin,
+	};
+
+	return err_pass(reload_new(control->loop, &program, control->path, control->first->conf,
+				   control, &control->reload));
 }

@@ -207,7 +207,7 @@ static const struct conf_key tls_keys[] = {
 };
 static const struct conf_section tls_section = {
 	.name = "dns.tls", .struct_size = sizeof(struct gtm_tls_conf), .keys = tls_keys,
-	.help = "Nobody on the way reads what is asked. The certificate is read again at a reload; `listen` needs a restart.",
+	.help = "Nobody on the way reads what is asked. The certificate is read again at a reload.",
 };
 
 static const struct conf_key dns_keys[] = {

@@ -335,19 +335,29 @@ static int fill(struct gtm_plan *plan, const struct gtm_plan_served *served,
 int gtm_plan_read(const char *path, const struct gtm_plan_served *served, struct buf *errors,
 		  struct gtm_plan **ret_plan)
 {
+	struct conf *conf;
+	void *root;
+	int r = conf_read_file(path, &gtm_section, &conf, &root);
+
+	return r < 0 ? err_pass(r) : gtm_plan_make(conf, served, errors, ret_plan);
+}
+
+int gtm_plan_make(struct conf *conf, const struct gtm_plan_served *served, struct buf *errors,
+		  struct gtm_plan **ret_plan)
+{
 	static const struct gtm_plan_served nothing;
 	struct gtm_plan *plan = calloc(1, sizeof(*plan));
 	struct buf zone_errors;
-	void *root = NULL;
 
-	if (!plan)
+	if (!plan) {
+		conf_free(conf);
 		return err_new(-ENOMEM);
+	}
 	snapshot_init(&plan->snapshot, plan_free);
 	buf_init(&zone_errors, MAX_ERROR_BYTES);
-	int r = conf_read_file(path, &gtm_section, &plan->conf, &root);
-	plan->gtm = root;
-	if (r == 0)
-		r = fill(plan, served ? served : &nothing, &zone_errors);
+	plan->conf = conf;
+	plan->gtm = conf_root(conf);
+	int r = fill(plan, served ? served : &nothing, &zone_errors);
 	if (r == 0)
 		conf_print_warnings(plan->conf, errors);
 	if (r == 0 && (conf_n_errors(plan->conf) || zone_errors.len)) {

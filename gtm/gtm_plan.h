@@ -45,6 +45,9 @@ struct gtm_plan_served {
  */
 int gtm_plan_read(const char *path, const struct gtm_plan_served *served, struct buf *errors,
 		  struct gtm_plan **ret_plan);
+/* The same of a file that was read, with or without errors. `conf` is moved. */
+int gtm_plan_make(struct conf *conf, const struct gtm_plan_served *served, struct buf *errors,
+		  struct gtm_plan **ret_plan);
 /* Starts what only a plan needs that is served from, and writes the first keys of zones: once,
  * before any world is made of it. Errors: -ENOMEM; of keys, -errno, logged. */
 int gtm_plan_begin(struct gtm_plan *plan);

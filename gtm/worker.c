@@ -14,10 +14,6 @@
 #include "core/obj.h"
 #include "gtm/pin.h"
 #include "gtm/server/gtm_metrics.h"
-#include "gtm/server/tcp.h"
-#include "gtm/server/udp.h"
-
-enum { DRAIN_CHECK_MS = 20, DRAIN_MS = 2000 };
 
 struct worker {
 	uint32_t kind;
@@ -25,11 +21,7 @@ struct worker {
 	struct loop_thread thread;
 	struct gtm_world *world; /* a reference */
 	struct serving serving;
-	struct udp_server **udp; /* owned; one an address */
-	struct tcp_server **tcp; /* likewise, and behind them those with TLS */
-	size_t n_udp, n_tcp;
-	struct loop_timer drain_timer;
-	mono_t drain_until;
+	struct ports ports;
 	struct mail drain_mail, drained_mail;
 };
 
@@ -104,6 +96,38 @@ int worker_set_world(struct worker *worker, struct gtm_world *world)
 	return err_pass(snapshot_post(&worker->thread.mailbox, &world->snapshot, on_world, worker));
 }
 
+struct sockets_mail {
+	struct mail mail;
+	struct ports *ports;
+	size_t n;
+	struct port_socket sockets[];
+};
+
+static void on_sockets_mail(struct mail *mail, bool dropped)
+{
+	struct sockets_mail *order = CONTAINER_OF(mail, struct sockets_mail, mail);
+	int r = dropped ? 0 : ports_set(order->ports, order->sockets, order->n);
+
+	if (r < 0)
+		LOG_ERROR("listener.open", kv_err(r));
+	free(order);
+}
+
+int worker_set_sockets(struct worker *worker, const struct port_socket *sockets, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		pin_socket(sockets[i].fd, worker->setup.cpu);
+	if (!worker->thread.started)
+		return err_pass(ports_set(&worker->ports, sockets, n));
+	struct sockets_mail *order = malloc(sizeof(*order) + n * sizeof(*sockets));
+	if (!order)
+		return err_new(-ENOMEM);
+	*order = (struct sockets_mail){ { .fn = on_sockets_mail }, &worker->ports, n };
+	memcpy(order->sockets, sockets, n * sizeof(*sockets));
+	mailbox_post(&worker->thread.mailbox, &order->mail);
+	return 0;
+}
+
 /* ---- the end ------------------------------------------------------------------------------- */
 
 static void on_drained_mail(struct mail *mail, bool dropped)
@@ -114,33 +138,12 @@ static void on_drained_mail(struct mail *mail, bool dropped)
 		worker->setup.on_drained(worker->setup.arg);
 }
 
-static void on_drain_timer(void *arg)
-{
-	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
-	size_t n_conns = 0;
-
-	for (size_t i = 0; i < worker->n_tcp; i++)
-		n_conns += tcp_server_n_conns(worker->tcp[i]);
-	if (n_conns > 0 && mono_before(loop_now(worker->thread.loop), worker->drain_until)) {
-		loop_timer_set(&worker->drain_timer,
-			       mono_add_ms(loop_now(worker->thread.loop), DRAIN_CHECK_MS));
-		return;
-	}
-	mailbox_post(worker->setup.control, &worker->drained_mail);
-}
-
 static void on_drain_mail(struct mail *mail, bool dropped)
 {
 	struct worker *worker = CONTAINER_OF(mail, struct worker, drain_mail);
 
-	if (dropped)
-		return;
-	for (size_t i = 0; i < worker->n_udp; i++)
-		udp_server_stop(worker->udp[i]);
-	for (size_t i = 0; i < worker->n_tcp; i++)
-		tcp_server_stop(worker->tcp[i]);
-	worker->drain_until = mono_add_ms(loop_now(worker->thread.loop), DRAIN_MS);
-	on_drain_timer(worker);
+	if (!dropped)
+		ports_drain(&worker->ports, &worker->drained_mail);
 }
 
 void worker_drain(struct worker *worker)
@@ -153,50 +156,13 @@ static void on_end(void *arg)
 {
 	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
 
-	loop_timer_stop(&worker->drain_timer);
-	for (size_t i = 0; i < worker->n_udp; i++)
-		udp_server_free(worker->udp[i]);
-	for (size_t i = 0; i < worker->n_tcp; i++)
-		tcp_server_free(worker->tcp[i]);
-	worker->n_udp = worker->n_tcp = 0;
+	ports_fini(&worker->ports);
 	conn_end_lingering(worker->thread.loop);
 	gtm_world_unref(worker->world);
 	worker->world = NULL;
 }
 
 /* ---- the beginning ------------------------------------------------------------------------- */
-
-static int add_tcp(struct worker *worker, int fd, bool tls)
-{
-	const struct tcp_site site = { worker->thread.loop, &worker->serving,
-				       worker->setup.counts };
-	int r = tcp_server_new(&site, fd, tls, &worker->tcp[worker->n_tcp]);
-
-	worker->n_tcp += r == 0;
-	return err_pass(r);
-}
-
-static int add_servers(struct worker *worker)
-{
-	const struct worker_setup *setup = &worker->setup;
-	const struct gtm_dns_conf *dns = setup->dns;
-	int r = 0;
-
-	worker->udp = calloc(dns->n_listen, sizeof(struct udp_server *));
-	worker->tcp = calloc(dns->n_listen + dns->tls.n_listen, sizeof(struct tcp_server *));
-	if (!worker->udp || !worker->tcp)
-		return err_new(-ENOMEM);
-	for (size_t i = 0; r == 0 && i < dns->n_listen; i++) {
-		r = udp_server_new(worker->thread.loop, setup->udp_fds[i], &dns->listen[i],
-				   &worker->serving, &worker->udp[i]);
-		worker->n_udp += r == 0;
-		if (r == 0)
-			r = add_tcp(worker, setup->tcp_fds[i], false);
-	}
-	for (size_t i = 0; r == 0 && i < dns->tls.n_listen; i++)
-		r = add_tcp(worker, setup->tls_fds[i], true);
-	return err_pass(r);
-}
 
 static int make(struct worker *worker)
 {
@@ -208,15 +174,16 @@ static int make(struct worker *worker)
 		return err_pass(r);
 	worker->serving.bell = worker->setup.bell;
 	worker->serving.loop = worker->thread.loop;
-	loop_timer_init(&worker->drain_timer, worker->thread.loop, on_drain_timer, worker);
+	worker->ports = (struct ports){
+		.site = { worker->thread.loop, &worker->serving, worker->setup.counts },
+		.socks = worker->setup.socks,
+		.control = worker->setup.control,
+	};
 	r = metric_block_new(gtm_metric_defs, GTM_METRIC_N, NULL, &worker->serving.metrics);
 	if (r < 0)
 		return err_pass(r);
 	snapshot_ref(&worker->setup.world->snapshot);
-	r = take_world(worker, worker->setup.world);
-	if (r < 0)
-		return err_pass(r);
-	return err_pass(add_servers(worker));
+	return err_pass(take_world(worker, worker->setup.world));
 }
 
 static void drop(struct worker *worker)
@@ -226,8 +193,6 @@ static void drop(struct worker *worker)
 	tally_free(worker->serving.tally);
 	online_free(worker->serving.online);
 	loop_thread_fini(&worker->thread);
-	free(worker->udp);
-	free(worker->tcp);
 	OBJ_FREE(worker);
 }
 
@@ -249,10 +214,12 @@ int worker_new(const struct worker_setup *setup, struct worker **ret_worker)
 	return 0;
 }
 
-int worker_start(struct worker *worker)
+int worker_start(struct worker *worker, struct watchdog *watchdog)
 {
-	int r = loop_thread_start(&worker->thread);
+	int r = watchdog_watch(watchdog, &worker->thread.mailbox);
 
+	if (r == 0)
+		r = loop_thread_start(&worker->thread);
 	if (r == 0)
 		pin_thread(worker->thread.thread, worker->setup.cpu);
 	return err_pass(r);

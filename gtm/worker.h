@@ -5,17 +5,17 @@
  */
 #pragma once
 
-#include "core/mailbox.h"
+#include "core/net/sock.h"
+#include "core/watchdog.h"
 #include "gtm/gtm_plan.h"
+#include "gtm/ports.h"
 
 struct worker;
 
 struct worker_setup {
 	unsigned slot;
-	int cpu;                        /* that it stays on, or PIN_NONE */
-	const struct gtm_dns_conf *dns; /* borrowed for the worker's life */
-	/* One for each address; the registry's; borrowed for the call. */
-	const int *udp_fds, *tcp_fds, *tls_fds;
+	int cpu;                     /* that it stays on, or PIN_NONE */
+	struct sock_registry *socks; /* gets back the sockets that are done with */
 	struct notify_bell *bell;    /* rung when a primary says that a zone is another; borrowed */
 	struct crowd_counts *counts; /* of connections, for all workers; borrowed */
 	struct gtm_world *world;     /* a reference is taken */
@@ -26,9 +26,11 @@ struct worker_setup {
 
 /* Nothing runs yet. Errors: -ENOMEM, those of the kernel. */
 int worker_new(const struct worker_setup *setup, struct worker **ret_worker);
-int worker_start(struct worker *worker);
+int worker_start(struct worker *worker, struct watchdog *watchdog);
 /* From its next turn on it serves from this world. Errors: -ENOMEM. */
 int worker_set_world(struct worker *worker, struct gtm_world *world);
+/* Likewise on these sockets, which are copied. Errors: -ENOMEM, those of the kernel. */
+int worker_set_sockets(struct worker *worker, const struct port_socket *sockets, size_t n);
 /* Answers what the kernel has queued, reads no more, ends TCP connections when they have their
  * answers; on_drained follows. */
 void worker_drain(struct worker *worker);

@@ -13,6 +13,7 @@ target_sources(core PRIVATE
 	sock.c
 	sock_holder.c
 	sock_park.c
+	sock_lent.c
 	sock_takeover.c
 	sock_wire.c
 	splice.c

@@ -5,6 +5,7 @@
  */
 #include "core/net/sock.h"
 
+#include <fcntl.h>
 #include <linux/filter.h>
 #include <netinet/tcp.h>
 #include <sys/stat.h>
@@ -29,6 +30,7 @@ int sock_registry_new(struct sock_registry **ret_registry)
 		return err_new(-ENOMEM);
 	registry->owner = geteuid();
 	TAILQ_INIT(&registry->entries);
+	TAILQ_INIT(&registry->leaving);
 	*ret_registry = registry;
 	return 0;
 }
@@ -51,7 +53,8 @@ void sock_entries_close(struct sock_entries *entries)
 
 static void entry_unlink_file(const struct sock_registry *registry, const struct sock_entry *entry)
 {
-	if (!registry->given && entry->fact.bound.any.sa_family == AF_UNIX)
+	if (!registry->given && entry->fact.bound.any.sa_family == AF_UNIX &&
+	    !sock_lent_find(registry, entry->fact.type, &entry->fact.bound))
 		unlink(entry->fact.bound.un.sun_path);
 }
 
@@ -65,6 +68,7 @@ void sock_registry_free(struct sock_registry *registry)
 	TAILQ_FOREACH (entry, &registry->entries, link)
 		entry_unlink_file(registry, entry);
 	sock_entries_close(&registry->entries);
+	sock_entries_close(&registry->leaving);
 	OBJ_FREE(registry);
 }
 
@@ -115,19 +119,28 @@ static int socket_new(const struct sock_fact *fact, int *ret_fd)
 	return 0;
 }
 
+static bool has_port(const struct sock_entries *entries, enum sock_type type,
+		     const struct addr *addr)
+{
+	const struct sock_entry *entry;
+
+	TAILQ_FOREACH (entry, entries, link)
+		if (entry->fact.type == type && addr_port(&entry->fact.bound) == addr_port(addr))
+			return true;
+	return false;
+}
+
 /* SO_REUSEPORT would let us share a port with a second instance that somebody started by mistake.
  * So the first slot tries without it. Sockets of our own on that port, perhaps at another address,
  * are no stranger's. */
 static int stranger_check(const struct sock_registry *registry, const struct sock_fact *fact,
 			  const struct addr *addr)
 {
-	struct sock_entry *entry;
 	CLEANUP(fd_drop) int fd = -1;
 
-	TAILQ_FOREACH (entry, &registry->entries, link)
-		if (entry->fact.type == fact->type &&
-		    addr_port(&entry->fact.bound) == addr_port(addr))
-			return 0;
+	if (has_port(&registry->entries, fact->type, addr) ||
+	    has_port(&registry->leaving, fact->type, addr))
+		return 0;
 	int r = socket_new(fact, &fd);
 	if (r < 0)
 		return err_pass(r);
@@ -154,11 +167,10 @@ static int stale_file_remove(const struct addr *addr)
 static int socket_tune(int fd, const struct sock_wish *wish)
 {
 	bool is_inet = wish->addr.any.sa_family != AF_UNIX;
-	int r = is_inet ? option_on(fd, SOL_SOCKET, SO_REUSEPORT) : 0;
-
 	/* Accepted connections inherit it, which saves each a system call. */
-	if (r == 0 && is_inet && wish->type == SOCK_TYPE_STREAM)
-		r = option_on(fd, IPPROTO_TCP, TCP_NODELAY);
+	int r = is_inet && wish->type == SOCK_TYPE_STREAM ? option_on(fd, IPPROTO_TCP, TCP_NODELAY)
+							  : 0;
+
 	if (r < 0)
 		return err_pass(r);
 	/* Cut to net.core.rmem_max where we may not force it: no reason not to start. */
@@ -211,6 +223,8 @@ static int socket_bind(const struct sock_registry *registry, const struct sock_w
 		r = stranger_check(registry, fact, &addr);
 	if (r == 0)
 		r = socket_new(fact, &fd);
+	if (r == 0 && !is_unix)
+		r = option_on(fd, SOL_SOCKET, SO_REUSEPORT);
 	if (r == 0)
 		r = socket_tune(fd, wish);
 	if (r < 0)
@@ -229,6 +243,22 @@ static int socket_bind(const struct sock_registry *registry, const struct sock_w
 	return 0;
 }
 
+/* Another descriptor of the supervisor's socket, else one of our own. */
+static int socket_open(const struct sock_registry *registry, const struct sock_wish *wish,
+		       struct sock_fact *fact, int *ret_fd)
+{
+	struct sock_entry *lent = sock_lent_find(registry, wish->type, &wish->addr);
+
+	if (!lent)
+		return err_pass(socket_bind(registry, wish, fact, ret_fd));
+	int r = socket_tune(lent->fd, wish);
+	if (r < 0)
+		return err_pass(r);
+	fact->bound = lent->fact.bound;
+	*ret_fd = fcntl(lent->fd, F_DUPFD_CLOEXEC, 0);
+	return *ret_fd < 0 ? err_new(-errno) : 0;
+}
+
 int sock_get(struct sock_registry *registry, const struct sock_wish *wish, int *ret_fd,
 	     struct addr *ret_addr)
 {
@@ -245,7 +275,7 @@ int sock_get(struct sock_registry *registry, const struct sock_wish *wish, int *
 		entry = calloc(1, sizeof(*entry));
 		if (!entry)
 			return err_new(-ENOMEM);
-		int r = socket_bind(registry, wish, &fact, &entry->fd);
+		int r = socket_open(registry, wish, &fact, &entry->fd);
 		if (r < 0) {
 			free(entry);
 			return err_pass(r);
@@ -268,22 +298,93 @@ int sock_get(struct sock_registry *registry, const struct sock_wish *wish, int *
 	return 0;
 }
 
-void sock_drop_unclaimed(struct sock_registry *registry)
+size_t sock_n_slots(const struct sock_registry *registry, const char *purpose)
+{
+	const struct sock_entry *entry;
+	size_t n = 0;
+
+	TAILQ_FOREACH (entry, &registry->entries, link)
+		if (strcmp(entry->fact.purpose, purpose) == 0)
+			n = MAX(n, (size_t)entry->fact.slot + 1);
+	return n;
+}
+
+/* ---- what is not wanted any more ---- */
+
+static struct sock_entry *entry_of(const struct sock_entries *entries, int fd)
+{
+	struct sock_entry *entry = TAILQ_FIRST(entries);
+
+	while (entry && entry->fd != fd)
+		entry = TAILQ_NEXT(entry, link);
+	return entry;
+}
+
+static void entry_move(struct sock_registry *registry, struct sock_entry *entry,
+		       struct sock_entries *to)
+{
+	entry_unlink_file(registry, entry);
+	TAILQ_REMOVE(&registry->entries, entry, link);
+	TAILQ_INSERT_TAIL(to, entry, link);
+	registry->n_entries--;
+	registry->n_changes++;
+}
+
+void sock_give_up(struct sock_registry *registry, int fd)
+{
+	struct sock_entries dropped = TAILQ_HEAD_INITIALIZER(dropped);
+	struct sock_entry *entry = entry_of(&sock_registry_check(registry)->entries, fd);
+
+	if (entry)
+		entry_move(registry, entry, &dropped);
+	sock_entries_close(&dropped);
+}
+
+static void unclaimed_move(struct sock_registry *registry, struct sock_entries *to)
 {
 	struct sock_entry *entry, *next;
-	struct sock_entries dropped = TAILQ_HEAD_INITIALIZER(dropped);
 
 	MUST(registry->kind == REGISTRY_KIND);
 	TAILQ_FOREACH_SAFE (entry, &registry->entries, link, next) {
-		if (entry->claimed)
+		if (entry->claimed ||
+		    entry == sock_lent_find(registry, entry->fact.type, &entry->fact.bound))
 			continue;
-		entry_unlink_file(registry, entry);
-		TAILQ_REMOVE(&registry->entries, entry, link);
-		TAILQ_INSERT_TAIL(&dropped, entry, link);
-		registry->n_entries--;
-		registry->n_changes++;
+		entry_move(registry, entry, to);
 	}
+}
+
+void sock_drop_unclaimed(struct sock_registry *registry)
+{
+	struct sock_entries dropped = TAILQ_HEAD_INITIALIZER(dropped);
+
+	unclaimed_move(registry, &dropped);
 	sock_entries_close(&dropped);
+	sock_lent_warn_of_unused(registry);
+}
+
+void sock_review_begin(struct sock_registry *registry, const char *purpose)
+{
+	struct sock_entry *entry;
+
+	TAILQ_FOREACH (entry, &sock_registry_check(registry)->entries, link) {
+		entry->was_claimed = entry->claimed;
+		if (strcmp(entry->fact.purpose, purpose) == 0)
+			entry->claimed = false;
+	}
+}
+
+void sock_review_end(struct sock_registry *registry, bool is_taken)
+{
+	struct sock_entry *entry;
+
+	if (is_taken) {
+		unclaimed_move(registry, &registry->leaving);
+		sock_lent_warn_of_unused(registry);
+		return;
+	}
+	TAILQ_FOREACH (entry, &registry->entries, link)
+		entry->claimed = entry->was_claimed;
+	sock_drop_unclaimed(registry);
 }
 
 void sock_take_no_more(int fd)
@@ -303,21 +404,34 @@ void sock_take_no_more(int fd)
 	setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program));
 }
 
-void sock_give_up(struct sock_registry *registry, int fd)
-{
-	struct sock_entry *entry, *next;
+struct giving_back {
+	struct mail mail;
+	struct sock_registry *registry;
+	int fd;
+};
 
-	MUST(registry->kind == REGISTRY_KIND);
-	TAILQ_FOREACH_SAFE (entry, &registry->entries, link, next) {
-		if (entry->fd != fd)
-			continue;
-		entry_unlink_file(registry, entry);
-		TAILQ_REMOVE(&registry->entries, entry, link);
+static void on_given_back(struct mail *mail, bool dropped)
+{
+	struct giving_back *giving = CONTAINER_OF(mail, struct giving_back, mail);
+	struct sock_entry *entry =
+		dropped ? NULL : entry_of(&giving->registry->leaving, giving->fd);
+
+	if (entry) {
+		TAILQ_REMOVE(&giving->registry->leaving, entry, link);
 		close(entry->fd);
 		free(entry);
-		registry->n_entries--;
-		registry->n_changes++;
 	}
+	free(giving);
+}
+
+void sock_give_back(struct sock_registry *registry, struct mailbox *mailbox, int fd)
+{
+	struct giving_back *giving = malloc(sizeof(*giving));
+
+	if (!giving)
+		return;
+	*giving = (struct giving_back){ { .fn = on_given_back }, registry, fd };
+	mailbox_post(mailbox, &giving->mail);
 }
 
 /* ---- the error, told --------------------------------------------------------------------------

@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "core/loop.h"
+#include "core/mailbox.h"
 #include "core/net/addr.h"
 
 enum sock_type { SOCK_TYPE_STREAM, SOCK_TYPE_DATAGRAM };
@@ -50,8 +50,25 @@ void sock_error_log(const struct sock_wish *wish, int r);
 /* Drops inherited sockets that nobody asked for: the new configuration no longer has them. */
 void sock_drop_unclaimed(struct sock_registry *registry);
 
-/* The socket is not wanted any more (a reload): closed, its file removed. */
+/* The socket is not wanted after all: closed, its file removed. */
 void sock_give_up(struct sock_registry *registry, int fd);
+/* The most slots that an address of this purpose has; 0: there is none. */
+size_t sock_n_slots(const struct sock_registry *registry, const char *purpose);
+
+/* A reload: between these two, sock_get() is asked for all sockets of the purpose that are wanted.
+ * `is_taken`: the others are not found or handed over any more, and stay open until they are given
+ * back. Else all is as it was before. */
+void sock_review_begin(struct sock_registry *registry, const char *purpose);
+void sock_review_end(struct sock_registry *registry, bool is_taken);
+/* Who has used a socket that a review left out is done with it. Any thread: it is closed by a mail
+ * to the main thread's `mailbox`; without memory, when the process ends. */
+void sock_give_back(struct sock_registry *registry, struct mailbox *mailbox, int fd);
+
+/* Socket activation: takes the sockets that LISTEN_FDS tells of; sock_get() finds them by their
+ * address, and all slots share one. Errors, logged: -EINVAL (none that we can use), -ENOMEM. */
+int sock_borrow(struct sock_registry *registry);
+/* Is it the supervisor's? Then it outlives us, and must not be shut down or filtered. */
+bool sock_is_lent(const struct sock_registry *registry, int fd);
 
 /* A listening socket that will be closed takes no more connections: the kernel drops who knocks
  * from now on, and who is in the middle of it still comes through. So between the last accept() and

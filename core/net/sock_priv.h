@@ -32,6 +32,7 @@ struct sock_entry {
 	struct sock_fact fact;
 	int fd; /* owned */
 	bool claimed;
+	bool was_claimed; /* before the review that is under way */
 };
 TAILQ_HEAD(sock_entries, sock_entry);
 
@@ -39,6 +40,7 @@ struct sock_registry {
 	uint32_t kind;
 	uid_t owner; /* of the files of unix sockets; who may take over, beside root */
 	struct sock_entries entries;
+	struct sock_entries leaving; /* left out by a review, and not given back yet */
 	size_t n_entries;
 	uint64_t n_changes;    /* so that an offer sees that its place in the list is void */
 	bool has_deaf_clients; /* by sock_park() */
@@ -49,6 +51,15 @@ struct sock_registry *sock_registry_check(struct sock_registry *registry);
 struct sock_entry *sock_find(const struct sock_entries *entries, const struct sock_fact *key);
 void sock_entries_close(struct sock_entries *entries);
 int sock_bound_read(int fd, struct addr *ret_addr);
+
+int sock_bound_read(int fd, struct addr *ret_addr);
+
+/* ---- sock_lent.c ---- */
+
+/* The supervisor's socket of this type and bound address, itself; NULL: he has lent none. */
+struct sock_entry *sock_lent_find(const struct sock_registry *registry, enum sock_type type,
+				  const struct addr *addr);
+void sock_lent_warn_of_unused(const struct sock_registry *registry);
 
 /* ---- sock_wire.c: a message is one packet of a SOCK_SEQPACKET socket ---- */
 

@@ -37,6 +37,8 @@ int cache_new(const struct cache_conf *conf, int64_t now_s, struct cache **ret_c
 /* Begins to use the disk that conf names, the first time that it is called; before any other thread
  * knows the store. A disk that cannot be used is said, and done without. */
 void cache_open_disk(struct cache *cache, const struct cache_conf *conf, int64_t now_s);
+/* To a successor: see disk_leave(). */
+void cache_leave_disk(struct cache *cache);
 struct cache *cache_ref(struct cache *cache);
 void cache_unref(struct cache *cache); /* NULL is fine */
 /* A reload. */

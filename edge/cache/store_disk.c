@@ -74,6 +74,12 @@ void cache_open_disk(struct cache *cache, const struct cache_conf *conf, int64_t
 			  kv_str("then", "nothing is kept on disk"));
 }
 
+void cache_leave_disk(struct cache *cache)
+{
+	if (cache->disk)
+		disk_leave(cache->disk);
+}
+
 void cache_disk_close(struct cache *cache)
 {
 	disk_close(TAKE(cache->disk));

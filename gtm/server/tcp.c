@@ -22,6 +22,7 @@ enum {
 	MAX_OUT = 4 * (LENGTH_BYTES + ANSWER_MAX),
 	READ_BYTES = 4096,
 	MAX_ACCEPTS_A_TURN = 64,
+	STOPPING_IDLE_MS = 1000,
 };
 
 struct tcp_client {
@@ -30,7 +31,8 @@ struct tcp_client {
 	struct tcp_server *server;
 	struct conn *conn; /* owned */
 	struct buf in, out;
-	size_t sent;               /* of out */
+	size_t sent; /* of out */
+	bool has_asked;
 	bool ended;                /* the client sends no more */
 	struct transfer *transfer; /* owned; NULL: none is under way */
 };
@@ -181,6 +183,7 @@ static enum progress answer_from(struct tcp_client *client, size_t *done)
 		if (!out)
 			return MORE_TO_ANSWER;
 		if (is_asked && answer(client, query, out)) {
+			client->has_asked = true;
 			*done += LENGTH_BYTES + query.len;
 			client_touch(client);
 		} else if (!transfer_on(client, out)) {
@@ -219,12 +222,21 @@ static bool flush(struct tcp_client *client)
 	return true;
 }
 
+/* DNS has no word for "ask no more here", and a close loses the query that is on its way. So a
+ * server that stops waits for each client to fall silent. */
+static void close_when_silent(struct tcp_client *client)
+{
+	if (client->has_asked && !client->in.len && !client->out.len && !client->transfer)
+		conn_set_deadline(client->conn, mono_add_ms(loop_now(client->server->site.loop),
+							    STOPPING_IDLE_MS));
+}
+
 /* An idle connection holds no buffer. */
 static void rest(struct tcp_client *client, bool more)
 {
 	bool waits = client->sent < client->out.len || more;
 
-	if (!waits && (client->ended || client->server->stopping)) {
+	if (!waits && client->ended) {
 		client_close(client);
 		return;
 	}
@@ -235,6 +247,8 @@ static void rest(struct tcp_client *client, bool more)
 	}
 	if (client->in.len == 0)
 		buf_fini(&client->in);
+	if (client->server->stopping)
+		close_when_silent(client);
 	bool asks_on = !waits || (client->transfer && client->in.len < MAX_IN);
 	conn_want(client->conn, asks_on && !client->ended, waits);
 }
@@ -449,16 +463,14 @@ int tcp_server_new(const struct tcp_site *site, int fd, bool tls, struct tcp_ser
 
 void tcp_server_stop(struct tcp_server *server)
 {
-	struct tcp_client *client, *next;
+	struct tcp_client *client;
 
 	on_acceptable(server); /* whom the kernel has greeted for us */
 	loop_io_stop(&server->io);
 	loop_timer_stop(&server->rest);
 	server->stopping = true;
-	LIST_FOREACH_SAFE (client, &server->clients, link, next) {
-		if (client->in.len == 0 && client->out.len == 0 && !client->transfer)
-			client_close(client);
-	}
+	LIST_FOREACH (client, &server->clients, link)
+		close_when_silent(client);
 }
 
 size_t tcp_server_n_conns(const struct tcp_server *server)

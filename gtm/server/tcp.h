@@ -22,7 +22,7 @@ struct tcp_site {
 /* `fd` is the socket registry's. `tls`: with serving->tls, as it then is; while that is NULL,
  * nobody is served. Errors: -ENOMEM. */
 int tcp_server_new(const struct tcp_site *site, int fd, bool tls, struct tcp_server **ret_server);
-/* Accepts no more; closes each connection once its answers have left. */
+/* Accepts no more, and is done with `fd`. Who is connected is answered until he falls silent. */
 void tcp_server_stop(struct tcp_server *server);
 size_t tcp_server_n_conns(const struct tcp_server *server);
 void tcp_server_free(struct tcp_server *server); /* NULL is fine */

@@ -102,6 +102,6 @@ def test_it_ends_while_it_signs_a_large_zone(tmp_path):
         site.gtm.signal(HUP)
         until(lambda: "signal=HUP" in site.gtm.log(), "it has begun")
         assert site.gtm.stop() == 0, site.gtm.log()[-2000:]
-        assert "config.reloaded" not in site.gtm.log()
+        assert "config.loaded" not in site.gtm.log()
     finally:
         site.stop()

@@ -28,5 +28,5 @@ def test_a_stale_database_is_warned_of_and_a_broken_one_changes_nothing(empty_cl
         assert [cluster.region_for(subnet) for subnet in CLIENTS.values()] == list(CLIENTS)
     file.write_bytes(sound)
     gtm.signal(signal.SIGHUP)
-    until(lambda: gtm.says("config.reloaded"), "a sound one is taken", 60)
+    until(lambda: gtm.says("config.loaded"), "a sound one is taken", 60)
     assert gtm.stop() == 0

@@ -3,9 +3,20 @@
  * fuzz_conf: any text is bound or refused with sorted errors; what is bound without an error is
  * inside its ranges.
  */
+#include "core/change/diff.h"
+#include "core/conf_tree.h"
 #include "tests/unit/core/conf_sample.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_tree(const struct conf *conf)
+{
+	static const uint8_t salt[SIPHASH_KEY_BYTES];
+	CLEANUP(json_drop) json_t *tree = conf_tree(conf, salt);
+	CLEANUP(json_drop) json_t *changes = diff_trees(tree, tree);
+
+	MUST(tree && changes && json_array_size(changes) == 0);
+}
 
 static void check_bound(const struct sample_root *root)
 {
@@ -35,8 +46,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	MUST(conf_read_text(span_of(data, size), "fuzz.yaml", &sample_section, &conf, &root) == 0);
 	for (size_t i = 1; i < conf_n_errors(conf); i++)
 		MUST(conf_error_at(conf, i - 1)->line <= conf_error_at(conf, i)->line);
-	if (conf_n_errors(conf) == 0)
+	if (conf_n_errors(conf) == 0) {
 		check_bound(root);
+		check_tree(conf);
+	}
 	buf_init(&out, 1 << 20);
 	conf_fault(conf, root, "at the root");
 	conf_print_errors(conf, &out);

@@ -181,12 +181,20 @@ int disk_open(const struct disk_conf *conf, struct disk **ret_disk)
 	return 0;
 }
 
+void disk_leave(struct disk *disk)
+{
+	pthread_mutex_lock(&disk->lock);
+	disk->leaving = true;
+	pthread_cond_signal(&disk->wake_writer);
+	pthread_mutex_unlock(&disk->lock);
+}
+
 void disk_close(struct disk *disk)
 {
 	if (!disk)
 		return;
 	pthread_mutex_lock(&disk->lock);
-	disk->stopping = true;
+	disk->leaving = disk->stopping = true;
 	pthread_cond_broadcast(&disk->wake_writer);
 	pthread_cond_broadcast(&disk->wake_readers);
 	pthread_mutex_unlock(&disk->lock);
@@ -248,7 +256,7 @@ static unsigned pending_of(const struct disk_id *id)
 /* With the lock held. */
 static enum disk_put_result put_queue(struct disk *disk, struct disk_op *op)
 {
-	if (!atomic_load(&disk->is_on) || disk->stopping)
+	if (!atomic_load(&disk->is_on) || disk->leaving)
 		return DISK_PUT_OFF;
 	if (op->record.stamp < atomic_load(&disk->floor))
 		return DISK_PUT_DROPPED;

@@ -49,9 +49,12 @@ struct disk_conf {
 
 /* Begins to open a folder; that goes on in the store's own thread, and until it has ended every
  * find is a miss. One process at a time uses a folder: while another holds it the store waits and
- * asks again each retry_ms; a process that hands over to its successor closes its store first.
+ * asks again, twenty times a second.
  * Errors: -EINVAL, -ENOMEM, -EAGAIN (threads). */
 int disk_open(const struct disk_conf *conf, struct disk **ret_disk);
+/* Lets go of the folder soon, for a successor: nothing more is written. What is there can be read
+ * on. */
+void disk_leave(struct disk *disk);
 /* Writes the drops that wait, gives up the puts that wait, closes the segment so that the next
  * start is quick, and waits for all that. Reads must be freed, before or after. NULL is fine. */
 void disk_close(struct disk *disk);

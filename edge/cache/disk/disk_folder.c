@@ -316,12 +316,12 @@ static void announce(const struct disk *disk, uint32_t number)
 		disk_summary_announce(fd, disk->store.salt, number);
 }
 
-static bool is_stopping(struct disk *disk)
+static bool is_leaving(struct disk *disk)
 {
 	pthread_mutex_lock(&disk->lock);
-	bool stopping = disk->stopping;
+	bool leaving = disk->leaving;
 	pthread_mutex_unlock(&disk->lock);
-	return stopping;
+	return leaving;
 }
 
 static int segments_load(struct disk *disk, const struct numbers *numbers)
@@ -334,7 +334,7 @@ static int segments_load(struct disk *disk, const struct numbers *numbers)
 		if (i + 1 < numbers->n)
 			announce(disk, numbers->at[i + 1]);
 		r = segment_load(disk, numbers->at[i], i + 1 == numbers->n, &summary);
-		if (r == 0 && is_stopping(disk))
+		if (r == 0 && is_leaving(disk))
 			r = err_new(-ECANCELED);
 	}
 	disk_summary_fini(&summary);

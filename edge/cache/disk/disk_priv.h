@@ -90,6 +90,7 @@ struct disk {
 	int reason;
 	int trouble;              /* -errno: the writer is to turn the store off */
 	const char *trouble_step; /* where it came from */
+	bool leaving;             /* the folder: nothing more is written */
 	bool stopping;
 	bool index_overflowed; /* records are on the disk that are not in the index */
 	uint32_t epoch;        /* of the opening */

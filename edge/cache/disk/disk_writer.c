@@ -19,6 +19,7 @@
 
 #define BATCH_BYTES (UINT64_C(8) * 1024 * 1024)
 enum {
+	LOCK_RETRY_MS = 50,
 	RETRY_DOUBLINGS = 6,
 	ON_WELL_MS = 60 * 1000, /* who was on for so long tries again soon */
 };
@@ -226,9 +227,9 @@ static void serve(struct disk *disk)
 {
 	pthread_mutex_lock(&disk->lock);
 	for (;;) {
-		while (!disk->trouble && !disk->stopping && STAILQ_EMPTY(&disk->ops))
+		while (!disk->trouble && !disk->leaving && STAILQ_EMPTY(&disk->ops))
 			pthread_cond_wait(&disk->wake_writer, &disk->lock);
-		if (disk->trouble || disk->stopping)
+		if (disk->trouble || disk->leaving)
 			break;
 		batch_take(disk);
 		pthread_mutex_unlock(&disk->lock);
@@ -300,11 +301,11 @@ static bool wait_ms(struct disk *disk, int64_t ms)
 	int r = 0;
 
 	pthread_mutex_lock(&disk->lock);
-	while (!disk->stopping && r == 0)
+	while (!disk->leaving && r == 0)
 		r = pthread_cond_timedwait(&disk->wake_writer, &disk->lock, &until);
-	bool stopping = disk->stopping;
+	bool leaving = disk->leaving;
 	pthread_mutex_unlock(&disk->lock);
-	return stopping;
+	return leaving;
 }
 
 /* One opening, from begin to end. 0: it was on, and is to stop. */
@@ -329,6 +330,21 @@ static int live_once(struct disk *disk, const char **ret_step, int64_t *ret_on_m
 	return err_pass(r);
 }
 
+/* The folder may be another's now; readers go on until the store is closed. */
+static void stand_by(struct disk *disk)
+{
+	fd_drop(&disk->lock_fd);
+	pthread_mutex_lock(&disk->lock);
+	while (!disk->stopping) {
+		if (STAILQ_EMPTY(&disk->ops))
+			pthread_cond_wait(&disk->wake_writer, &disk->lock);
+		pthread_mutex_unlock(&disk->lock);
+		give_up(disk, DISK_PUT_OFF, true);
+		pthread_mutex_lock(&disk->lock);
+	}
+	pthread_mutex_unlock(&disk->lock);
+}
+
 void *disk_writer_run(void *arg)
 {
 	struct disk *disk = OBJ_CAST(struct disk, arg, DISK_KIND);
@@ -345,10 +361,12 @@ void *disk_writer_run(void *arg)
 		give_up(disk, DISK_PUT_FAILED, false);
 		if (on_ms >= ON_WELL_MS || r == -EWOULDBLOCK)
 			n_doublings = 0;
-		if (wait_ms(disk, disk->conf.retry_ms << n_doublings))
+		if (wait_ms(disk,
+			    r == -EWOULDBLOCK ? LOCK_RETRY_MS : disk->conf.retry_ms << n_doublings))
 			break;
 		n_doublings = MIN(n_doublings + 1, (unsigned)RETRY_DOUBLINGS);
 	}
+	stand_by(disk);
 	atomic_store(&disk->is_on, false);
 	disk_folder_close(disk);
 	give_up(disk, DISK_PUT_OFF, true);

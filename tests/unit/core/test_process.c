@@ -286,8 +286,9 @@ static void what_the_sandbox_refuses_is_counted(void **state)
 static void workers_are_as_configured_or_one_a_processor(void **state)
 {
 	(void)state;
-	assert_int_equal(process_n_workers(7), 7);
-	assert_true(process_n_workers(0) >= 1);
+	assert_int_equal(process_n_workers(7, 2), 7);
+	assert_int_equal(process_n_workers(2, 7), 7);
+	assert_true(process_n_workers(0, 0) >= 1);
 }
 
 int main(void)

@@ -282,9 +282,9 @@ static void a_zone_under_way_arrives_though_the_server_stops(void **state)
 	while ((heard = next_message(s, fd)).id)
 		n += heard.n_answers;
 	assert_int_equal(n, LONG_ZONE_RECORDS);
+	close(fd);
 	turns(s, 2);
 	assert_int_equal(tcp_server_n_conns(s->server), 0);
-	close(fd);
 	serve_again(s, zones);
 }
 

@@ -1,0 +1,378 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * reload: see the header. What needs a restart is found by comparing with the first configuration,
+ * not the last: so it is said at each reload, until the restart or until it is changed back.
+ */
+#include "core/change/reload_priv.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "core/change/diff.h"
+#include "core/change/renew.h"
+#include "core/common_conf.h"
+#include "core/error.h"
+#include "core/log.h"
+#include "core/metrics.h"
+#include "core/net/crypto.h"
+
+enum { LOGGED_KEYS_BYTES = 500, NS_PER_USEC = 1000 };
+
+enum { METRIC_TAKEN, METRIC_FAILED, METRIC_LAST, METRIC_RESTART, N_METRICS };
+/* clang-format off */
+static const struct metric_def metric_defs[N_METRICS] = {
+	[METRIC_TAKEN]   = { "meridian_config_reloads_total",          METRIC_COUNTER, "configurations taken at a reload" },
+	[METRIC_FAILED]  = { "meridian_config_reloads_failed_total",   METRIC_COUNTER, "configurations refused at a reload" },
+	[METRIC_LAST]    = { "meridian_config_last_reload_successful", METRIC_GAUGE,   "0: the file was refused at the last reload, and an older configuration is in use" },
+	[METRIC_RESTART] = { "meridian_config_restart_needed",         METRIC_GAUGE,   "keys that were changed, and take effect at the next start or take-over" },
+};
+/* clang-format on */
+
+/* ---- what has changed ---- */
+
+static bool is_under_any(const char *key, const char *const *patterns)
+{
+	while (*patterns && !diff_key_is_under(key, *patterns))
+		patterns++;
+	return *patterns != NULL;
+}
+
+static bool is_fixed(const struct reload *reload, const char *key)
+{
+	static const char *const fixed[] = { "node", "cluster",      "admin", "process",
+					     "log",  "state_folder", NULL };
+	static const char *const but[] = { "node.capacity", "node.zone", "process.watch",
+					   "log.level", NULL };
+
+	return is_under_any(key, reload->program->fixed_keys) ||
+	       (is_under_any(key, fixed) && !is_under_any(key, but));
+}
+
+static const char *key_of(const json_t *change)
+{
+	return json_string_value(json_object_get(change, "key"));
+}
+
+static json_t *restart_keys(const struct reload *reload, const struct attempt *attempt)
+{
+	CLEANUP(json_drop) json_t *changes = diff_trees(reload->first_tree, attempt->tree);
+	json_t *keys = changes ? json_array() : NULL, *change;
+	const char *one_more = NULL;
+	size_t i;
+
+	json_array_foreach(changes, i, change)
+	{
+		if (is_fixed(reload, key_of(change)))
+			json_array_append_new(keys, json_string(key_of(change)));
+	}
+	if (reload->program->fixed_key)
+		one_more = reload->program->fixed_key(conf_root(reload->first),
+						      conf_root(attempt->conf));
+	if (one_more)
+		json_array_append_new(keys, json_string(one_more));
+	return keys;
+}
+
+static int read_and_compare(const struct reload *reload, struct attempt *attempt)
+{
+	void *root;
+	int r = attempt->conf ? 0
+			      : conf_read_file(attempt->file, reload->program->section,
+					       &attempt->conf, &root);
+
+	if (r < 0 || conf_n_errors(attempt->conf))
+		return err_pass(r);
+	attempt->tree = conf_tree(attempt->conf, reload->salt);
+	if (!attempt->tree)
+		return err_new(-ENOMEM);
+	attempt->changes = diff_trees(reload->tree, attempt->tree);
+	attempt->restart = restart_keys(reload, attempt);
+	return attempt->changes && attempt->restart ? 0 : err_new(-ENOMEM);
+}
+
+/* ---- the watch on the files ---- */
+
+/* False: they are not watched. */
+static bool look(struct reload *reload)
+{
+	const struct process_section *process = conf_part(reload->running, &process_section);
+
+	if (!process->watch)
+		return false;
+	quiet_begin(&reload->quiet);
+	quiet_see(&reload->quiet, reload->path);
+	if (reload->program->see_files)
+		reload->program->see_files(conf_root(reload->running), &reload->quiet);
+	loop_timer_set(&reload->look, mono_add_ms(loop_now(reload->loop), QUIET_LOOK_MS));
+	return true;
+}
+
+static void on_look(void *arg)
+{
+	struct reload *reload = arg;
+
+	if (look(reload) && quiet_has_news(&reload->quiet) && !reload->begun)
+		reload_ask(reload);
+}
+
+/* ---- the verdict ---- */
+
+const char *reload_reason(int r)
+{
+	if (r == -EBUSY)
+		return "a successor is taking over: ask again";
+	if (r == -ECANCELED)
+		return "the process ends, or has a successor";
+	return r > 0 ? "something in it is wrong" : err_text(r);
+}
+
+static void log_said(const struct attempt *attempt)
+{
+	struct span rest = attempt->said, line;
+
+	while (span_cut(&rest, '\n', &line)) {
+		if (line.len && attempt->r != 0)
+			LOG_ERROR("config.wrong", kv_span("at", line));
+		else if (line.len)
+			LOG_WARN("config.odd", kv_span("at", line));
+	}
+}
+
+/* Keys alone, for more people read the log than may read the file; several a line, for lines are
+ * rationed. */
+static void log_changes(const json_t *changes)
+{
+	struct buf keys;
+	json_t *change;
+	size_t i;
+
+	buf_init(&keys, 2 * (size_t)LOGGED_KEYS_BYTES + 4);
+	json_array_foreach(changes, i, change)
+	{
+		buf_printf(&keys, " %c%.*s", diff_sign(change), LOGGED_KEYS_BYTES, key_of(change));
+		if (keys.len < LOGGED_KEYS_BYTES && i + 1 < json_array_size(changes))
+			continue;
+		LOG_INFO("config.changed", kv_span("keys", span_trim(buf_span(&keys))));
+		buf_empty(&keys);
+	}
+	buf_fini(&keys);
+}
+
+static void note_taken(struct reload *reload, const struct attempt *attempt)
+{
+	const struct log_section *log = conf_part(attempt->conf, &log_section);
+	json_t *key;
+	size_t i;
+
+	reload->running = attempt->conf;
+	json_decref(reload->tree);
+	json_decref(reload->restart);
+	reload->tree = json_incref(attempt->tree);
+	reload->restart = json_incref(attempt->restart);
+	log_set_level((enum log_level)log->level);
+	log_changes(attempt->changes);
+	json_array_foreach(reload->restart, i, key)
+	{
+		LOG_WARN("config.restart-needed", kv_str("key", json_string_value(key)));
+	}
+	LOG_INFO("config.loaded", kv_str("file", reload->path),
+		 kv_uint("changes", json_array_size(attempt->changes)));
+	metric_add(reload->metrics, METRIC_TAKEN, 1);
+	metric_set(reload->metrics, METRIC_LAST, 1);
+	metric_set(reload->metrics, METRIC_RESTART, (int64_t)json_array_size(reload->restart));
+	process_notify("READY=1\nSTATUS=");
+	loop_timer_set(&reload->look, loop_now(reload->loop));
+}
+
+static void note_refused(struct reload *reload, const struct attempt *attempt)
+{
+	LOG_ERROR("config.kept", kv_str("file", attempt->file),
+		  kv_str("reason", reload_reason(attempt->r)),
+		  kv_str("then", "the old configuration stays in use"));
+	metric_add(reload->metrics, METRIC_FAILED, 1);
+	if (strcmp(attempt->file, reload->path) !=
+	    0) { /* a staged one: ours is as good as it was */
+		process_notify("READY=1");
+		return;
+	}
+	metric_set(reload->metrics, METRIC_LAST, 0);
+	process_notify(
+		"READY=1\nSTATUS=The last reload was refused; the old configuration is in use");
+}
+
+static void attempt_end(struct attempt *attempt)
+{
+	reload_answer(attempt);
+	json_decref(attempt->tree);
+	json_decref(attempt->changes);
+	json_decref(attempt->restart);
+	free(attempt);
+}
+
+void reload_end(struct reload *reload, int r, struct span said)
+{
+	struct attempt *attempt = TAKE(reload->begun);
+
+	if (!attempt) /* reload_stop() has ended it */
+		return;
+	attempt->r = r;
+	attempt->said = said;
+	if (!attempt->is_trial) {
+		log_said(attempt);
+		if (r == 0)
+			note_taken(reload, attempt);
+		else
+			note_refused(reload, attempt);
+	}
+	attempt_end(attempt);
+	loop_timer_set(&reload->next, loop_now(reload->loop));
+}
+
+/* ---- one after the other ---- */
+
+static struct attempt *dequeue(struct reload *reload)
+{
+	struct attempt *attempt = STAILQ_FIRST(&reload->waiting);
+
+	STAILQ_REMOVE_HEAD(&reload->waiting, link);
+	reload->n_waiting--;
+	return attempt;
+}
+
+static void announce(struct reload *reload)
+{
+	char state[64];
+
+	snprintf(state, sizeof(state), "RELOADING=1\nMONOTONIC_USEC=%" PRId64,
+		 mono_read().ns / NS_PER_USEC);
+	process_notify(state);
+	if (look(reload))
+		quiet_take(&reload->quiet);
+}
+
+static void begin_next(void *arg)
+{
+	struct reload *reload = arg;
+
+	if (reload->phase != RELOAD_OPEN || reload->begun || !reload->n_waiting)
+		return;
+	struct attempt *attempt = reload->begun = dequeue(reload);
+	if (!attempt->is_trial)
+		announce(reload);
+	int r = read_and_compare(reload, attempt);
+	if (r < 0) {
+		conf_free(TAKE(attempt->conf));
+		reload_end(reload, r, SPAN_NONE);
+		return;
+	}
+	reload->program->begin(attempt->conf, attempt->is_trial, reload->arg);
+}
+
+struct attempt *reload_enqueue(struct reload *reload, const char *suffix)
+{
+	struct attempt *attempt = calloc(1, sizeof(*attempt));
+
+	if (!attempt)
+		return NULL;
+	snprintf(attempt->file, sizeof(attempt->file), "%s%s", reload->path, suffix);
+	STAILQ_INSERT_TAIL(&reload->waiting, attempt, link);
+	reload->n_waiting++;
+	loop_timer_set(&reload->next, loop_now(reload->loop));
+	return attempt;
+}
+
+void reload_ask(struct reload *reload)
+{
+	const struct attempt *attempt;
+
+	STAILQ_FOREACH (attempt, &reload->waiting, link)
+		if (!attempt->later) /* that one will read what is there now */
+			return;
+	if (reload->phase != RELOAD_STOPPED && !reload_enqueue(reload, ""))
+		LOG_ERROR("config.kept", kv_str("file", reload->path), kv_err(-ENOMEM));
+	begin_next(reload);
+}
+
+/* ---- beginning and end ---- */
+
+/* Links stay as they are: they may lead elsewhere tomorrow. */
+static void path_set(struct reload *reload, const char *path)
+{
+	CLEANUP(free_drop) char *folder = path[0] == '/' ? NULL : getcwd(NULL, 0);
+
+	snprintf(reload->path, sizeof(reload->path), "%s%s%s", folder ? folder : "",
+		 folder ? "/" : "", path);
+}
+
+int reload_new(struct loop *loop, const struct reload_program *program, const char *path,
+	       const struct conf *first, void *arg, struct reload **ret_reload)
+{
+	struct reload *reload = calloc(1, sizeof(*reload));
+
+	if (!reload)
+		return err_new(-ENOMEM);
+	reload->loop = loop;
+	reload->program = program;
+	reload->arg = arg;
+	reload->first = reload->running = first;
+	reload->program_stamp = renew_program_stamp();
+	path_set(reload, path);
+	STAILQ_INIT(&reload->waiting);
+	loop_timer_init(&reload->next, loop, begin_next, reload);
+	loop_timer_init(&reload->look, loop, on_look, reload);
+	quiet_init(&reload->quiet);
+	int r = crypto_random(reload->salt, sizeof(reload->salt));
+	if (r == 0)
+		r = metric_block_new(metric_defs, N_METRICS, NULL, &reload->metrics);
+	reload->first_tree = conf_tree(first, reload->salt);
+	reload->tree = json_incref(reload->first_tree);
+	reload->restart = json_array();
+	if (r < 0 || !reload->tree || !reload->restart) {
+		reload_free(reload);
+		return r < 0 ? err_pass(r) : err_new(-ENOMEM);
+	}
+	metric_set(reload->metrics, METRIC_LAST, 1);
+	if (look(reload))
+		quiet_take(&reload->quiet);
+	*ret_reload = reload;
+	return 0;
+}
+
+void reload_start(struct reload *reload)
+{
+	reload->phase = RELOAD_OPEN;
+	loop_timer_set(&reload->next, loop_now(reload->loop));
+}
+
+static void cancel(struct attempt *attempt)
+{
+	attempt->r = -ECANCELED;
+	attempt_end(attempt);
+}
+
+void reload_stop(struct reload *reload)
+{
+	reload->phase = RELOAD_STOPPED;
+	loop_timer_stop(&reload->next);
+	loop_timer_stop(&reload->look);
+	if (reload->begun)
+		cancel(TAKE(reload->begun));
+	while (reload->n_waiting) {
+		struct attempt *attempt = dequeue(reload);
+		conf_free(attempt->conf);
+		cancel(attempt);
+	}
+}
+
+void reload_free(struct reload *reload)
+{
+	if (!reload)
+		return;
+	reload_stop(reload);
+	quiet_fini(&reload->quiet);
+	metric_block_free(reload->metrics);
+	json_decref(reload->first_tree);
+	json_decref(reload->tree);
+	json_decref(reload->restart);
+	free(reload);
+}

@@ -1,0 +1,279 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cmd_config: a member's configuration: show, check, diff, apply. The member judges; the file is
+ * written from here, with the operator's rights, for a daemon that could write what root reads at
+ * its next start would be root.
+ */
+#include <sys/stat.h>
+
+#include "core/change/diff.h"
+#include "core/change/reload.h"
+#include "core/error.h"
+#include "core/hash.h"
+#include "core/small_file.h"
+#include "ctl/command.h"
+#include "ctl/config_check.h"
+#include "ctl/yaml_text.h"
+
+enum { MAX_FILE_BYTES = 8 << 20 };
+
+/* The operator's file. */
+struct given {
+	const char *path; /* NULL: none; the member's own is meant */
+	struct buf text;
+};
+
+/* ---- what the member says ---- */
+
+static void print_change(struct buf *out, const json_t *change)
+{
+	json_t *from = json_object_get(change, "from"), *to = json_object_get(change, "to");
+
+	buf_printf(out, "%c %s%s: ", diff_sign(change), string_at(change, "key"),
+		   json_object_get(change, "order") ? " (order)" : "");
+	yaml_text(out, from ? from : to, true);
+	if (from && to && !out->failed) {
+		out->len--;
+		buf_add_str(out, " -> ");
+		yaml_text(out, to, true);
+	}
+}
+
+static void print_restart(struct buf *out, const char *mark, const json_t *answer)
+{
+	const json_t *keys = json_object_get(answer, "restart_needed");
+
+	for (size_t i = 0; i < json_array_size(keys); i++) {
+		buf_printf(out, "%s needs a restart or a take-over: ", mark);
+		yaml_text(out, json_array_get(keys, i), true);
+	}
+}
+
+/* Places are named as the operator knows the file. */
+static void print_messages(struct buf *err, const json_t *verdict, const struct given *given)
+{
+	struct span rest = span_str(string_at(verdict, "messages")), line;
+	struct span file = span_str(string_at(verdict, "file"));
+
+	while (span_cut(&rest, '\n', &line)) {
+		if (given->path && span_starts(line, file))
+			buf_printf(err, "%s%.*s\n", given->path,
+				   SPAN_FMT(span_from(line, file.len)));
+		else if (line.len)
+			buf_printf(err, "%.*s\n", SPAN_FMT(line));
+	}
+}
+
+/* Has the member try a configuration. `ret_differs`: the changes are printed, too. */
+static int attempt(struct ctl *ctl, struct ask ask, const struct given *given, bool *ret_differs)
+{
+	struct ask_answer answer;
+
+	ask.method = "POST";
+	ask.timeout_ms = RELOAD_PATIENCE_MS;
+	ctl->ask(&ctl->door, &ask, &answer);
+	CLEANUP(json_drop) json_t *verdict = answer.json;
+	const json_t *changes = json_object_get(verdict, "changes");
+	if (ctl->as_json && verdict) {
+		command_print_json(ctl, verdict);
+	} else if (json_object_get(verdict, "messages")) {
+		print_messages(&ctl->err, verdict, given);
+		for (size_t i = 0; ret_differs && i < json_array_size(changes); i++)
+			print_change(&ctl->out, json_array_get(changes, i));
+		print_restart(&ctl->out, "!", verdict);
+	}
+	if (ret_differs)
+		*ret_differs = json_array_size(changes) > 0;
+	if (answer.status == RELOAD_STATUS_WRONG)
+		return COMMAND_CONFIG;
+	return answer.r < 0 ? command_refused(ctl, &answer) : COMMAND_OK;
+}
+
+/* ---- show, check, diff ---- */
+
+static int print_config(struct buf *out, const json_t *root)
+{
+	if (!json_object_get(root, "config"))
+		return -ENOENT;
+	buf_printf(out, "# %s, as it was last taken\n", string_at(root, "file"));
+	print_restart(out, "#", root);
+	yaml_text(out, json_object_get(root, "config"), false);
+	return 0;
+}
+
+static int show(struct ctl *ctl, const struct given *given)
+{
+	static const struct command_view view = { print_config, "shows no configuration" };
+
+	return given->path ? command_usage(ctl)
+			   : command_show(ctl, &(struct ask){ .path = "/config" }, &view);
+}
+
+static int check_here(struct ctl *ctl, const struct given *given)
+{
+	const char *program = config_program(buf_span(&given->text));
+	int status = config_check(program, given->path, &ctl->err);
+
+	if (status < 0)
+		return command_fail(ctl, COMMAND_FAILED,
+				    "%s, which checks such a file, cannot be started: %s", program,
+				    err_text(status));
+	if (ctl->as_json) {
+		CLEANUP(json_drop) json_t *verdict = json_pack("{s:b}", "ok", status == 0);
+		json_set_span(verdict, "file", span_str(given->path));
+		json_set_span(verdict, "messages", buf_span(&ctl->err));
+		buf_empty(&ctl->err);
+		command_print_json(ctl, verdict);
+	}
+	return status == COMMAND_OK || status == COMMAND_CONFIG ? status : COMMAND_FAILED;
+}
+
+static int check(struct ctl *ctl, const struct given *given)
+{
+	int status = given->path
+			     ? check_here(ctl, given)
+			     : attempt(ctl, (struct ask){ .path = "/config/check" }, given, NULL);
+
+	if (status == COMMAND_OK && !ctl->as_json)
+		buf_printf(&ctl->out, "%s is in order\n",
+			   given->path ? given->path : "the member's file");
+	return status;
+}
+
+static int diff(struct ctl *ctl, const struct given *given)
+{
+	const struct ask ask = { .path = "/config/check", .body = buf_span(&given->text) };
+	bool differs;
+	int status = attempt(ctl, ask, given, &differs);
+
+	return status == COMMAND_OK && differs ? COMMAND_NO : status;
+}
+
+/* ---- apply ---- */
+
+static int reload_by(struct ctl *ctl, const char *page, const struct given *given)
+{
+	bool differs;
+
+	return attempt(ctl, (struct ask){ .path = page }, given, &differs);
+}
+
+/* With the owner and the mode of the file that it is to replace. */
+static int stage(const char *staged, const struct given *given, const struct stat *like)
+{
+	int r = small_file_create(staged, buf_span(&given->text), like->st_mode & ACCESSPERMS);
+
+	if (r == 0 && lchown(staged, like->st_uid, like->st_gid) < 0) {
+		r = err_new(-errno);
+		(void)unlink(staged);
+	}
+	return err_pass(r);
+}
+
+static int replace(struct ctl *ctl, const char *file, const struct given *given)
+{
+	char staged[PATH_MAX];
+	struct stat old;
+
+	if (lstat(file, &old) < 0 || !S_ISREG(old.st_mode))
+		return command_fail(ctl, COMMAND_FAILED,
+				    "%s is a link, or gone: put the new one there, then `config "
+				    "apply` without a file",
+				    file);
+	snprintf(staged, sizeof(staged), "%s" RELOAD_STAGED, file);
+	int r = stage(staged, given, &old);
+	if (r < 0)
+		return command_fail(ctl, COMMAND_FAILED, "%s: %s", staged,
+				    r == -EEXIST ? "another apply is under way; if it was broken "
+						   "off, remove this file"
+						 : err_text(r));
+	int status = reload_by(ctl, "/config/apply?staged=1", given);
+	if (status != COMMAND_OK)
+		(void)unlink(staged);
+	else if (rename(staged, file) < 0)
+		return command_fail(ctl, COMMAND_FAILED,
+				    "%s is in use, but cannot become %s: %s; copy it there", staged,
+				    file, err_text(-errno));
+	return status;
+}
+
+static int apply_given(struct ctl *ctl, const struct given *given)
+{
+	CLEANUP(json_drop) json_t *running = NULL;
+	int status = command_ask(ctl, &(struct ask){ .path = "/config?brief=1" }, &running);
+
+	if (status != COMMAND_OK)
+		return status;
+	const char *file = string_at(running, "file");
+	uint64_t stamp = (uint64_t)number_at(running, "file_stamp");
+	if (stamp == hash_file_stamp(given->path, 0))
+		return reload_by(ctl, "/config/apply", given);
+	if (stamp != hash_file_stamp(file, 0))
+		return command_fail(ctl, COMMAND_FAILED,
+				    "the member's %s is out of reach from here: put the new one "
+				    "there, then `config apply` without a file",
+				    file);
+	return replace(ctl, file, given);
+}
+
+static int apply(struct ctl *ctl, const struct given *given)
+{
+	int status = given->path ? apply_given(ctl, given) : reload_by(ctl, "/config/apply", given);
+
+	if (status == COMMAND_CONFIG)
+		return command_fail(ctl, status, "refused: the old configuration stays in use");
+	if (status == COMMAND_OK && !ctl->as_json)
+		buf_add_str(&ctl->out, "applied\n");
+	return status;
+}
+
+/* ---- the command ---- */
+
+typedef int (*verb_fn)(struct ctl *ctl, const struct given *given);
+
+static int run_with(struct ctl *ctl, verb_fn verb, const char *path)
+{
+	struct given given = { .path = path };
+	int status;
+
+	buf_init(&given.text, MAX_FILE_BYTES);
+	int r = path ? small_file_read(path, &given.text) : 0;
+	if (path && (r < 0 || given.text.len == 0))
+		status = command_fail(ctl, COMMAND_CONFIG, "%s: %s", path,
+				      r < 0 ? err_text(r) : "it is empty");
+	else
+		status = verb(ctl, &given);
+	buf_fini(&given.text);
+	return status;
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	static const struct {
+		const char *word;
+		verb_fn fn;
+	} verbs[] = { { "show", show }, { "check", check }, { "diff", diff }, { "apply", apply } };
+	int status = command_options(ctl, command_no_options, &argc, argv);
+
+	if (status != COMMAND_OK)
+		return status;
+	for (size_t i = 0; (argc == 2 || argc == 3) && i < ARRAY_LEN(verbs); i++)
+		if (strcmp(argv[1], verbs[i].word) == 0)
+			return run_with(ctl, verbs[i].fn, argc == 3 ? argv[2] : NULL);
+	return command_usage(ctl);
+}
+
+const struct command command_config = {
+	.name = "config",
+	.summary = "show, check, compare and apply a member's configuration",
+	.forms = COMMAND_FORMS(
+		{ "show", "The configuration in use, without its secrets." },
+		{ "check [FILE]", "Says all that is wrong with FILE; no member needs to run. "
+				  "Without FILE the member checks its own." },
+		{ "diff [FILE]", "What FILE, or the member's own, would change, and what of that "
+				 "needs a restart. Exits with 2 if anything differs." },
+		{ "apply [FILE]",
+		  "Reloads, and waits for the outcome. FILE replaces the member's own once it is "
+		  "taken; that works on the member's machine only." }),
+	.run = run,
+};

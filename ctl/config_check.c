@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * config_check: see the header. So meridianctl links neither daemon, and cannot differ from them.
+ */
+#include "ctl/config_check.h"
+
+#include <fcntl.h>
+#include <libgen.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <yaml.h>
+
+#include "core/error.h"
+#include "core/obj.h"
+#include "core/small_file.h"
+
+/* By events, so that it is found before a mistake further down. */
+static bool has_dns(yaml_parser_t *parser)
+{
+	yaml_event_t event;
+	bool found = false;
+	int depth = 0;
+
+	while (!found && yaml_parser_parse(parser, &event) && event.type != YAML_NO_EVENT) {
+		depth += (event.type == YAML_MAPPING_START_EVENT) -
+			 (event.type == YAML_MAPPING_END_EVENT);
+		found = depth == 1 && event.type == YAML_SCALAR_EVENT &&
+			strcmp((const char *)event.data.scalar.value, "dns") == 0;
+		yaml_event_delete(&event);
+	}
+	return found;
+}
+
+const char *config_program(struct span text)
+{
+	yaml_parser_t parser;
+	bool is_gtm = false;
+
+	if (text.len && yaml_parser_initialize(&parser)) {
+		yaml_parser_set_input_string(&parser, text.at, text.len);
+		is_gtm = has_dns(&parser);
+		yaml_parser_delete(&parser);
+	}
+	return is_gtm ? "meridian-gtm" : "meridian-edge";
+}
+
+static int start(const char *program, const char *path, int err_fd, pid_t *ret_pid)
+{
+	CLEANUP(free_drop) char *own = realpath("/proc/self/exe", NULL);
+	char beside[SMALL_FILE_PATH_MAX];
+	posix_spawn_file_actions_t actions;
+
+	if (own && small_file_path(dirname(own), program, beside) == 0 && access(beside, X_OK) == 0)
+		program = beside;
+	const union {
+		const char *given[5];
+		char *taken[5]; /* and not written to */
+	} words = { { program, "--check", "--", path, NULL } };
+	posix_spawn_file_actions_init(&actions);
+	int r = -posix_spawn_file_actions_adddup2(&actions, err_fd, STDERR_FILENO);
+	if (r == 0)
+		r = -posix_spawnp(ret_pid, program, &actions, NULL, words.taken, environ);
+	posix_spawn_file_actions_destroy(&actions);
+	return r < 0 ? err_new(r) : 0;
+}
+
+int config_check(const char *program, const char *path, struct buf *said)
+{
+	char piece[4096];
+	int ends[2], status;
+	pid_t pid = 0;
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return err_new(-errno);
+	int r = start(program, path, ends[1], &pid);
+	close(ends[1]);
+	for (ssize_t n; (n = read(ends[0], piece, sizeof(piece))) > 0;)
+		buf_add(said, span_of(piece, (size_t)n));
+	close(ends[0]);
+	if (r < 0)
+		return err_pass(r);
+	return waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? WEXITSTATUS(status)
+								    : EXIT_FAILURE;
+}
