@@ -73,9 +73,9 @@ static void on_taken(void *arg)
 	reload_stop(control->reload);
 	watchdog_stop(&control->watchdog);
 	control->has_successor = true;
-	admin_close(TAKE(control->admin));
 	LOG_INFO("gtm.succeeded");
 	drain(control);
+	admin_close(TAKE(control->admin));
 }
 
 static void on_reload(void *arg)

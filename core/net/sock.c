@@ -289,7 +289,8 @@ int sock_get(struct sock_registry *registry, const struct sock_wish *wish, int *
 	if (wish->unsent_bytes)
 		setsockopt(entry->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &wish->unsent_bytes,
 			   sizeof(wish->unsent_bytes));
-	int woken = entry->claimed ? 0 : sock_unpark(entry); /* who had it may have played dead */
+	/* Who had it before us may have played dead. */
+	int woken = entry->claimed || entry->was_claimed ? 0 : sock_unpark(entry);
 	if (woken < 0)
 		return err_pass(woken);
 	entry->claimed = true;

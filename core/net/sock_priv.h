@@ -52,8 +52,6 @@ struct sock_entry *sock_find(const struct sock_entries *entries, const struct so
 void sock_entries_close(struct sock_entries *entries);
 int sock_bound_read(int fd, struct addr *ret_addr);
 
-int sock_bound_read(int fd, struct addr *ret_addr);
-
 /* ---- sock_lent.c ---- */
 
 /* The supervisor's socket of this type and bound address, itself; NULL: he has lent none. */

@@ -97,13 +97,15 @@ class Site:
             origin.answers.update({"/load": plain("loaded"), "/ws": mix.tunnel,
                                    "/stored": plain("stored", **{"Cache-Control": "max-age=3600"})})
         config = self.edge.config
-        del config["pools"][0]["health_check"]  # its origins share one interpreter with all clients
+        config["pools"][0]["health_check"].update(interval="30s", timeout="30s")  # origins share one interpreter with all clients
         config["timeouts"]["drain"] = "10m"
         config["stores"] = [
             {"name": "main", "memory": "16MiB", "disk": {"path": str(cluster.folder / "disk"), "size": "256MiB"}}]
         config["services"][0]["routes"].append(
             {"path": {"exact": "/stored"}, "proxy": {"pool": "app"}, "cache": {"store": "main"}})
         self.edge.write_config()
+        del self.gtm.config["geography"]  # a second of each reload, in this build
+        self.gtm.write_config()
         self.retired: list[Program] = []
         self.spare_http, self.spare_dns = ([free_address() for _ in range(4)] for _ in range(2))
         self.certificates = [cluster.certificate, cluster.authority.issue("other.example", WWW)]
