@@ -15,6 +15,7 @@ target_sources(core PRIVATE
 	conf_errors.c
 	conf_help.c
 	conf_scalar.c
+	conf_text.c
 	conf_tree.c
 	errands.c
 	error.c

@@ -24,7 +24,6 @@ target_sources(ctl-lib PRIVATE
 	glance.c
 	table.c
 	watch.c
-	yaml_text.c
 	drill/aborts.c
 	drill/chart.c
 	drill/conductor.c

@@ -13,7 +13,7 @@
 #include "core/small_file.h"
 #include "ctl/command.h"
 #include "ctl/config_check.h"
-#include "ctl/yaml_text.h"
+#include "core/conf_text.h"
 
 enum { MAX_FILE_BYTES = 8 << 20 };
 
@@ -31,11 +31,11 @@ static void print_change(struct buf *out, const json_t *change)
 
 	buf_printf(out, "%c %s%s: ", diff_sign(change), string_at(change, "key"),
 		   json_object_get(change, "order") ? " (order)" : "");
-	yaml_text(out, from ? from : to, true);
+	conf_text_print(out, from ? from : to, true);
 	if (from && to && !out->failed) {
 		out->len--;
 		buf_add_str(out, " -> ");
-		yaml_text(out, to, true);
+		conf_text_print(out, to, true);
 	}
 }
 
@@ -45,7 +45,7 @@ static void print_restart(struct buf *out, const char *mark, const json_t *answe
 
 	for (size_t i = 0; i < json_array_size(keys); i++) {
 		buf_printf(out, "%s needs a restart or a take-over: ", mark);
-		yaml_text(out, json_array_get(keys, i), true);
+		conf_text_print(out, json_array_get(keys, i), true);
 	}
 }
 
@@ -97,7 +97,7 @@ static int print_config(struct buf *out, const json_t *root)
 		return -ENOENT;
 	buf_printf(out, "# %s, as it was last taken\n", string_at(root, "file"));
 	print_restart(out, "#", root);
-	yaml_text(out, json_object_get(root, "config"), false);
+	conf_text_print(out, json_object_get(root, "config"), false);
 	return 0;
 }
 
@@ -111,7 +111,7 @@ static int show(struct ctl *ctl, const struct given *given)
 
 static int check_here(struct ctl *ctl, const struct given *given)
 {
-	const char *program = config_program(buf_span(&given->text));
+	const char *program = conf_text_has_key(buf_span(&given->text), "dns") ? "meridian-gtm" : "meridian-edge";
 	int status = config_check(program, given->path, &ctl->err);
 
 	if (status < 0)

@@ -8,41 +8,10 @@
 #include <libgen.h>
 #include <spawn.h>
 #include <sys/wait.h>
-#include <yaml.h>
 
 #include "core/error.h"
 #include "core/obj.h"
 #include "core/small_file.h"
-
-/* By events, so that it is found before a mistake further down. */
-static bool has_dns(yaml_parser_t *parser)
-{
-	yaml_event_t event;
-	bool found = false;
-	int depth = 0;
-
-	while (!found && yaml_parser_parse(parser, &event) && event.type != YAML_NO_EVENT) {
-		depth += (event.type == YAML_MAPPING_START_EVENT) -
-			 (event.type == YAML_MAPPING_END_EVENT);
-		found = depth == 1 && event.type == YAML_SCALAR_EVENT &&
-			strcmp((const char *)event.data.scalar.value, "dns") == 0;
-		yaml_event_delete(&event);
-	}
-	return found;
-}
-
-const char *config_program(struct span text)
-{
-	yaml_parser_t parser;
-	bool is_gtm = false;
-
-	if (text.len && yaml_parser_initialize(&parser)) {
-		yaml_parser_set_input_string(&parser, text.at, text.len);
-		is_gtm = has_dns(&parser);
-		yaml_parser_delete(&parser);
-	}
-	return is_gtm ? "meridian-gtm" : "meridian-edge";
-}
 
 static int start(const char *program, const char *path, int err_fd, pid_t *ret_pid)
 {

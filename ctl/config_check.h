@@ -6,8 +6,6 @@
 
 #include "core/buf.h"
 
-/* "meridian-gtm" for a text with `dns` at its top, else "meridian-edge". */
-const char *config_program(struct span text);
 /* Runs `program --check path`: the one beside ours, else by PATH. Returns its exit status, with
  * what it has printed in `said`. Errors: -ENOENT, others of starting a process. */
 int config_check(const char *program, const char *path, struct buf *said);

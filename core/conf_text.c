@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * yaml_text: libyaml knows what needs quotes. The depth is bounded by json_from().
+ * conf_text: libyaml knows what needs quotes. The depth is bounded by json_from().
  */
-#include "ctl/yaml_text.h"
+#include "core/conf_text.h"
 
 #include <yaml.h>
 
@@ -81,7 +81,7 @@ static bool emit(yaml_emitter_t *emitter, json_t *json, bool in_one_line)
 	return false;
 }
 
-void yaml_text(struct buf *out, json_t *json, bool in_one_line)
+void conf_text_print(struct buf *out, json_t *json, bool in_one_line)
 {
 	yaml_emitter_t emitter;
 
@@ -95,4 +95,23 @@ void yaml_text(struct buf *out, json_t *json, bool in_one_line)
 	if (!emit(&emitter, json, in_one_line))
 		out->failed = true;
 	yaml_emitter_delete(&emitter);
+}
+
+bool conf_text_has_key(struct span text, const char *key)
+{
+	yaml_parser_t parser;
+	yaml_event_t event;
+	bool found = false;
+	int depth = 0;
+
+	if (!text.len || !yaml_parser_initialize(&parser))
+		return false;
+	yaml_parser_set_input_string(&parser, text.at, text.len);
+	while (!found && yaml_parser_parse(&parser, &event) && event.type != YAML_NO_EVENT) {
+		depth += (event.type == YAML_MAPPING_START_EVENT) - (event.type == YAML_MAPPING_END_EVENT);
+		found = depth == 1 && event.type == YAML_SCALAR_EVENT && strcmp((const char *)event.data.scalar.value, key) == 0;
+		yaml_event_delete(&event);
+	}
+	yaml_parser_delete(&parser);
+	return found;
 }
