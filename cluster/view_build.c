@@ -3,6 +3,7 @@
  * view_build: a view is what the groups know, and what the other parts of the cluster's thread add.
  */
 #include "cluster/cluster_priv.h"
+#include "cluster/wire/content.h"
 #include "core/error.h"
 #include "core/obj.h"
 #include "core/small_file.h"
@@ -24,6 +25,47 @@ static void add_keyring(const struct keyring *keyring, struct view *view)
 	}
 }
 
+static void keep_node(struct view_member *edge, const struct view_member *before)
+{
+	memcpy(edge->addresses, before->addresses, sizeof(edge->addresses));
+	edge->n_addresses = before->n_addresses;
+	edge->rescue_addr = before->rescue_addr;
+	edge->capacity_rps = before->capacity_rps;
+}
+
+static void keep_services(struct view *view, struct view_member *edge,
+			  const struct view_member *before)
+{
+	edge->services = view_services(view, before->n_services);
+	edge->n_services = 0;
+	for (size_t i = 0; edge->services && i < before->n_services; i++) {
+		struct view_service service = before->services[i];
+
+		service.name = view_str(view, service.name);
+		if (service.name)
+			edge->services[edge->n_services++] = service;
+	}
+}
+
+/* The first fact of an edge's successor ends all that the edge had said, and the others follow one
+ * by one. Until each is here, what the last view had stands: nobody has stopped serving. */
+static void bridge_succession(const struct cluster *cluster, struct view *view,
+			      struct view_member *edge)
+{
+	if (!(edge->roles & ROLE_EDGE) || edge->is_told || !member_is_known_live(edge))
+		return;
+	const struct view_member *before = view_member_by_id(cluster->view, &edge->id);
+	const struct member *member = groups_member(cluster->groups, &edge->id);
+	if (!member || !before || before->is_told || !member_is_known_live(before))
+		return;
+	if (!facts_find(&member->facts, CONTENT_NODE))
+		keep_node(edge, before);
+	if (!facts_find(&member->facts, CONTENT_SERVICES))
+		keep_services(view, edge, before);
+	if (!facts_find(&member->facts, CONTENT_DRAIN))
+		edge->draining = before->draining;
+}
+
 struct view *view_build(struct cluster *cluster)
 {
 	struct view *view = groups_view(cluster->groups, cluster->past);
@@ -36,6 +78,8 @@ struct view *view_build(struct cluster *cluster)
 		view_unref(view);
 		return NULL;
 	}
+	for (size_t i = 0; cluster->view && i < view->n_members; i++)
+		bridge_succession(cluster, view, &view->members[i]);
 	for (size_t i = 0; cluster->events && i < view->n_members; i++)
 		view->members[i].confirmed =
 			events_confirmed(cluster->events, &view->members[i].id);

@@ -108,8 +108,10 @@ bool conf_text_has_key(struct span text, const char *key)
 		return false;
 	yaml_parser_set_input_string(&parser, text.at, text.len);
 	while (!found && yaml_parser_parse(&parser, &event) && event.type != YAML_NO_EVENT) {
-		depth += (event.type == YAML_MAPPING_START_EVENT) - (event.type == YAML_MAPPING_END_EVENT);
-		found = depth == 1 && event.type == YAML_SCALAR_EVENT && strcmp((const char *)event.data.scalar.value, key) == 0;
+		depth += (event.type == YAML_MAPPING_START_EVENT) -
+			 (event.type == YAML_MAPPING_END_EVENT);
+		found = depth == 1 && event.type == YAML_SCALAR_EVENT &&
+			strcmp((const char *)event.data.scalar.value, key) == 0;
 		yaml_event_delete(&event);
 	}
 	yaml_parser_delete(&parser);

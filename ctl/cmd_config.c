@@ -8,12 +8,12 @@
 
 #include "core/change/diff.h"
 #include "core/change/reload.h"
+#include "core/conf_text.h"
 #include "core/error.h"
 #include "core/hash.h"
 #include "core/small_file.h"
 #include "ctl/command.h"
 #include "ctl/config_check.h"
-#include "core/conf_text.h"
 
 enum { MAX_FILE_BYTES = 8 << 20 };
 
@@ -111,7 +111,8 @@ static int show(struct ctl *ctl, const struct given *given)
 
 static int check_here(struct ctl *ctl, const struct given *given)
 {
-	const char *program = conf_text_has_key(buf_span(&given->text), "dns") ? "meridian-gtm" : "meridian-edge";
+	const char *program =
+		conf_text_has_key(buf_span(&given->text), "dns") ? "meridian-gtm" : "meridian-edge";
 	int status = config_check(program, given->path, &ctl->err);
 
 	if (status < 0)

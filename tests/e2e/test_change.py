@@ -179,6 +179,7 @@ def go_on(loads: dict[str, Load]) -> None:
 def test_nothing_is_lost_over_fifty_reloads_and_ten_upgrades(site):
     cluster, began_s = site.cluster, now_s()
     http, https, names, ca = cluster.http(EDGE), cluster.https(EDGE), cluster.dns(GTM), cluster.authority.ca
+    until((site.gtm.folder / "identity/remembered").exists, "the GTM has something to leave to a successor")
     site.has_disk(0)
     site.is_stored()
     site.has_disk(1)
