@@ -140,6 +140,7 @@ static void on_taken(void *arg)
 	control_acme_stop(control);
 	control_purge_forget(control);
 	control_cache_hand_over(control);
+	dashboard_free(TAKE(control->dashboard));
 	admin_close(TAKE(control->admin));
 	drain(control, false);
 }

@@ -75,6 +75,7 @@ static void on_taken(void *arg)
 	control->has_successor = true;
 	LOG_INFO("gtm.succeeded");
 	drain(control);
+	dashboard_free(TAKE(control->dashboard));
 	admin_close(TAKE(control->admin));
 }
 
