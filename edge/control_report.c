@@ -73,7 +73,7 @@ struct service_report control_service_report(const struct control *control, size
 		.share_pct = share_pct,
 		.n_origins = (uint16_t)MIN(share.n_origins, UINT16_MAX),
 		.n_origins_up = (uint16_t)MIN(share.n_up, UINT16_MAX),
-		.capacity_rps = control_drill_capacity_rps(control, service),
+		.capacity_rps = service->capacity.requests_per_second,
 	};
 }
 
@@ -89,8 +89,11 @@ void control_report_services(struct control *control)
 	metric_set(control->metrics, CONTROL_METRIC_ORIGINS_UP, all.n_up);
 	if (!control->cluster || !reports)
 		return;
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n; i++) {
 		reports[i] = control_service_report(control, i);
+		reports[i].capacity_rps =
+			control_drill_capacity_rps(control, &control->plan->edge->services[i]);
+	}
 	int r = cluster_report_services(control->cluster, reports, n);
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));

@@ -214,7 +214,7 @@ int server_new(struct watched_pool *pool, const struct origin_conf *conf,
 	server->pool = pool;
 	server->address = strdup(conf->address);
 	int r = server->address ? server_set_conf(server, conf) : err_new(-ENOMEM);
-	if (server->address && r == 0)
+	if (r == 0)
 		r = resolve_begin(server);
 	if (r == 0)
 		r = endpoints_renew(server);
