@@ -252,6 +252,22 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its descriptors"
           runbook: runbooks.md#meridiandescriptorsshort
 
+      - alert: MeridianReloadFailed
+        expr: meridian_config_last_reload_successful == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has refused its configuration"
+          runbook: runbooks.md#meridianreloadfailed
+
+      - alert: MeridianRestartNeeded
+        expr: meridian_config_restart_needed > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} has changes that wait for a restart"
+          runbook: runbooks.md#meridianrestartneeded
+
       - alert: MeridianAuditFailing
         expr: increase(meridian_audit_failures_total[1h]) > 0
         labels: {severity: warning}

@@ -285,6 +285,24 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'meridian_config_last_reload_successful{instance="bad"}', values: 0+0x90}
+      - {series: 'meridian_config_last_reload_successful{instance="good"}', values: 1+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianReloadFailed",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_config_restart_needed{instance="bad"}', values: 1+0x90}
+      - {series: 'meridian_config_restart_needed{instance="good"}', values: 0+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianRestartNeeded",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'meridian_audit_failures_total{instance="bad"}', values: 0+60x90}
       - {series: 'meridian_audit_failures_total{instance="good"}', values: 0 9+0x89}
     promql_expr_test:
