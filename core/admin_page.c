@@ -160,7 +160,7 @@ static void run(const struct admin_request *asked, admin_fn fn, void *arg)
 }
 
 /* For the log, which limits its lines, and not for the audit log: a stranger could fill a disk. */
-static void forbid(struct admin_request *request, void *why)
+static void forbid(struct admin_request *request, const char *why)
 {
 	LOG_WARN("admin.refused", kv_str("who", request->caller.who),
 		 kv_str("method", method_name(request->method)),
@@ -169,16 +169,21 @@ static void forbid(struct admin_request *request, void *why)
 	admin_fail(request, 403, why);
 }
 
+static void serve_refusal(struct admin_request *request, void *why)
+{
+	forbid(request, *(const char **)why);
+}
+
 void admin_refuse(const struct admin_request *asked, const char *why)
 {
-	run(asked, forbid, (void *)(uintptr_t)why);
+	run(asked, serve_refusal, &why);
 }
 
 static void page_serve(const struct admin_page *page, struct admin_request *request)
 {
-	static char not_shared[] =
+	static const char not_shared[] =
 		"other members may not ask for this page: use that member's own admin port";
-	static char not_by_role[] =
+	static const char not_by_role[] =
 		"the member that was asked has no right to this change: a GTM steers, drains and "
 		"drills, an edge purges; use the admin port of one";
 
