@@ -12,8 +12,6 @@
 #include "core/obj.h"
 #include "core/process.h"
 
-#define LENT "lent"
-
 enum { FIRST_FD = 3 };
 
 static struct sock_entry *find(const struct sock_registry *registry, enum sock_type type,
@@ -22,7 +20,7 @@ static struct sock_entry *find(const struct sock_registry *registry, enum sock_t
 	struct sock_entry *entry;
 
 	TAILQ_FOREACH (entry, &registry->entries, link)
-		if ((strcmp(entry->fact.purpose, LENT) == 0) == is_original &&
+		if ((strcmp(entry->fact.purpose, SOCK_LENT) == 0) == is_original &&
 		    entry->fact.type == type && addr_eq(&entry->fact.bound, addr))
 			return entry;
 	return NULL;
@@ -83,7 +81,7 @@ static const char *fact_read(int fd, struct sock_fact *fact)
 
 static int borrow(struct sock_registry *registry, int fd)
 {
-	struct sock_fact fact = { .purpose = LENT };
+	struct sock_fact fact = { .purpose = SOCK_LENT };
 	const char *advice = fact_read(fd, &fact);
 
 	if (advice) {

@@ -41,9 +41,11 @@ static int option_of(int fd, int name)
 
 /* ---- those that listen ---- */
 
+/* What is lent is parked by the copies that are in use, which have their purpose. */
 static bool is_spared(const struct sock_fact *fact)
 {
-	return fact->bound.any.sa_family == AF_UNIX || strcmp(fact->purpose, "admin") == 0;
+	return fact->bound.any.sa_family == AF_UNIX || strcmp(fact->purpose, "admin") == 0 ||
+	       strcmp(fact->purpose, SOCK_LENT) == 0;
 }
 
 int sock_unpark(const struct sock_entry *entry)
@@ -56,10 +58,13 @@ int sock_unpark(const struct sock_entry *entry)
 	return err_pass(lose(entry->fd, 0));
 }
 
-static int park_entry(const struct sock_entry *entry, enum sock_parking parking)
+static int park_entry(const struct sock_registry *registry, const struct sock_entry *entry,
+		      enum sock_parking parking)
 {
-	/* A port that the kernel has chosen it would take back. */
-	bool can_refuse = entry->fact.type == SOCK_TYPE_STREAM && addr_port(&entry->fact.asked);
+	/* A port that the kernel has chosen it would take back; a supervisor would find his socket
+	 * broken, should we die meanwhile. */
+	bool can_refuse = entry->fact.type == SOCK_TYPE_STREAM && addr_port(&entry->fact.asked) &&
+			  !sock_is_lent(registry, entry->fd);
 
 	if (parking == SOCK_SERVES)
 		return err_pass(sock_unpark(entry));
@@ -94,9 +99,8 @@ static bool is_of_client(const struct sock_registry *registry, int fd)
 	    getpeername(fd, (struct sockaddr *)&peer, &len) != 0 || sock_bound_read(fd, &local) < 0)
 		return false;
 	TAILQ_FOREACH (entry, &registry->entries, link) {
-		if (accepts_at(&entry->fact, &local))
-			return !is_spared(&entry->fact) &&
-			       strcmp(entry->fact.purpose, "gossip") != 0;
+		if (!is_spared(&entry->fact) && accepts_at(&entry->fact, &local))
+			return strcmp(entry->fact.purpose, "gossip") != 0;
 	}
 	return false;
 }
@@ -137,7 +141,7 @@ int sock_park(struct sock_registry *registry, enum sock_parking parking)
 	int last = 0, r = 0;
 
 	TAILQ_FOREACH (entry, &sock_registry_check(registry)->entries, link) {
-		r = is_spared(&entry->fact) ? 0 : park_entry(entry, parking);
+		r = is_spared(&entry->fact) ? 0 : park_entry(registry, entry, parking);
 		last = r < 0 ? r : last;
 	}
 	if (parking == SOCK_IS_DEAD || parking == SOCK_IS_DEAF || registry->has_deaf_clients) {

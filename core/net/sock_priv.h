@@ -54,6 +54,8 @@ int sock_bound_read(int fd, struct addr *ret_addr);
 
 /* ---- sock_lent.c ---- */
 
+#define SOCK_LENT "lent" /* the purpose of the supervisor's own entries */
+
 /* The supervisor's socket of this type and bound address, itself; NULL: he has lent none. */
 struct sock_entry *sock_lent_find(const struct sock_registry *registry, enum sock_type type,
 				  const struct addr *addr);

@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import signal
 import socket
+import subprocess
 import threading
 
 import dns.exception
@@ -14,7 +15,7 @@ import pytest
 
 from cluster import CLIENTS, WWW, Cluster
 from conductor import Conductor, allow_drills, ask
-from program import now_s
+from program import BIN, now_s
 from wait import until
 
 EDGE = "eu-west-1"
@@ -263,6 +264,24 @@ def test_a_successor_serves(cluster, drill, fault):
     cluster.edges[EDGE].start()
     assert old.wait(60) == 0
     assert {fresh(cluster) for _ in range(20)} == {200}
+
+
+def test_the_supervisors_sockets_serve_after_a_crash_in_a_drill(cluster, drill):
+    def start():
+        with open(edge.log_path, "ab") as log:
+            edge.process = subprocess.Popen(
+                ["sh", "-c", 'LISTEN_PID=$$ LISTEN_FDS=2 exec "$@" 3<&0 4<&1 </dev/null >&2', "sh", BIN / edge.program, edge.path],
+                stdin=front, stdout=admin, stderr=log)
+        assert fresh(cluster, 60) == 200
+
+    edge, host = cluster.edges[EDGE], cluster.address[EDGE]
+    edge.kill()
+    with socket.create_server((host, cluster.ports.http)) as front, socket.create_server((host, cluster.ports.admin)) as admin:
+        start()
+        drill.inject(EDGE, "kill")
+        assert fresh(cluster, 0.5) is TimeoutError and cluster.status(EDGE)["drill_fault"]
+        edge.kill()
+        start()
 
 
 def test_a_real_kill(cluster, drill):
