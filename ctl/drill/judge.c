@@ -143,7 +143,8 @@ static void stamp_moves(struct record *record)
 	qsort(ways, n, sizeof(*ways), by_moved);
 	record_stamp(record, STAMP_ANSWER, ways[0].moved_ms);
 	for (unsigned i = 0; i < ARRAY_LEN(pcts); i++)
-		record_stamp(record, STAMP_MOVED_50 + i, ways[(n * pcts[i] - 1) / 100].moved_ms);
+		record_stamp(record, STAMP_MOVED_50 + i,
+			     ways[percentile_index(n, pcts[i])].moved_ms);
 }
 
 void judge_stamps(struct record *record)

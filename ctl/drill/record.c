@@ -172,8 +172,8 @@ struct tally record_tally(const struct record *record, struct window window)
 	tally.n_failed = tally.n_visits - tally.by_fate[FATE_SERVED];
 	if (n_served > 0) {
 		qsort(record->scratch, n_served, sizeof(*record->scratch), by_time_taken);
-		tally.p50_ms = record->scratch[(n_served * 50 - 1) / 100] / 1e3;
-		tally.p99_ms = record->scratch[(n_served * 99 - 1) / 100] / 1e3;
+		tally.p50_ms = record->scratch[percentile_index(n_served, 50)] / 1e3;
+		tally.p99_ms = record->scratch[percentile_index(n_served, 99)] / 1e3;
 	}
 	return tally;
 }

@@ -78,3 +78,9 @@ struct tally {
 };
 struct tally record_tally(const struct record *record, struct window window);
 double tally_pct(const struct tally *tally, uint32_t n); /* of its visits; 0 without any */
+
+/* By nearest rank, among n > 0 that are sorted. */
+static inline size_t percentile_index(size_t n, size_t pct)
+{
+	return (n * pct - 1) / 100;
+}

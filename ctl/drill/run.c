@@ -249,8 +249,8 @@ static void observe(struct run *run)
 		if (aborts_sample(&aborts, record, now_ms(run), reason))
 			conductor_abort(&run->conductor, "%s", reason);
 		if (is_injecting && !busy_target(run)) {
-			enter(run, "observe", "Ctrl-C restores; else that is done at",
-			      words_ms((double)until_ms).text);
+			enter(run, "observe", "Ctrl-C restores; else that is done in",
+			      words_ms((double)(until_ms - due_ms)).text);
 			is_injecting = false;
 		}
 	}
@@ -281,8 +281,8 @@ static bool restore(struct run *run)
 	for (const char *member; (member = busy_target(run)); turn(run)) {
 		if (now_ms(run) - began_ms > (run->is_cut_short ? BACK_WAIT_MS : patience_ms)) {
 			tell(run, "WARNING",
-			     "%s has not said that its fault has ended; that outlives no lease. "
-			     "See `meridianctl status`",
+			     "%s has not said that its fault has ended, as it does by itself "
+			     "without a lease: see `meridianctl status`",
 			     member);
 			return false;
 		}
