@@ -1,32 +1,36 @@
-# A regional edge. All keys: meridian-edge --print-config-help
+# A regional edge. From here to a cluster: docs/multi-region.md. All keys: meridian-edge --print-config-help
 node:
   name: eu-west-1
   region: eu-west
-  location: {latitude: 53.35, longitude: -6.26}
-  addresses: [203.0.113.10, "2001:db8:10::1"]
+  addresses: [203.0.113.10]   # what DNS answers with: IPv6, too, if you have it
   capacity: {requests_per_second: 20000}
 cluster:
-  listen: 192.0.2.5:7946
-  join: [gtm-1.example.net:7946, gtm-2.example.net:7946]
-  keyring: cluster.keys
-  identity: identity
-admin: {listen: "127.0.0.1:9101", socket: /run/meridian/edge-admin.sock}
-process: {user: meridian, takeover: /run/meridian/edge-takeover.sock}
-access_log: {file: /var/log/meridian/access.log}
+  listen: 203.0.113.10:7946
+  join: [192.0.2.53:7946, 198.51.100.53:7946]
+  keyring: /var/lib/meridian-edge/cluster.keys
+  identity: /var/lib/meridian-edge/identity
+admin:
+  listen: 127.0.0.1:9101
+  socket: /run/meridian-edge/admin.sock
+  audit_log: /var/lib/meridian-edge/audit.log
+process: {takeover: /run/meridian-edge/takeover.sock}
+state_folder: /var/lib/meridian-edge
+access_log: {file: /var/log/meridian-edge/access.log}
 listeners:
-  - {name: http, address: "[::]:80"}
-  - name: https
-    address: "[::]:443"
-    tls: {certificates: [{certificate: api.crt, key: api.key}]}
-  - {name: rescue, address: "192.0.2.5:7947", rescue: true}   # for other edges: docs/rescue.md
+  - {name: http, address: "0.0.0.0:80"}
+  - {name: http6, address: "[::]:80"}
+  - {name: https, address: "0.0.0.0:443", tls: {certificates: [{certificate: api.crt, key: api.key}]}}
+  - {name: https6, address: "[::]:443", tls: {certificates: [{certificate: api.crt, key: api.key}]}}
+  - {name: rescue, address: "203.0.113.10:7947", rescue: true}   # for other edges: docs/rescue.md
+stores:
+  - {name: main, memory: 256MiB, disk: {path: /var/cache/meridian-edge, size: 1GiB}}
 pools:
   - name: app
     origins:
-      - {address: "app-1.internal:8080", weight: 3}
-      - {address: "app-2.internal:8080"}
+      - {address: "app.internal:8080"}
     health_check: {http: {path: /health}, interval: 2s}
 services:
   - name: api
     hosts: [api.example.com]
     routes:
-      - {path: {prefix: /}, proxy: {pool: app}}
+      - {path: {prefix: /}, proxy: {pool: app}, cache: {store: main}}

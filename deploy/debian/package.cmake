@@ -1,0 +1,18 @@
+# The Debian package: `cpack --config build/release/CPackConfig.cmake -B FOLDER`.
+set(CPACK_GENERATOR DEB)
+set(CPACK_PACKAGE_CONTACT "The Meridian authors <packages@meridian.example>" CACHE STRING "Who answers for the package")
+set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "multi-region proxy cluster with DNS-based traffic steering")
+set(CPACK_DEBIAN_PACKAGE_DESCRIPTION "The edge proxy meridian-edge, the steering name server meridian-gtm,
+and meridianctl, which operates a cluster of them.")
+set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
+set(CPACK_DEBIAN_PACKAGE_SECTION net)
+set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "ca-certificates, systemd | systemd-sysusers")
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS logrotate)
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS "libmodsecurity3, modsecurity-crs")
+set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA conffiles postinst prerm postrm)
+list(TRANSFORM CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA PREPEND ${CMAKE_CURRENT_LIST_DIR}/)
+set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
+set(CPACK_PRE_BUILD_SCRIPTS ${CMAKE_CURRENT_LIST_DIR}/stage.cmake)
+set(CPACK_STRIP_FILES ON)
+include(CPack)

@@ -1,0 +1,3 @@
+# What edges and GTMs share.
+configMapGenerator:
+  - {name: meridian-prepare, files: [prepare]}

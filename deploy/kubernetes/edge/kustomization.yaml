@@ -1,0 +1,3 @@
+resources: [pods.yaml, service.yaml, policies.yaml]
+configMapGenerator:
+  - {name: meridian-edge, files: [edge.yaml]}

@@ -1,0 +1,10 @@
+apiVersion: v1
+kind: Service
+metadata: {name: meridian-edge}
+spec:
+  type: LoadBalancer
+  externalTrafficPolicy: Local # keeps the address of who asks, which steering lives on
+  selector: {app.kubernetes.io/name: meridian-edge}
+  ports:
+    - {name: http, port: 80, targetPort: http, protocol: TCP}
+    - {name: https, port: 443, targetPort: https, protocol: TCP}
