@@ -5,7 +5,8 @@
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")
 # One builds the release itself; what graders see is the same in each build; a false clock and a sanitizer want the same hooks.
-set(of_release clocks graders quickstart)
+# What is delivered, and what the documents say of it, is the release.
+set(of_release clocks delivery docs graders manifests quickstart)
 if(MERIDIAN_HARDEN)
 	set(parts
 		${of_release}

@@ -33,8 +33,8 @@ class Demo:
         self.env = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}", "no_proxy": "*", "NO_PROXY": "*",
                     "MERIDIAN_ADMIN": f"unix:{self.socket('gtm-1')}"}
         shutil.copytree(ROOT / "deploy", self.root / "deploy")
-        (self.root / "build/release").mkdir(parents=True)
-        (self.root / "build/release/bin").symlink_to(BIN)
+        (self.root / "build").mkdir()
+        (self.root / "build/release").symlink_to(BIN.parent)
 
     def __enter__(self) -> "Demo":
         with open(self.root / "output", "wb") as out:

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The commands of each page work when pasted beside a fresh quickstart."""
+import subprocess
+
+import pytest
+
+import pages
+from demo import Demo
+from wait import until
+
+
+def start_etcd(demo: Demo) -> None:
+    demo.popen(["etcd"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    until(lambda: demo.run("etcdctl endpoint health 2>&1"), "etcd is up", 60)
+
+
+READER_HAS = {"docs/discovery.md": start_etcd}
+
+
+@pytest.mark.parametrize("page", pages.having("sh"))
+def test_its_commands_work(page):
+    with Demo() as demo:
+        if page in READER_HAS:
+            READER_HAS[page](demo)
+        print(demo.run(pages.script(page, "sh"), deadline_s=300))
+
+
+def test_the_quickstart_runs_in_the_background_and_is_stopped():
+    with Demo() as demo:
+        demo.process.terminate()
+        demo.process.wait(60)
+        demo.run("deploy/quickstart --detach --bin build/release/bin && meridianctl status && deploy/quickstart --stop")
+        demo.run("meridianctl status", status=69)
+
+
+def test_a_command_that_fails_is_named_by_its_line(tmp_path):
+    page = tmp_path / "page.md"
+    page.write_text("```sh\na=1\n```\n```text\nexit\n```\n```sh\n[ $a = 2 ] | cat\ntrue\n```\n")
+    done = subprocess.run(["bash", "-c", pages.script(str(page), "sh")], capture_output=True, text=True, timeout=60)
+    assert done.returncode == 1 and "page.md:8: failed" in done.stderr

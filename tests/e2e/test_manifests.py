@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What Kustomize makes of deploy/kubernetes fits the API, and itself. Its pods are run in test_delivery.py."""
+import json
+import subprocess
+import sys
+
+import pytest
+
+from manifests import REGIONS, render, workloads
+from program import ROOT, run_tool
+
+
+@pytest.fixture(scope="module", params=sorted(path.name for path in REGIONS.iterdir()))
+def objects(request):
+    return render(request.param)
+
+
+def schema_faults(objects: list[dict]) -> str:
+    return subprocess.check_output([sys.executable, "-I", ROOT / "tests/e2e/kubernetes_schema.py"],
+                                   input=json.dumps(objects), text=True, timeout=120)
+
+
+def specs(objects: list[dict], name: str) -> dict[str, dict]:
+    return {each["kind"]: each["spec"] for each in objects if each["metadata"]["name"] == name}
+
+
+def test_all_fit_the_schema(objects):
+    assert schema_faults(objects) == ""
+
+
+def test_the_schema_finds_faults():
+    said = schema_faults([{"apiVersion": "apps/v1", "kind": "Service", "spec": {"typ": "", "ports": [{"port": "53"}, {}]}}])
+    for fault in ("not in apps/v1", "spec.typ: unknown", "ports[0].port: expected int", "ports[1]: Invalid value for `port`"):
+        assert fault in said
+
+
+@pytest.mark.parametrize("name, public", [("meridian-edge", {(80, "TCP"), (443, "TCP")}),
+                                          ("meridian-gtm", {(53, "UDP"), (53, "TCP")})])
+def test_the_world_reaches_the_public_ports_and_no_others(objects, name, public):
+    service, rules = specs(objects, name)["Service"], specs(objects, name)["NetworkPolicy"]["ingress"]
+    container, = workloads(objects)[name]["template"]["spec"]["containers"]
+
+    def pairs(ports, key):
+        return {(port[key], port.get("protocol", "TCP")) for port in ports}
+
+    assert service["type"] == "LoadBalancer" and pairs(service["ports"], "port") == public
+    assert [pairs(rule["ports"], "port") for rule in rules if "from" not in rule] == [pairs(service["ports"], "targetPort")]
+    assert pairs([port for rule in rules for port in rule["ports"]], "port") == pairs(container["ports"], "name")
+
+
+def test_selectors_mean_the_pods_and_images_are_of_this_version(objects):
+    for name, workload in workloads(objects).items():
+        of = specs(objects, name)
+        assert (workload["template"]["metadata"]["labels"] == workload["selector"]["matchLabels"]
+                == of["Service"]["selector"] == of["PodDisruptionBudget"]["selector"]["matchLabels"]
+                == of["NetworkPolicy"]["podSelector"]["matchLabels"])
+        assert workload["template"]["spec"]["containers"][0]["image"].split(":")[1] in run_tool(name, "--version")
