@@ -4,6 +4,7 @@
  * written from here, with the operator's rights, for a daemon that could write what root reads at
  * its next start would be root.
  */
+#include <signal.h>
 #include <sys/stat.h>
 
 #include "core/change/diff.h"
@@ -195,6 +196,26 @@ static int replace(struct ctl *ctl, const char *file, const struct given *given)
 		return command_fail(ctl, COMMAND_FAILED,
 				    "%s is in use, but cannot become %s: %s; copy it there", staged,
 				    file, err_text(-errno));
+	if (status == COMMAND_UNREACHABLE)
+		return command_fail(ctl, status,
+				    "%s is as it was, but the member may have taken the new one: see `config diff`", file);
+	return status;
+}
+
+/* The member goes on without us: Ctrl-C, or a terminal that has gone, would leave it with one
+ * configuration in use and another in its file. */
+static int replace_undisturbed(struct ctl *ctl, const char *file, const struct given *given)
+{
+	sigset_t held, before;
+
+	sigemptyset(&held);
+	sigaddset(&held, SIGINT);
+	sigaddset(&held, SIGTERM);
+	sigaddset(&held, SIGHUP);
+	pthread_sigmask(SIG_BLOCK, &held, &before);
+	int status = replace(ctl, file, given);
+	command_flush(ctl);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	return status;
 }
 
@@ -214,7 +235,7 @@ static int apply_given(struct ctl *ctl, const struct given *given)
 				    "the member's %s is out of reach from here: put the new one "
 				    "there, then `config apply` without a file",
 				    file);
-	return replace(ctl, file, given);
+	return replace_undisturbed(ctl, file, given);
 }
 
 static int apply(struct ctl *ctl, const struct given *given)

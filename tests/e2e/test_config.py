@@ -3,7 +3,9 @@
 import concurrent.futures
 import json
 import re
+import signal
 import socket
+import subprocess
 
 import pytest
 
@@ -11,7 +13,7 @@ from change_site import Member, free_address, refuses
 from clients import dig
 from cluster import ZONE_NAME
 from load import reach
-from program import run_tool
+from program import BIN, run_tool
 from wait import until
 
 
@@ -82,6 +84,16 @@ def test_what_is_refused_or_fails_leaves_all_as_it_was(member):
     assert refuses(free) and member.answers(member.at)
     assert member.running() == before and member.program.path.read_text() == member.text()
     assert not list(member.program.folder.glob("*.next*")) and member.metric("last_reload_successful") == 1
+
+
+def test_an_apply_that_is_interrupted_leaves_file_and_member_alike(member):
+    member.program.start()
+    path, text = member.program.path, member.text(free_address())
+    with subprocess.Popen([BIN / "meridianctl", "config", "apply", member.draft(text),
+                           "--admin", "unix:" + member.config["admin"]["socket"]]) as tool:
+        until(lambda: list(path.parent.glob("*.next")) or tool.poll() is not None, "it is under way", pause_s=0)
+        tool.send_signal(signal.SIGTERM)
+    assert path.read_text() == text and member.tool("diff") == "" and not list(path.parent.glob("*.next"))
 
 
 def test_gauges_tell_of_a_wrong_file_and_of_what_waits_for_a_restart(member):
