@@ -198,7 +198,9 @@ static int replace(struct ctl *ctl, const char *file, const struct given *given)
 				    file, err_text(-errno));
 	if (status == COMMAND_UNREACHABLE)
 		return command_fail(ctl, status,
-				    "%s is as it was, but the member may have taken the new one: see `config diff`", file);
+				    "%s is as it was, but the member may have taken the new one: "
+				    "see `config diff`",
+				    file);
 	return status;
 }
 

@@ -39,7 +39,9 @@ struct fault_point {
 	char id[DRILL_ID_BYTES]; /* stays when it has ended */
 	struct call_peer gtm;
 	int64_t began_at_ms; /* 0: not yet */
-	struct call *call;   /* NULL: none is under way */
+	const char
+		*cut_short; /* why it has ended before its time and its drill; NULL: it has not */
+	struct call *call;  /* NULL: none is under way */
 	mono_t asked_at;
 
 	enum sock_parking parking; /* as things are … */
@@ -79,8 +81,10 @@ static void act(struct fault_point *point)
 {
 	const struct fault_effect effect = effect_now(point);
 
-	if (effect.dies && point->began_at_ms) /* a tick later, so that the log has it */
+	if (effect.dies && point->began_at_ms) { /* a tick later, so that the log has it */
 		raise(SIGKILL);
+		_exit(EXIT_FAILURE); /* the first process of a container cannot kill itself */
+	}
 	if (effect.strength_pct && !point->began_at_ms) {
 		point->began_at_ms = wall_read_us() / 1000;
 		LOG_WARN("drill.fault_began", KV_FAULT(point), kv_str("gtm", point->gtm.name),
@@ -106,6 +110,14 @@ static void end(struct fault_point *point, const char *why)
 	call_cancel(TAKE(point->call));
 	act(point);
 	LOG_INFO("drill.fault_ended", KV_FAULT(point), kv_str("reason", why));
+}
+
+static void cut_short(struct fault_point *point, const char *why)
+{
+	if (point->has_fault && mono_diff_ms(loop_now(point->home->loop), point->fault.ordered_at) <
+					point->fault.order.for_ms)
+		point->cut_short = why;
+	end(point, why);
 }
 
 void fault_point_end(struct fault_point *point, const char *id, const char *why)
@@ -155,7 +167,7 @@ static void on_tick(void *arg)
 				  : "drills are no longer allowed";
 
 	if (why)
-		end(point, why);
+		cut_short(point, why);
 	if (point->has_fault &&
 	    mono_diff_ms(now, point->asked_at) >= (point->call ? ANSWER_MS : ASK_MS))
 		ask(point);
@@ -232,6 +244,7 @@ static bool take(struct fault_point *point, struct admin_request *request)
 	point->fault = fault_of(&order, now);
 	point->has_fault = true;
 	point->began_at_ms = 0;
+	point->cut_short = NULL;
 	point->asked_at = mono_add_ms(now, -ASK_MS);
 	loop_timer_set(&point->tick, now); /* behind our answer, which no fault is to swallow */
 	return true;
@@ -252,6 +265,14 @@ json_t *fault_point_to_json(const struct fault_point *point)
 			 "strength_pct", (int)effect_now(point).strength_pct);
 }
 
+static json_t *last_to_json(const struct fault_point *point)
+{
+	if (point->has_fault || !point->id[0])
+		return json_null();
+	return json_pack("{s:s, s:b, s:s?}", "id", point->id, "began", point->began_at_ms != 0,
+			 "cut_short", point->cut_short);
+}
+
 static void on_page(struct admin_request *request, void *arg)
 {
 	struct fault_point *point = OBJ_CAST(struct fault_point, arg, POINT_KIND);
@@ -259,12 +280,13 @@ static void on_page(struct admin_request *request, void *arg)
 	const char *verb = admin_query(request, "do");
 
 	if (request->method == ADMIN_POST && verb && strcmp(verb, "end") == 0)
-		end(point, "an operator has ended it");
+		cut_short(point, "an operator has ended it");
 	else if (request->method == ADMIN_POST && !take(point, request))
 		return;
-	admin_say(request, json_pack("{s:s, s:b, s:b, s:o}", "member", point->home->node->name,
-				     "allowed", conf->allow, "supervised", conf->supervised,
-				     "fault", fault_point_to_json(point)));
+	admin_say(request,
+		  json_pack("{s:s, s:b, s:b, s:o, s:o}", "member", point->home->node->name,
+			    "allowed", conf->allow, "supervised", conf->supervised, "fault",
+			    fault_point_to_json(point), "last", last_to_json(point)));
 }
 
 /* ---- life ---- */
@@ -306,7 +328,7 @@ void fault_point_close(struct fault_point *point)
 	if (!point)
 		return;
 	point->is_closed = true;
-	end(point, "the process ends");
+	cut_short(point, "the process ends");
 	loop_timer_stop(&point->tick);
 }
 

@@ -45,6 +45,26 @@ bool judge_baseline(struct record *record)
 	return false;
 }
 
+/* NULL: it has had all of it. Who has really died remembers nothing. */
+static const char *why_spared(const struct drill *drill, const char *id, const json_t *last)
+{
+	if (strcmp(string_at(last, "id"), id) != 0)
+		return drill->fault.real ? NULL : "it was restarted or upgraded";
+	if (!flag_at(last, "began"))
+		return "it never began; can that member call the conductor's GTM?";
+	return drill->fault.real ? "it has not died"
+				 : json_string_value(json_object_get(last, "cut_short"));
+}
+
+void judge_target(struct record *record, const char *id, const json_t *said)
+{
+	const char *why = why_spared(record->drill, id, json_object_get(said, "last"));
+
+	if (why && !record->inconclusive[0])
+		snprintf(record->inconclusive, sizeof(record->inconclusive),
+			 "%s has not had the whole fault: %s", string_at(said, "member"), why);
+}
+
 static size_t client_of(const struct entry *entry)
 {
 	return (size_t)entry->observer * SCRIPT_MAX_CLIENTS + entry->client;

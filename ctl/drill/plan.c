@@ -172,6 +172,15 @@ static void check_observer(json_t *plan, const struct drill_observer *observer)
 	}
 }
 
+static const char *first_objection(const json_t *plan)
+{
+	JSON_EACH (check, json_object_get(plan, "checks")) {
+		if (!flag_at(check, "ok"))
+			return string_at(check, "text");
+	}
+	return NULL;
+}
+
 bool plan_check(json_t *plan, const struct drill *drill, int64_t wall_s)
 {
 	if (json_object_set_new(plan, "checks", json_array()) < 0)
@@ -185,9 +194,16 @@ bool plan_check(json_t *plan, const struct drill *drill, int64_t wall_s)
 	check_headroom(plan, drill);
 	for (size_t i = 0; i < drill->n_observers; i++)
 		check_observer(plan, &drill->observers[i]);
-	JSON_EACH (check, json_object_get(plan, "checks")) {
-		if (!flag_at(check, "ok"))
-			return false;
-	}
-	return true;
+	return !first_objection(plan);
+}
+
+const char *plan_check_anew(json_t *plan, const struct drill *drill, int64_t wall_s)
+{
+	if (json_object_set_new(plan, "checks", json_array()) < 0)
+		return "out of memory";
+	check_schedule(plan, &drill->schedule, wall_s);
+	check_fresh(plan);
+	check_limits(plan, &drill->limits);
+	check_headroom(plan, drill);
+	return first_objection(plan);
 }

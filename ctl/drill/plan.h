@@ -21,3 +21,6 @@ int64_t plan_baseline_ms(const json_t *plan, const struct drill *drill);
 
 /* Adds "checks": [{"check", "ok", "text"}], the pre-checks and limits. True: all are ok. */
 bool plan_check(json_t *plan, const struct drill *drill, int64_t wall_s);
+/* Those checks that need only the GTM's own dry run. Returns the text of the first that fails, or
+ * NULL. */
+const char *plan_check_anew(json_t *plan, const struct drill *drill, int64_t wall_s);

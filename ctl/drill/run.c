@@ -119,7 +119,7 @@ static int64_t longest_ms(const struct record *record)
 	const struct drill *drill = record->drill;
 
 	return plan_baseline_ms(record->plan, drill) + drill_fault_ms(drill) +
-	       drill->objectives.recovered_ms + drill->abort.blind_ms + SPARE_MS;
+	       drill->objectives.recovered_ms + 2 * drill->abort.blind_ms + SPARE_MS;
 }
 
 static int take_lease(struct run *run, json_t **ret_answer)
@@ -197,6 +197,37 @@ static bool baseline(struct run *run)
 	return wait_until(run, now_ms(run) + for_ms) && judge_baseline(record);
 }
 
+static void on_planned_anew(struct talk *talk, const struct ask_answer *answer)
+{
+	struct record *record = &talk->conductor->record;
+	const char *why = answer->r < 0 ? refusal_of(answer)
+					: plan_check_anew(answer->json, record->drill, time(NULL));
+
+	record->inconclusive[0] = '\0';
+	if (!why)
+		return;
+	snprintf(record->inconclusive, sizeof(record->inconclusive),
+		 "after the baseline a pre-check no longer holds: %s", why);
+	talk_later(talk, MS_PER_S);
+}
+
+/* A baseline may be long enough for a region to fail. A passing doubt is waited out. */
+static bool is_still_clear(struct run *run)
+{
+	struct record *record = run->record;
+	const int64_t until_ms = now_ms(run) + record->drill->abort.blind_ms;
+	CLEANUP(talk_fini) struct talk talk;
+
+	talk_init(&talk, &run->conductor, NULL);
+	talk_ask(&talk, on_planned_anew, "GET", "/drill/plan?");
+	drill_add_fault_query(record->drill, &talk.path);
+	drill_add_target_query(record->drill, &talk.path);
+	while (talk.is_busy && !record->aborted[0] &&
+	       (!record->inconclusive[0] || now_ms(run) < until_ms))
+		turn(run);
+	return !record->aborted[0] && !record->inconclusive[0];
+}
+
 static void on_ordered(struct talk *talk, const struct ask_answer *answer)
 {
 	if (answer->r < 0)
@@ -264,6 +295,8 @@ static void on_asked_back(struct talk *talk, const struct ask_answer *answer)
 {
 	if (answer->r < 0 || json_object_get(answer->json, "fault") != json_null())
 		talk_later(talk, BACK_PAUSE_MS);
+	else
+		judge_target(&talk->conductor->record, talk->conductor->id, answer->json);
 }
 
 /* True: all targets have said that their fault has ended. */
@@ -318,7 +351,7 @@ static json_t *conduct(struct run *run)
 	run->conductor.began = mono_read();
 	talk_init(&run->lease, &run->conductor, NULL);
 	eyes_open(&run->eyes, &run->conductor, longest_ms(run->record));
-	if (baseline(run)) {
+	if (baseline(run) && is_still_clear(run)) {
 		inject(run);
 		observe(run);
 		if (restore(run) && !run->is_cut_short)

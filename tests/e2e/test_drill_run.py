@@ -110,6 +110,13 @@ def test_runs_are_judged_compared_and_shown(demo):
         assert (page.complaints, page.urls) == ([], [url])
 
 
+def test_a_fault_that_was_taken_away_is_no_pass(demo):
+    drill = begin(demo, duration="10s")
+    demo.run(f"curl -sX POST --unix-socket {demo.socket('eu-west-2')} http://localhost/drill/fault?do=end")
+    report = json.loads(drill.communicate(timeout=120)[0])
+    assert report["outcome"] == "inconclusive" and "eu-west-2 has not had the whole fault" in report["reason"]
+
+
 def test_errors_abort_it(demo):
     report = run(demo, fault={"kind": "brownout", "errors": 100})
     assert report["outcome"] == "aborted" and "of visits fail" in report["reason"]
@@ -151,3 +158,14 @@ def test_an_observer_that_may_no_longer_leaves_it_blind(demo):
     demo.run(f"sed -i '/^drills:/d' state/demo/gtm-2/gtm.yaml && kill -HUP {demo.pid('gtm-2')}")
     assert_aborted(demo, drill, "nothing is heard of dublin")
     assert "NO  gtm-2: drills are not allowed" in demo.run("meridianctl drill plan drill.yaml", 2)
+
+
+def test_limits_hold_for_what_has_changed_during_the_baseline(shared):
+    """The last, since the edge stays drained."""
+    file = write(shared, baseline="10s", duration="1s", abort={}, clients={**CLIENTS, "timeout": "4s"}, observers=[DUBLIN])
+    until(lambda: shared.run(f"meridianctl drill plan {file}"), "a drill may begin", 60, pause_s=0.5)
+    drill = shared.popen(["meridianctl", "drill", "run", file, "--json"], stdout=subprocess.PIPE)
+    until(lambda: get(shared, "gtm-1", "/drill")["drill"], "it has begun", 60, pause_s=0.2)
+    shared.run(f"curl -sX POST --unix-socket {shared.socket('us-east-1')} http://localhost/drain?on=1")
+    report = json.loads(drill.communicate(timeout=120)[0])
+    assert (report["outcome"], report["timeline"]) == ("inconclusive", []) and "no longer holds" in report["reason"]

@@ -15,6 +15,7 @@ import pytest
 
 from cluster import CLIENTS, WWW, Cluster
 from conductor import Conductor, allow_drills, ask
+from h2_wire import H2, reset
 from program import BIN, now_s
 from wait import until
 
@@ -205,6 +206,26 @@ def test_brownout(cluster, drill):
         assert set(pool.map(timed, range(60))) == {(200, True), (503, True)}
     ask(cluster, EDGE, "POST", "/drill/fault", do="end")
     assert {fresh(cluster) for _ in range(20)} == {200}
+
+
+def test_a_brownout_of_http2_outlasts_a_reload_and_not_its_drill(cluster, drill):
+    def post():
+        stream = client.ask("/", "POST", end=False)
+        client.data(stream, b"body", end=True)
+        return stream
+
+    drill.inject(EDGE, "brownout", latency_ms=200, error_pct=50)
+    with H2(cluster.http(EDGE)) as impatient:
+        impatient.ask()
+        impatient.ping()
+    with H2(cluster.http(EDGE)) as client:
+        client.say(reset(post()))
+        streams = [how() for how in 20 * (client.ask, post)]
+        assert {client.result(stream).status for stream in streams} == {200, 503}
+        ask(cluster, EDGE, "POST", "/config/apply")
+        until(lambda: client.get().status == 503, "it goes on")
+        ask(cluster, EDGE, "POST", "/drill/fault", do="end")
+        assert {client.get().status for _ in range(20)} == {200}
 
 
 def test_half_of_the_origins_fail_and_no_client_knows(cluster, drill):

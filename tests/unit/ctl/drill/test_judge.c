@@ -106,11 +106,40 @@ static void a_baseline_that_could_show_nothing_is_inconclusive(void **state)
 	assert_true(judge_baseline(&stage->record));
 }
 
+static void a_fault_that_has_not_held_proves_nothing(void **state)
+{
+	static const struct {
+		bool is_real;
+		const char *said, *outcome, *reason;
+	} rows[] = {
+		{ false, "{'last': {'id': 'a', 'began': true, 'cut_short': null}}", "pass", "" },
+		{ false, "{'last': {'id': 'a', 'began': true, 'cut_short': '!'}}", "inconclusive",
+		  "!" },
+		{ false, "{'last': {'id': 'a', 'began': false}}", "inconclusive", "never began" },
+		{ false, "{'last': null}", "inconclusive", "restarted" },
+		{ true, "{'last': null}", "pass", "" },
+		{ true, "{'last': {'id': 'a', 'began': true}}", "inconclusive", "not died" },
+	};
+	struct stage *stage = *state;
+
+	fail_over(stage);
+	stage_stamp(stage, STAMP_STEADY);
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		CLEANUP(json_drop) json_t *said = json_of(rows[i].said);
+
+		stage->record.inconclusive[0] = '\0';
+		stage->drill->fault.real = rows[i].is_real;
+		judge_target(&stage->record, "a", said);
+		assert_verdict(stage, rows[i].outcome, rows[i].reason);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		STAGED(clients_are_followed_one_by_one),
 		STAGED(who_comes_back_or_has_no_answer_has_not_moved),
+		STAGED(a_fault_that_has_not_held_proves_nothing),
 		STAGED(each_objective_counts),
 		STAGED(steady_is_when_the_clients_are_back_and_served),
 		STAGED(a_baseline_that_could_show_nothing_is_inconclusive),
