@@ -22,6 +22,7 @@
 enum {
 	MAX_HEAD_BYTES = 8 << 10,
 	MAX_BODY_BYTES = 1 << 20,
+	MAX_UNREAD_BYTES = MAX_BODY_BYTES + (64 << 10),
 	IDLE_S = 30,
 	SWEEP_MS = 500,
 	TLS_FRESH_MS = 10000,
@@ -127,6 +128,18 @@ static struct bufferevent *tls_accept(struct admin *admin, struct event_base *ba
 					      BEV_OPT_CLOSE_ON_FREE);
 }
 
+/* evhttp reads on while an answer waits, and looks for the end of a chunk's size for ever: anybody
+ * who can connect could fill our memory. */
+static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev)
+{
+	static const struct linger reset = { .l_onoff = 1 };
+
+	if (!info->n_added || evbuffer_get_length(input) <= MAX_UNREAD_BYTES)
+		return;
+	(void)setsockopt(bufferevent_getfd(bev), SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+	shutdown(bufferevent_getfd(bev), SHUT_RDWR);
+}
+
 /* evhttp has accepted a connection and wants its bufferevent; the socket is put into it when we
  * have returned. Until we have seen it we hold a reference. NULL: evhttp makes one by itself, which
  * is then not counted: so it is without memory. */
@@ -139,6 +152,7 @@ static struct bufferevent *on_accepted(struct event_base *base, void *arg)
 				 ? tls_accept(door->admin, base)
 				 : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
 	if (door->accepted) {
+		evbuffer_add_cb(bufferevent_get_input(door->accepted), on_input, door->accepted);
 		bufferevent_incref(door->accepted);
 		loop_defer(door->admin->loop, &door->turn_end);
 	}

@@ -117,6 +117,9 @@ static const char *admit_at_port(struct admin_request *request, struct buf *who)
 		   : by_token     ? "token"
 				  : "anybody",
 		   addr_text(&from, text));
+	if (by_certificate) /* only a handshake finds that it is revoked */
+		evhttp_add_header(evhttp_request_get_output_headers(request->http), "Connection",
+				  "close");
 	/* A browser shows its certificate on behalf of any page of the web. */
 	request->caller.may_change =
 		by_token || (by_certificate && !admin_header(request, "Origin"));

@@ -102,18 +102,31 @@ static void line_compose(const struct audit_entry *entry, const char *after, str
 		out->failed = true;
 }
 
+/* What a power cut has left of a line is no link of the chain. */
+static struct span last_link(struct span text)
+{
+	while (text.len) {
+		const uint8_t *before = memrchr(text.at, '\n', text.len);
+		struct span line = span_from(text, before ? (size_t)(before - text.at) + 1 : 0);
+		CLEANUP(json_drop) json_t *entry = line_parse(line);
+
+		if (entry)
+			return line;
+		text.len -= MAX(line.len, (size_t)1);
+	}
+	return SPAN_NONE;
+}
+
 static int append(int fd, const struct audit_entry *entry, char hash[AUDIT_HASH_TEXT])
 {
 	CLEANUP(buf_fini) struct buf text;
 	off_t end = tail_read(fd, &text);
-	struct span rest = buf_span(&text), line, last = SPAN_NONE;
+	struct span tail = buf_span(&text);
 
 	if (end < 0)
 		return err_pass((int)end);
-	bool is_torn = rest.len && !span_ends(rest, SPAN_LIT("\n")); /* by a power cut */
-	while (rest.len && span_cut(&rest, '\n', &line))
-		last = line;
-	hash_line(last, hash);
+	bool is_torn = tail.len && !span_ends(tail, SPAN_LIT("\n"));
+	hash_line(last_link(tail), hash);
 	buf_empty(&text);
 	if (is_torn)
 		buf_add_byte(&text, '\n');
@@ -135,6 +148,18 @@ static void lock(int fd)
 		nanosleep(&moment, NULL);
 }
 
+/* Without the log's usual limit: ten harmless changes would hide the eleventh. */
+static void vouch(const struct audit_entry *entry, const char *hash)
+{
+	static struct log_site site = { .max_per_s = UINT32_MAX };
+	const struct log_field fields[] = { kv_str("who", entry->who),
+					    kv_str("method", entry->method),
+					    kv_str("target", entry->target),
+					    kv_int("status", entry->status), kv_str("hash", hash) };
+
+	log_write(&site, LOG_LEVEL_INFO, "admin.change", fields, ARRAY_LEN(fields));
+}
+
 void audit_add(struct audit *audit, const struct audit_entry *entry)
 {
 	char hash[AUDIT_HASH_TEXT] = "-";
@@ -149,9 +174,7 @@ void audit_add(struct audit *audit, const struct audit_entry *entry)
 		metric_add(audit->metrics, 0, 1);
 		LOG_ERROR("admin.audit", kv_str("file", audit->path), kv_err(r));
 	}
-	LOG_INFO("admin.change", kv_str("who", entry->who), kv_str("method", entry->method),
-		 kv_str("target", entry->target), kv_int("status", entry->status),
-		 kv_str("hash", r < 0 ? "-" : hash));
+	vouch(entry, r < 0 ? "-" : hash);
 }
 
 json_t *audit_latest(const struct audit *audit)
@@ -174,6 +197,10 @@ struct audit_proof audit_verify(struct span text)
 		CLEANUP(json_drop) json_t *entry = line_parse(line);
 		const char *after = json_string_value(json_object_get(entry, "after"));
 
+		if (!entry) {
+			proof.n_torn++;
+			continue;
+		}
 		if (!after || strcmp(after, proof.last) != 0)
 			return proof;
 		hash_line(line, proof.last);

@@ -31,6 +31,7 @@ json_t *audit_latest(const struct audit *audit);
 struct audit_proof {
 	bool is_whole;
 	size_t n_lines;             /* that follow each other, from the first */
+	size_t n_torn;              /* between or behind them, that cannot be read */
 	char last[AUDIT_HASH_TEXT]; /* of the last of them */
 };
 struct audit_proof audit_verify(struct span text);

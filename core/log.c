@@ -429,7 +429,8 @@ void log_write(struct log_site *site, enum log_level level, const char *event,
 
 	if (!site_admits(site, &record.n_suppressed))
 		return;
-	if (timeline_wants(level, event))
+	bool is_flood = site->max_per_s && site->n > MAX_LINES_PER_S; /* the timeline is short */
+	if (!is_flood && timeline_wants(level, event))
 		tell_timeline(&record);
 	if (!is_written(level))
 		return;

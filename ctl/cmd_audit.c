@@ -42,8 +42,9 @@ static int verify(struct ctl *ctl, const char *file)
 		return command_fail(ctl, COMMAND_FAILED, "%s: %s", file, err_text(r));
 	const struct audit_proof proof = audit_verify(buf_span(&text));
 	CLEANUP(json_drop)
-	json_t *json = json_pack("{s:b, s:I, s:s}", "whole", proof.is_whole, "lines",
-				 (json_int_t)proof.n_lines, "hash", proof.last);
+	json_t *json = json_pack("{s:b, s:I, s:I, s:s}", "whole", proof.is_whole, "lines",
+				 (json_int_t)proof.n_lines, "torn", (json_int_t)proof.n_torn,
+				 "hash", proof.last);
 	if (ctl->as_json)
 		command_print_json(ctl, json);
 	else if (proof.is_whole)
@@ -54,7 +55,12 @@ static int verify(struct ctl *ctl, const char *file)
 		buf_printf(&ctl->out,
 			   "%s:%zu: does not follow the line before it: one of them was altered, "
 			   "or some between are gone\n",
-			   file, proof.n_lines + 1);
+			   file, proof.n_lines + proof.n_torn + 1);
+	if (proof.n_torn)
+		return command_fail(ctl, COMMAND_NO,
+				    "%s: lines that cannot be read, as after a power cut, were "
+				    "passed over: %zu",
+				    file, proof.n_torn);
 	return proof.is_whole ? COMMAND_OK : COMMAND_NO;
 }
 

@@ -43,6 +43,9 @@ static int print_drains(struct buf *out, const json_t *root)
 		text_add_plain(out, string_at(root, "node"));
 		buf_add_str(out, ": nothing is drained\n");
 	}
+	if (json_is_true(json_object_get(root, "unsaved")))
+		buf_add_str(out, "! It cannot write that down, and forgets it at a restart: see "
+				 "edge.drains in its log.\n");
 	return 0;
 }
 
@@ -65,6 +68,16 @@ static int tell_edge(struct ctl *ctl, const struct wish *wish, const char *edge)
 			    &view);
 }
 
+/* Who has both roles may run as either. */
+static bool is_edge(const json_t *member)
+{
+	const json_t *roles = json_object_get(member, "roles");
+
+	if (json_array_size(roles) != 1)
+		return json_array_size(json_object_get(member, "services")) > 0;
+	return span_eq(span_str(json_string_value(json_array_get(roles, 0))), SPAN_LIT("edge"));
+}
+
 /* One that fails does not keep the others from hearing it. */
 static int tell_region(struct ctl *ctl, const struct wish *wish)
 {
@@ -75,13 +88,19 @@ static int tell_region(struct ctl *ctl, const struct wish *wish)
 
 	for (size_t i = 0; i < json_array_size(members); i++) {
 		const json_t *member = json_array_get(members, i);
+		const char *name = string_at(member, "name");
 
 		if (strcmp(string_at(member, "region"), wish->words.region) != 0 ||
-		    strcmp(string_at(member, "state"), "left") == 0 ||
-		    json_array_size(json_object_get(member, "services")) == 0)
+		    !is_edge(member))
 			continue;
-		int its_status = tell_edge(ctl, wish, string_at(member, "name"));
-		status = status == COMMAND_OK ? its_status : status;
+		if (strcmp(string_at(member, "state"), "left") == 0) {
+			command_fail(ctl, COMMAND_OK,
+				     "%s has left: if it comes back, say this again", name);
+			continue;
+		}
+		int its_status = tell_edge(ctl, wish, name);
+		if (its_status != COMMAND_OK)
+			status = command_fail(ctl, its_status, "it has failed at %s", name);
 		n_told++;
 		(void)command_flush(ctl);
 	}

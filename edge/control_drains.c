@@ -58,19 +58,21 @@ static bool path_of(const struct control *control, char *ret_path)
 	return folder && small_file_path(folder, "drains.json", ret_path) == 0;
 }
 
-static void save(const struct control *control)
+/* False: the file could not be written. */
+static bool save(const struct control *control)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_FILE_BYTES);
 	if (!path_of(control, path) || !control->admin) /* or it is a successor's by now */
-		return;
+		return true;
 	json_into(&text, control->drains);
 	int r = text.failed ? err_new(-ENOMEM) : small_file_write(path, buf_span(&text), 0600);
 	if (r < 0)
 		LOG_ERROR("edge.drains", kv_str("file", path), kv_err(r),
 			  kv_str("do", "they hold, but the next process will not know"));
+	return r >= 0;
 }
 
 static void on_look(void *arg)
@@ -85,7 +87,7 @@ static void on_look(void *arg)
 			json_array_remove(control->drains, i);
 	}
 	if (json_array_size(control->drains) != n)
-		save(control);
+		(void)save(control);
 	loop_timer_set(&control->drains_timer, mono_add_ms(loop_now(control->loop), LOOK_MS));
 }
 
@@ -155,7 +157,6 @@ static const char *change(struct control *control, json_t *drain, bool on)
 	json_array_remove(control->drains, i);
 	if (on)
 		json_array_append(control->drains, drain);
-	save(control);
 	return NULL;
 }
 
@@ -180,16 +181,21 @@ static void on_page(struct admin_request *request, void *arg)
 		admin_fail(request, 400, wrong);
 		return;
 	}
+	bool is_unsaved = request->method == ADMIN_POST && !save(control);
 	json_t *drains = json_deep_copy(control->drains);
 	for (size_t i = 0; i < json_array_size(drains); i++) {
 		json_t *drain = json_array_get(drains, i);
 
+		if (!request->caller.may_change) /* as in the audit log */
+			json_object_del(drain, "who");
 		if (left_s(control, drain) != INT64_MAX)
 			json_object_set_new(drain, "left_s",
 					    json_integer(MAX(left_s(control, drain), INT64_C(0))));
 	}
-	admin_say(request, json_pack("{s:s, s:b, s:o}", "node", control->first->edge->node.name,
-				     "draining", control_is_draining(control), "drains", drains));
+	admin_say(request,
+		  json_pack("{s:s, s:b, s:o, s:o*}", "node", control->first->edge->node.name,
+			    "draining", control_is_draining(control), "drains", drains, "unsaved",
+			    is_unsaved ? json_true() : NULL));
 }
 
 int control_drains_start(struct control *control)

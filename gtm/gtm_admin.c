@@ -146,11 +146,21 @@ static void on_sight(struct admin_request *request, void *arg)
 	admin_say(request, sight);
 }
 
+static void on_drain(struct admin_request *request, void *arg)
+{
+	(void)arg;
+	admin_fail(request, 404,
+		   "this is a GTM: name an edge with --at, or those of a region with --region; "
+		   "`meridianctl override` shows drained regions");
+}
+
 int gtm_admin_pages(struct admin *admin, struct control *control)
 {
 	int r = admin_page(admin, "/status", ADMIN_GET, on_status, control,
 			   "this GTM, its zones, steering and the cluster, as JSON");
 
+	if (r == 0)
+		r = admin_page(admin, "/drain", ADMIN_GET | ADMIN_POST, on_drain, NULL, "");
 	if (r == 0)
 		r = admin_page(admin, "/explain", ADMIN_GET, on_explain, control,
 			       "?name=NAME&client=PREFIX: which region, and why");
@@ -167,6 +177,7 @@ int gtm_admin_pages(struct admin *admin, struct control *control)
 	admin_share(admin, "/explain", 0);
 	admin_share(admin, "/drill/sight", 0);
 	admin_share(admin, "/dnssec", 0);
+	admin_share(admin, "/drain", ROLE_GTM);
 	admin_share(admin, "/override", ROLE_GTM);
 	return 0;
 }

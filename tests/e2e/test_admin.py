@@ -3,6 +3,7 @@
 own, with addresses that are not loopback's."""
 import json
 import subprocess
+import sys
 
 import pytest
 
@@ -94,6 +95,27 @@ def test_a_crowd_at_the_port_does_not_lock_the_socket(site):
     assert site.run("bash", "-c", crowd, "-", BIN / "meridianctl", "undrain", "edge", "--admin", site.socket).returncode == 0
 
 
+def test_a_certificate_is_shown_anew_for_each_request(site):
+    bob = site.pki.issue("bob")
+    assert site.run("curl", "-sk", "--noproxy", "*", "--cert", bob["certificate"], "--key", bob["key"], "-w%{num_connects}",
+                    f"{TLS}/healthz", f"{TLS}/healthz").stdout == "ok\n1" * 2
+
+
+@pytest.mark.parametrize("wrap, port", [("", 9101), ("ssl._create_unverified_context().wrap_socket", 9443)])
+@pytest.mark.parametrize("head, more", [(b"", b"GET / HTTP/1.1\r\n\r\n"),
+                                        (b"POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n", b"0" * 18)])
+def test_a_stranger_who_talks_and_never_listens_is_cut_off(site, wrap, port, head, more):
+    flood = (f"import socket, ssl\nline = {wrap}(socket.create_connection(('{STRANGER}', {port})))\n"
+             f"try: line.sendall({head} + {more} * 4_000_000)\nexcept OSError: print('cut off')")
+    assert site.run(sys.executable, "-c", flood).stdout == "cut off\n"
+    assert site.status(f"{TLS}/healthz") == 200
+
+
+def test_the_log_vouches_for_the_last_of_many_changes(site):
+    site.run("curl", "-s", "--noproxy", "*", "-XPOST", "--unix-socket", site.socket[5:], "http://localhost/drain?on=0&reason=many[1-40]")
+    assert site.edge.log().count("reason=many") == 40
+
+
 def test_the_chain_goes_on_in_the_next_life_and_shows_a_forgery(site, tmp_path):
     assert site.change(site.socket, "--reason", "first") == 0
     assert site.edge.stop() == 0
@@ -105,3 +127,14 @@ def test_the_chain_goes_on_in_the_next_life_and_shows_a_forgery(site, tmp_path):
     for forgery, line in ((text.replace("first", "worst"), proof["lines"]), (text.split("\n", 1)[1], 1)):
         forged.write_text(forgery)
         assert f"forged:{line}: " in run_tool("meridianctl", "audit", "verify", forged, status=2)
+
+
+def test_the_chain_is_followed_beyond_a_power_cut(site):
+    assert site.change(site.socket) == 0
+    text = site.audit.read_text()
+    site.audit.write_text(text + text[:30])
+    assert site.change(site.socket) == 0
+    done = site.run(BIN / "meridianctl", "audit", "verify", site.audit, "--json")
+    site.audit.write_text(text)
+    proof = json.loads(done.stdout)
+    assert (done.returncode, proof["whole"], proof["torn"], proof["lines"]) == (2, True, 1, text.count("\n") + 1)

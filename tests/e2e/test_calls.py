@@ -2,11 +2,13 @@
 """One admin port reaches the whole cluster, and no member has more rights by that than its role has."""
 import json
 import signal
+import subprocess
 
 import pytest
 
 from clients import curl
 from cluster import CLIENTS, WWW, Cluster
+from program import BIN
 from wait import until
 
 EU = CLIENTS["eu-west"]
@@ -70,7 +72,11 @@ def test_an_edges_drain_is_audited_outlasts_a_restart_and_ends_in_time(cluster):
     change = json.loads(cluster.ctl("gtm-1", "audit", "--at", "eu-west-2", "--json"))["changes"][-1]
     assert change["who"].startswith("uid ") and change["who"].endswith(" through gtm-1")
     assert "at=eu-west-2" in cluster.ctl("gtm-1", "audit")
+    assert "uid" not in curl(f"http://{cluster.admin('gtm-1')}/drain?at=eu-west-2").body, "who it was is not for readers"
     assert cluster.edges["eu-west-2"].stop() == 0
+    undrain = [BIN / "meridianctl", "undrain", "origin", "app", cluster.origins["eu-west-origin-1"].address, "--region", "eu-west",
+               "--admin", f"unix:{cluster.folder / 'gtm-1/admin.sock'}"]
+    until(lambda: b"eu-west-2 has left" in subprocess.run(undrain, capture_output=True).stderr, "who has not heard is named")
     cluster.edges["eu-west-2"].start()
     cluster.settle()
     until(lambda: draining(cluster) == ["eu-west-2"], "it drains still")
@@ -90,6 +96,19 @@ def test_an_origin_is_drained_at_all_edges_of_its_region(cluster):
     cluster.ctl("gtm-1", "drain", *origin, "--for", "1s")
     until(lambda: n_drained() == 0, "its time is over")
     assert "no such server" in cluster.ctl("us-east-1", "drain", "origin", "none", "a:1", status=1)
+
+
+def test_a_drain_that_would_not_outlast_a_restart_says_so(cluster):
+    edge = cluster.edges["us-east-1"]
+    in_the_way = edge.folder / edge.config["cluster"]["identity"] / "drains.json"
+    in_the_way.mkdir()
+    assert "forgets it" in cluster.ctl("us-east-1", "drain", "edge")
+    in_the_way.rmdir()
+    assert "forgets it" not in cluster.ctl("us-east-1", "undrain", "edge")
+
+
+def test_a_gtm_says_that_it_is_no_edge(cluster):
+    assert "this is a GTM" in cluster.ctl("gtm-1", "drain", "list", status=1)
 
 
 def test_who_does_not_answer_is_named(cluster):
