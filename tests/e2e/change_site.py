@@ -42,6 +42,8 @@ class Member:
         if self.is_edge:
             self.config["timeouts"]["drain_notice"] = "0s"
             self.config["services"][0]["routes"].append({"path": {"exact": "/here"}, "respond": {"body": "here"}})
+        else:
+            del self.config["geography"]
         self.at = self.cluster.http("eu-west-1") if self.is_edge else self.cluster.dns("gtm-1")
         self.program.write_config()
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fifty reloads and ten upgrades of an edge and of a GTM, while clients of every kind ask without pause."""
+import json
 import re
 import signal
 import socket
@@ -7,12 +8,11 @@ import struct
 import subprocess
 
 import dns.message
+import dns.query
 import pytest
-import yaml
 
 import mix
 from change_site import config_tool, free_address
-from clients import dig
 from cluster import WWW, ZONE_NAME
 from load import Load, LoadH2, reach, tls_context
 from one_edge import HOST, rest
@@ -117,7 +117,7 @@ class Site:
 
     def apply(self, program: Program) -> None:
         draft = self.cluster.folder / "draft.yaml"
-        draft.write_text(yaml.safe_dump(program.config))
+        draft.write_text(json.dumps(program.config))
         assert "restart" not in config_tool(program, "apply", draft)
 
     def reload_edge(self, number: int) -> None:
@@ -141,7 +141,8 @@ class Site:
         with open(config["zones"][0]["file"], "a") as zone:
             zone.write(f"n{number} IN A 192.0.2.{number}\n")
         self.apply(self.gtm)
-        assert dig(at, f"n{number}.{ZONE_NAME}").addresses == [f"192.0.2.{number}"]
+        answer = dns.query.udp(dns.message.make_query(f"n{number}.{ZONE_NAME}", "A"), reach(at)[0], 30, reach(at)[1])
+        assert answer.answer[0][0].address == f"192.0.2.{number}"
 
     def succeed(self, old: Program) -> Program:
         self.retired.append(old)

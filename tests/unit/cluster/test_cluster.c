@@ -491,9 +491,29 @@ static void what_one_says_all_do_also_who_was_away(void **state)
 	world_drop(w);
 }
 
+static void a_successor_serves_what_was_served_until_it_says_otherwise(void **state)
+{
+	const struct service_report web = { .name = "web", .health = HEALTH_UP };
+	struct world *w = world_make();
+	struct node *g = node_run(w, "g", ROLE_GTM), *a = node_run(w, "a", ROLE_EDGE);
+
+	(void)state;
+	assert_int_equal(cluster_report_services(a->cluster, &web, 1), 0);
+	UNTIL(w, health(g, "a", "web") == HEALTH_UP);
+	cluster_hand_over(a->cluster); /* its sockets stay */
+	a->conf.capacity.requests_per_second = 200;
+	assert_int_equal(node_try(a), 0);
+	UNTIL(w, seen(g, "a")->capacity_rps == 200);
+	assert_int_equal(health(g, "a", "web"), HEALTH_UP);
+	assert_int_equal(cluster_report_services(a->cluster, &web, 0), 0);
+	UNTIL(w, seen(g, "a")->n_services == 0);
+	world_drop(w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_successor_serves_what_was_served_until_it_says_otherwise),
 		cmocka_unit_test(three_members_find_each_other_and_tell_how_they_are),
 		cmocka_unit_test(many_services_come_in_pages_and_go),
 		cmocka_unit_test(killed_member_is_seen_dead_and_comes_back),

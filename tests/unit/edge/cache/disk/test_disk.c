@@ -475,9 +475,12 @@ static void second_opener_waits_for_the_first(void **state)
 	assert_int_equal(disk_drop(third, &id, stage_on_drop, &cancelled), 0);
 	disk_close(third);
 	assert_int_equal(stage_wait(&cancelled), ECANCELED);
+	disk_leave(stage->disk);
+	assert_int_equal(stage_wait(&dropped), 0);
+	assert_int_equal(stage_put(stage->disk, &record), DISK_PUT_OFF);
+	assert_true(stage_has(stage, &record)); /* who has left reads on */
 	disk_close(stage->disk);
 	stage->disk = second;
-	assert_int_equal(stage_wait(&dropped), 0);
 	assert_true(stage_has(stage, &record));
 }
 
