@@ -187,6 +187,7 @@ int conf_read_text(struct span text, const char *name, const struct conf_section
 
 	if (r < 0)
 		return err_pass(r);
+	MUST(conf);
 	conf_parse(conf, text, section, root);
 	if (conf->no_memory)
 		return err_new(-ENOMEM);

@@ -107,17 +107,16 @@ static void begin_new_life(struct swim *swim, uint64_t seen)
 	roster_touch(swim, swim->me);
 }
 
-/* Once is a disk that was lost; twice are the process before us and the one after us, each beside
- * us for a moment; again and again is a second member with our key. The two outbid each other, so
- * each does it once a second at most. */
+/* Once is a disk that was lost, or our successor; again and again is a second member with our key.
+ * What happens just after our birth does not count: that is our predecessor. Two outbid each other,
+ * so each does it once a second at most. */
 static void defend_identity(struct swim *swim, uint64_t seen)
 {
 	int64_t since_ms = mono_diff_ms(swim->now, swim->clash_at);
 
 	if (since_ms < CLASH_SPACING_MS)
 		return;
-	swim->n_defences = since_ms < CLASH_MEMORY_MS ? swim->n_defences + 1 : 1;
-	if (swim->n_defences >= CLASH_DEFENCES) {
+	if (since_ms < CLASH_MEMORY_MS && mono_before(swim->clashes_count_from, swim->clash_at)) {
 		swim->identity_clash = true;
 		count(swim, SWIM_N_CLASHES);
 	}

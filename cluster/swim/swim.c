@@ -231,6 +231,7 @@ static void start_clocks(struct swim *swim)
 	swim->gossip_at = swim->gossiped_at = swim->big_at = swim->want_sync_at = swim->redial_at =
 		swim->now;
 	swim->sweep_at = mono_add_ms(swim->now, SWEEP_PERIOD_MS);
+	swim->clashes_count_from = mono_add_ms(swim->now, CLASH_BIRTH_MS);
 	swim->clash_at = mono_add_ms(swim->now, -CLASH_MEMORY_MS);
 	swim->me->since = swim->me->alive_at = swim->now;
 }

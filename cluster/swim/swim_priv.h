@@ -29,7 +29,7 @@ enum {
 	SYNC_SPACING_MS = 100,
 	SWEEP_PERIOD_MS = 60000,
 	TOMBSTONE_MARGIN_MS = 300000, /* too old to be told to others */
-	CLASH_DEFENCES = 3,
+	CLASH_BIRTH_MS = 10000,
 	CLASH_MEMORY_MS = 60000,
 	CLASH_SPACING_MS = 1000,
 	FRESH_MS = 5000, /* an alive claim that others may lack yet */
@@ -99,8 +99,8 @@ struct swim {
 	bool ring_changed; /* those who follow us, or where they are */
 	struct swim_keep_line kept[SWIM_MAX_KEPT];
 	size_t n_kept;
-	mono_t clash_at;     /* we defended our identity last */
-	unsigned n_defences; /* in a row */
+	mono_t clash_at; /* we defended our identity last */
+	mono_t clashes_count_from;
 
 	/* Of this step. */
 	struct arena arena;

@@ -60,7 +60,7 @@ static void second_member_with_our_key_is_reported(void **state)
 	core_hear(&core, 2, core_alive(CORE_SELF, 40));
 	core_hear(&core, 2, core_alive(CORE_SELF, 42)); /* not within a second */
 	assert_int_equal(swim_me(core.swim)->incarnation, 41);
-	core_run(&core, 1100, 0);
+	core_run(&core, 11000, 0);
 	core_hear(&core, 2, core_alive(CORE_SELF, 42));
 	assert_int_equal(swim_me(core.swim)->incarnation, 43);
 	assert_false(core.did.identity_clash); /* a predecessor, and a successor */
