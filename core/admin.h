@@ -34,6 +34,7 @@ enum { ADMIN_WHO_MAX = 256 };
 struct admin_caller {
 	const char *who; /* for people: "uid 0 (says alice) through gtm-1"; printable ASCII */
 	bool may_change;
+	bool is_at_socket; /* root or our own user, who can read our files anyway */
 	unsigned roles; /* of the member that has brought the request; 0: it came by a door of ours
 			 */
 	/* That member, as its certificate says, if it asks for itself; NULL if for somebody else.

@@ -76,6 +76,7 @@ static const char *admit_at_socket(struct admin_request *request, struct buf *wh
 
 	(void)getsockopt(bufferevent_getfd(conn_of(request)), SOL_SOCKET, SO_PEERCRED, &peer, &len);
 	buf_printf(who, "uid %u", (unsigned)peer.uid);
+	request->caller.is_at_socket = true;
 	request->caller.may_change = peer.uid == 0 || peer.uid == geteuid();
 	return request->caller.may_change ? NULL
 					  : "this socket is for root and the user of this program";

@@ -29,6 +29,14 @@ static bool holds_secrets(const char *name)
 	return false;
 }
 
+/* Of what we ask for ourselves: keys, a collector, a health check. */
+static bool has_url_query(const char *name, struct span text)
+{
+	return (span_ends(span_str(name), SPAN_LIT("url")) || strcmp(name, "endpoint") == 0 ||
+		strcmp(name, "path") == 0) &&
+	       text.len && memchr(text.at, '?', text.len);
+}
+
 static bool has_url_user(const char *text)
 {
 	while ((text = strstr(text, "://"))) {
@@ -135,6 +143,7 @@ static json_t *value_tree(struct walk walk, const struct conf_key *key, const ya
 		return list_tree(walk, key, node);
 	if (key->type == CONF_TYPE_MAP)
 		return map_tree(walk, key, node);
+	walk.is_secret |= has_url_query(key->name, conf_node_text(node));
 	return scalar_tree(walk, key->type, node);
 }
 

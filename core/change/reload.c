@@ -16,7 +16,7 @@
 #include "core/metrics.h"
 #include "core/net/crypto.h"
 
-enum { LOGGED_KEYS_BYTES = 500, NS_PER_USEC = 1000 };
+enum { LOGGED_KEYS_BYTES = 500, MAX_SAID_BYTES = 64 * 1024, NS_PER_USEC = 1000 };
 
 enum { METRIC_TAKEN, METRIC_FAILED, METRIC_LAST, METRIC_RESTART, N_METRICS };
 /* clang-format off */
@@ -250,6 +250,21 @@ static void announce(struct reload *reload)
 		quiet_take(&reload->quiet);
 }
 
+/* To build it would open whatever files it names, and errors quote what is in them. */
+static void end_unbuilt(struct reload *reload, struct conf *conf)
+{
+	CLEANUP(buf_fini) struct buf said;
+
+	buf_init(&said, MAX_SAID_BYTES);
+	if (conf_n_errors(conf))
+		conf_print_errors(conf, &said);
+	else
+		buf_add_str(&said, "only its form was checked: a file is tried in full at the "
+				   "member's unix socket\n");
+	reload_end(reload, conf_n_errors(conf) > 0, buf_span(&said));
+	conf_free(conf);
+}
+
 static void begin_next(void *arg)
 {
 	struct reload *reload = arg;
@@ -265,7 +280,10 @@ static void begin_next(void *arg)
 		reload_end(reload, r, SPAN_NONE);
 		return;
 	}
-	reload->program->begin(attempt->conf, attempt->is_trial, reload->arg);
+	if (attempt->is_from_afar)
+		end_unbuilt(reload, attempt->conf);
+	else
+		reload->program->begin(attempt->conf, attempt->is_trial, reload->arg);
 }
 
 struct attempt *reload_enqueue(struct reload *reload, const char *suffix)

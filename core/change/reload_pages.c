@@ -87,10 +87,12 @@ static void on_check(struct admin_request *request, void *arg)
 		return;
 	}
 	struct attempt *attempt = attempt_for(reload, request, "", true);
-	if (attempt)
-		attempt->conf = sent;
-	else
+	if (!attempt) {
 		conf_free(sent);
+		return;
+	}
+	attempt->conf = sent;
+	attempt->is_from_afar = sent && !request->caller.is_at_socket;
 }
 
 static void on_apply(struct admin_request *request, void *arg)

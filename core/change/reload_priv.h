@@ -13,6 +13,7 @@ struct attempt {
 	char file[PATH_MAX];
 	struct conf *conf; /* owned until it begins; NULL: to be read from `file` then */
 	bool is_trial;
+	bool is_from_afar;         /* a trial of a text whose sender has no right to our files */
 	struct admin_later *later; /* NULL: nobody waits */
 	/* Owned; NULL while it is not read, or wrong: */
 	json_t *tree, *changes;

@@ -92,6 +92,8 @@ static int file_add(const struct making *making, const void *place, const char *
 {
 	const char *fault = NULL;
 
+	if (small_file_check_plain(path) < 0) /* the library would wait for a pipe, for ever */
+		return refuse(making, place, "expected plain files: no folder, pipe or device");
 	return making->lib->msc_rules_add_file(making->set, path, &fault) < 0
 		       ? refuse(making, place, fault)
 		       : 0;

@@ -2,6 +2,7 @@
 """meridianctl config, and the watch on the file, with both daemons."""
 import concurrent.futures
 import json
+import os
 import re
 import signal
 import socket
@@ -51,13 +52,38 @@ def test_what_is_shown_is_what_runs_and_can_be_read_again(member):
 def test_no_secret_is_shown_or_logged(member):
     member.config["pools"][0]["sticky"] = {"cookie": "who", "secret": "plum-0123456789abcdef"}
     member.config["pools"][0]["health_check"]["http"]["headers"] = {"X-Key": "plum"}
+    member.config["pools"][0]["health_check"]["http"]["path"] = "/health?key=plum"
     member.config["services"][0]["request_headers"] = {"set": {"Authorization": "Bearer plum"}}
     member.program.write_config()
     member.program.start()
     applied = member.tool("apply", member.draft(member.text().replace("plum", "plum2")))
-    assert applied.count("~ ") == 3 and "~pools[app].sticky.secret" in member.program.log()
+    assert applied.count("~ ") == 4 and "~pools[app].sticky.secret" in member.program.log()
     assert "plum" not in applied + member.tool("show") + member.tool("show", "--json") + member.program.log()
     assert "put the secret here" in member.tool("apply", member.draft(member.tool("show")), status=78)
+
+
+@pytest.mark.parametrize("member", ["gtm"], indirect=True)
+def test_a_token_reads_no_file_by_way_of_a_diff(member, tmp_path):
+    token, private = tmp_path / "token", tmp_path / "private"
+    token.write_text("0123456789abcdef" * 2)
+    token.chmod(0o600)
+    private.write_text("plum plum plum\n")
+    member.config["admin"]["token_file"] = str(token)
+    member.program.write_config()
+    member.program.start()
+    member.config["dns"]["zones"][0]["file"] = str(private)
+    from_afar = ("meridianctl", "config", "diff", "--admin", member.config["admin"]["listen"], "--token-file", token)
+    assert "plum" in member.tool("diff", member.draft(member.text()), status=78)
+    said = run_tool(*from_afar, member.draft(member.text()), status=2)
+    assert "plum" not in said and "only its form" in said
+    assert "unknown key" in run_tool(*from_afar, member.draft("nonsense: 1\n" + member.text()), status=78)
+
+
+@pytest.mark.parametrize("member", ["edge"], indirect=True)
+def test_rules_in_a_pipe_are_not_waited_for(member, tmp_path):
+    os.mkfifo(tmp_path / "pipe")
+    member.config["guards"] = [{"name": "waf", "waf": {"core_rules": False, "rules": [str(tmp_path / "pipe")]}}]
+    assert "plain files" in member.tool("check", member.draft(member.text()), status=78)
 
 
 def test_a_listener_comes_goes_and_comes_back_at_once(member):
