@@ -33,7 +33,7 @@ else()
 	list(REMOVE_ITEM parts ${of_release})
 endif()
 # What takes all processors, or looks at how long others wait, has them to itself.
-set(alone chain change cluster_groups graders hostile idle overload quickstart soak)
+set(alone chain change cluster_groups drill_ready graders hostile idle overload quickstart soak)
 foreach(part ${parts})
 	string(REPLACE "/" "." name ${part})
 	cmake_path(GET part PARENT_PATH folder)
