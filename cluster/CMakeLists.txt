@@ -7,7 +7,6 @@ target_sources(cluster PRIVATE
 	drive.c
 	drive_cut.c
 	drive_keys.c
-	keyring_page.c
 	drive_events.c
 	drive_secrets.c
 	drive_feed.c
@@ -24,6 +23,7 @@ target_sources(cluster PRIVATE
 	view_json.c
 	admin/calls.c
 	admin/calls_serve.c
+	admin/keyring_page.c
 	drill/fault.c
 	drill/fault_point.c
 	events/event.c

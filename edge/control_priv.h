@@ -6,9 +6,9 @@
 #pragma once
 
 #include "cluster/admin/calls.h"
+#include "cluster/admin/keyring_page.h"
 #include "cluster/cluster.h"
 #include "cluster/dashboard/dashboard.h"
-#include "cluster/keyring_page.h"
 #include "cluster/outside/prober.h"
 #include "core/change/reload.h"
 #include "core/metrics.h"

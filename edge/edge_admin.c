@@ -191,18 +191,6 @@ static json_t *edges_json(const struct control *control, uint64_t number, bool d
 }
 
 /* Moved; NULL: out of memory. */
-static void json_say(struct admin_request *request, json_t *moved)
-{
-	CLEANUP(json_drop) json_t *root = moved;
-
-	if (!root) {
-		admin_fail(request, 500, "out of memory");
-		return;
-	}
-	request->content_type = "application/json";
-	json_into(request->out, root);
-}
-
 static void purge_done(struct admin_request *request, void *arg)
 {
 	const struct purge_said *said = arg;
@@ -217,9 +205,9 @@ static void purge_done(struct admin_request *request, void *arg)
 			   "it is purged, but a disk has not written that down: after a restart it "
 			   "may be there again");
 	} else if (purged->number) {
-		json_say(request, json_pack("{s:i, s:I, s:o}", "records", (int)purged->n_records,
-					    "number", (json_int_t)purged->number, "edges",
-					    edges_json(said->control, purged->number, true)));
+		admin_say(request, json_pack("{s:i, s:I, s:o}", "records", (int)purged->n_records,
+					     "number", (json_int_t)purged->number, "edges",
+					     edges_json(said->control, purged->number, true)));
 	} else {
 		request->content_type = "application/json";
 		buf_printf(request->out, "{\"records\":%u}", purged->n_records);
@@ -294,8 +282,8 @@ static void on_purge_page(struct admin_request *request, void *arg)
 	else if (!text || !span_to_u64(span_str(text), INT64_MAX, &number))
 		admin_fail(request, 400, "expected ?number=, as the answer to a purge says it");
 	else
-		json_say(request, json_pack("{s:I, s:o}", "number", (json_int_t)number, "edges",
-					    edges_json(arg, number, false)));
+		admin_say(request, json_pack("{s:I, s:o}", "number", (json_int_t)number, "edges",
+					     edges_json(arg, number, false)));
 }
 
 int edge_admin_pages(struct admin *admin, struct control *control)

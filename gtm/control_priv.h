@@ -7,8 +7,8 @@
 #pragma once
 
 #include "cluster/admin/calls.h"
+#include "cluster/admin/keyring_page.h"
 #include "cluster/dashboard/dashboard.h"
-#include "cluster/keyring_page.h"
 #include "cluster/notes/acme_board.h"
 #include "core/change/reload.h"
 #include "core/errands.h"

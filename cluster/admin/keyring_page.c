@@ -3,7 +3,7 @@
  * keyring_page: whether a change cuts anybody off is judged here, by the view, before the cluster
  * hears of it: who is not there now counts, too, for he may come back.
  */
-#include "cluster/keyring_page.h"
+#include "cluster/admin/keyring_page.h"
 
 #include <stdio.h>
 
