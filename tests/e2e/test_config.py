@@ -86,6 +86,14 @@ def test_rules_in_a_pipe_are_not_waited_for(member, tmp_path):
     assert "plain files" in member.tool("check", member.draft(member.text()), status=78)
 
 
+@pytest.mark.parametrize("member", ["edge"], indirect=True)
+def test_a_member_cannot_have_any_file_replaced(member):
+    member.program.start()
+    member.program.path.write_text("root:x:0:0\n")
+    assert "does not look like" in member.tool("apply", member.draft(member.text()), status=1)
+    assert member.program.path.read_text() == "root:x:0:0\n"
+
+
 def test_a_listener_comes_goes_and_comes_back_at_once(member):
     member.program.path.chmod(0o640)
     member.program.start()
