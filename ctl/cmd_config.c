@@ -227,7 +227,8 @@ static bool is_of_a_member(const char *file)
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, COMMAND_MAX_OUTPUT_BYTES);
-	return small_file_check_plain(file) == 0 && small_file_read(file, &text) == 0 && conf_text_has_key(buf_span(&text), "node");
+	return small_file_check_plain(file) == 0 && small_file_read(file, &text) == 0 &&
+	       conf_text_has_key(buf_span(&text), "node");
 }
 
 static int apply_given(struct ctl *ctl, const struct given *given)
@@ -247,7 +248,11 @@ static int apply_given(struct ctl *ctl, const struct given *given)
 				    "there, then `config apply` without a file",
 				    file);
 	if (!is_of_a_member(file))
-		return command_fail(ctl, COMMAND_FAILED, "the member names %s, which does not look like a configuration of ours: if it is, put the new one there, then `config apply` without a file", file);
+		return command_fail(
+			ctl, COMMAND_FAILED,
+			"the member names %s, which does not look like a configuration of ours: if "
+			"it is, put the new one there, then `config apply` without a file",
+			file);
 	return replace_undisturbed(ctl, file, given);
 }
 

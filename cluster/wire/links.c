@@ -13,6 +13,7 @@ enum {
 	HELLO_FIRST_WAIT_MS = 100, /* doubled with each try */
 	HELLO_MAX_TRIES = 5,
 	HELLO_OVERDUE_MS = 1000, /* all tries last 3.1 s, and the answer may wait as long as this */
+	TWIN_MOVES = 5,
 	LINK_IDLE_MS = 10 * 60 * 1000,
 };
 
@@ -381,6 +382,19 @@ static int open_pending(struct links *links, mono_t now, const struct addr *from
 	return r;
 }
 
+/* Who moves does so once. Two with one key take turns, and may never hear of each other: we answer
+ * both in the session of one. */
+static bool shows_a_twin(struct link *link, const struct addr *from,
+			 const struct seal_header *header)
+{
+	bool has_moved = !addr_eq(&link->heard_from, from) &&
+			 memcmp(link->heard_in, header->session, SEAL_SESSION_BYTES) != 0;
+
+	link->heard_from = *from;
+	memcpy(link->heard_in, header->session, SEAL_SESSION_BYTES);
+	return has_moved && ++link->n_moves % TWIN_MOVES == 0;
+}
+
 static void on_data(struct links *links, mono_t now, int64_t wall_s, const struct addr *from,
 		    const struct seal_header *header, struct span packet)
 {
@@ -404,6 +418,8 @@ static void on_data(struct links *links, mono_t now, int64_t wall_s, const struc
 		links_answer_reset(links, now, from, header, packet.len);
 	} else if (r != SEAL_OK) {
 		links_reject(links, from, reject_of_seal(r));
+	} else if (link && shows_a_twin(link, from, header)) {
+		links_reject(links, from, REJECT_TWIN);
 	} else {
 		if (link)
 			link->used_at = now;

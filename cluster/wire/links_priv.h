@@ -54,6 +54,9 @@ struct link {
 	struct session now, before; /* `before` is zeroed when there is none */
 	int64_t not_after_s;
 	mono_t used_at;
+	struct addr heard_from; /* the last packet, and its session */
+	uint8_t heard_in[SEAL_SESSION_BYTES];
+	unsigned n_moves; /* times that both were others than before */
 };
 
 struct links {

@@ -237,7 +237,7 @@ groups:
           runbook: runbooks.md#meridianmemberalone
 
       - alert: MeridianClusterRejects
-        expr: rate(meridian_cluster_rejected_total{reason=~"other_version|no_secret|certificate|evicted|forged|fact"}[5m]) > 0
+        expr: rate(meridian_cluster_rejected_total{reason=~"other_version|no_secret|certificate|evicted|forged|fact|twin"}[5m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
