@@ -48,7 +48,7 @@ static const struct conf_key service_keys[] = {
 	CONF_SIZE   (struct service_conf, "max_body", max_body_bytes, 0, 1ULL << 50, "0", "of a request's body; a larger one gets 413. 0: no limit, for bodies are streamed and cost no memory"),
 	CONF_LIST_OF(struct service_conf, guards, n_guards, CONF_TYPE_STRING, CONF_OPTIONAL, "names of `guards` that hold for all its routes"),
 	CONF_SECTION_OPTIONAL(struct service_conf, hsts, &hsts_section, "browsers come by TLS alone"),
-	CONF_BOOL   (struct service_conf, https_only, "false", "who comes by http is sent to the same URL by https, with 308; paths below `/.well-known/acme-challenge/` are served as they are"),
+	CONF_BOOL   (struct service_conf, https_only, "false", "who comes by http is sent to the same URL by https, with 308; tokens (letters, digits, `-`, `_`) in `/.well-known/acme-challenge/` are served as they are"),
 	CONF_SECTION(struct service_conf, request_headers,  &request_headers_section,  CONF_OPTIONAL, "what changes in a request's fields"),
 	CONF_SECTION(struct service_conf, response_headers, &response_headers_section, CONF_OPTIONAL, "what changes in a response's fields"),
 	POLISH_KEYS(struct service_conf),

@@ -4,6 +4,8 @@
  */
 #include "edge/exchange/reply.h"
 
+#include <ctype.h>
+
 #include "edge/acme/tokens.h"
 
 void reply_text(struct exchange *x)
@@ -62,12 +64,23 @@ bool reply_to_challenge(struct exchange *x)
 	return true;
 }
 
+/* One plain name in the folder of challenges: "../", however it is written, would lead anywhere. */
+static bool is_token_path(struct span path)
+{
+	if (!span_starts(path, SPAN_LIT(ACME_PATH)))
+		return false;
+	for (size_t i = strlen(ACME_PATH); i < path.len; i++) {
+		if (!isalnum(path.at[i]) && path.at[i] != '-' && path.at[i] != '_')
+			return false;
+	}
+	return true;
+}
+
 bool reply_by_https(struct exchange *x)
 {
 	enum { PERMANENT_REDIRECT = 308 }; /* keeps method and body */
 
-	if (!x->service->conf->https_only || x->client.secure ||
-	    span_starts(x->request->path, SPAN_LIT(ACME_PATH)))
+	if (!x->service->conf->https_only || x->client.secure || is_token_path(x->request->path))
 		return false;
 	send_elsewhere(x, answer_https(), PERMANENT_REDIRECT);
 	return true;

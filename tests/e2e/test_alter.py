@@ -143,7 +143,9 @@ def test_a_service_for_https_alone_sends_clients_there(get):
     got = get("/a?b", host="secure.example")
     assert (got.status, got.field("Location")) == (308, "https://secure.example/a?b")
     assert get("/a", host="secure.example", X_Forwarded_Proto="https").body == b"secret\n"
-    assert get("/.well-known/acme-challenge/x", host="secure.example").status == 200
+    assert get("/.well-known/acme-challenge/xY-0_", host="secure.example").status == 200
+    for way_out in ("../../a", "%2e%2e/%2e%2e/a", "..%2f..%2fa", "..;/..;/a"):
+        assert get(f"/.well-known/acme-challenge/{way_out}", host="secure.example").status == 308
 
 
 @pytest.mark.parametrize("path, target", [
