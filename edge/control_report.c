@@ -284,7 +284,7 @@ int control_cluster_start(struct control *control, enum process_exit *ret_exit)
 	if (r == 0)
 		r = cluster_subscribe(control->cluster, &control->mailbox, on_view, control);
 	if (r < 0) {
-		*ret_exit = r == -EADDRINUSE ? PROCESS_EXIT_BUSY : PROCESS_EXIT_CONFIG;
+		*ret_exit = r == -EADDRINUSE ? PROCESS_EXIT_BUSY : PROCESS_EXIT_FAILED;
 		return err_pass(r);
 	}
 	return 0;

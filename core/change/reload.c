@@ -41,8 +41,13 @@ static bool is_fixed(const struct reload *reload, const char *key)
 {
 	static const char *const fixed[] = { "node", "cluster",      "admin", "process",
 					     "log",  "state_folder", NULL };
-	static const char *const but[] = { "node.capacity", "node.zone", "process.watch",
-					   "log.level", NULL };
+	static const char *const but[] = { "node.capacity.connections",
+					   "node.capacity.cpu",
+					   "node.capacity.metric",
+					   "node.zone",
+					   "process.watch",
+					   "log.level",
+					   NULL };
 
 	return is_under_any(key, reload->program->fixed_keys) ||
 	       (is_under_any(key, fixed) && !is_under_any(key, but));

@@ -10,7 +10,7 @@ import urllib.request
 import pytest
 
 from cache_origin import Pieces, head
-from cluster import WWW
+from cluster import WWW, Cluster
 from load import H2, Load, LoadH2, reach, tls_context
 from one_edge import OneEdge
 from origin import Peer, plain
@@ -70,6 +70,29 @@ def test_successors_take_over_again_and_again_without_a_failed_request(edge):
     finally:
         loads.end()
     assert edge.programs[-1].stop() == 0
+
+
+def test_a_capacity_that_the_cluster_hears_only_at_the_start_is_said_to_wait(edge):
+    config = edge.program.config
+    config["node"]["capacity"] = {"requests_per_second": 7, "connections": 7, "cpu": 7}
+    edge.program.write_config()
+    said = run_tool("meridianctl", "config", "apply", "--admin", f"unix:{config['admin']['socket']}")
+    assert "take-over: node.capacity.requests_per_second\n" in said
+
+
+def test_an_address_that_is_not_there_yet_is_no_wrong_configuration(tmp_path):
+    """After 78 systemd would not try again."""
+    cluster = Cluster(tmp_path)
+    try:
+        cluster.add_region("eu-west", 1)
+        for member in (cluster.edges["eu-west-1"], cluster.add_gtm("gtm-1")):
+            member.config["cluster"]["listen"] = "203.0.113.10:7946"
+            member.write_config()
+            with pytest.raises(NotReady):
+                member.start()
+            assert member.process.returncode == 1 and member.says("listen.failed")
+    finally:
+        cluster.stop()
 
 
 def test_the_operator_speaks_to_the_successor_alone(edge):
