@@ -11,13 +11,13 @@
 enum { DEAF_S = 2, BURIAL_S = 2 /* who is cut off finds one dead after the other */, N_EYES = 5 };
 #define EPOCH_MS INT64_C(1798761600000)
 
-static struct moment moment_of(const struct traffic *traffic, const struct gtm *gtm)
+static struct moment moment_of(const struct world_traffic *traffic, const struct gtm *gtm)
 {
 	return (struct moment){ traffic_now(traffic),
 				EPOCH_MS + traffic->now_s * MS_PER_S + gtm->clock_ms };
 }
 
-static void write_conf(const struct traffic *traffic, const char *rules, const char *database,
+static void write_conf(const struct world_traffic *traffic, const char *rules, const char *database,
 		       struct buf *out)
 {
 	buf_printf(out,
@@ -44,7 +44,7 @@ static void write_conf(const struct traffic *traffic, const char *rules, const c
 	buf_add_str(out, "}]}]}\n");
 }
 
-void gtms_start(struct traffic *traffic, const char *rules)
+void gtms_start(struct world_traffic *traffic, const char *rules)
 {
 	FILE *database = tmpfile();
 	CLEANUP(buf_fini) struct buf text;
@@ -69,7 +69,7 @@ void gtms_start(struct traffic *traffic, const char *rules)
 		gtms_restart(traffic, &traffic->gtms[i], false);
 }
 
-void gtms_restart(struct traffic *traffic, struct gtm *gtm, bool has_disk)
+void gtms_restart(struct world_traffic *traffic, struct gtm *gtm, bool has_disk)
 {
 	struct pilot *before = gtm->pilot;
 
@@ -85,7 +85,7 @@ void gtms_restart(struct traffic *traffic, struct gtm *gtm, bool has_disk)
 	pilot_free(before);
 }
 
-void gtms_stop(struct traffic *traffic)
+void gtms_stop(struct world_traffic *traffic)
 {
 	for (size_t i = 0; i < N_GTMS; i++) {
 		snapshot_unref(steer_table_snapshot(traffic->gtms[i].table));
@@ -108,13 +108,13 @@ struct steer_answer gtms_ask(const struct gtm *gtm, uint32_t ip)
 
 /* ---- what they hear ------------------------------------------------------------------------- */
 
-static bool is_seen_dark(const struct traffic *traffic, size_t region)
+static bool is_seen_dark(const struct world_traffic *traffic, size_t region)
 {
 	return traffic->regions[region].is_dark &&
 	       traffic->now_s >= traffic->regions[region].dark_s + DETECTION_S;
 }
 
-static struct span sights_of(const struct traffic *traffic, size_t from, struct view *view)
+static struct span sights_of(const struct world_traffic *traffic, size_t from, struct view *view)
 {
 	struct sight sights[N_EYES];
 	CLEANUP(buf_fini) struct buf note;
@@ -130,7 +130,7 @@ static struct span sights_of(const struct traffic *traffic, size_t from, struct 
 	return view_bytes(view, buf_span(&note));
 }
 
-static void tell_load(const struct traffic *traffic, const struct gtm *gtm,
+static void tell_load(const struct world_traffic *traffic, const struct gtm *gtm,
 		      const struct region *region, struct view_member *edge)
 {
 	double rps = region->told_rps[(size_t)MAX(traffic->now_s - gtm->stale_s, 0) %
@@ -143,7 +143,7 @@ static void tell_load(const struct traffic *traffic, const struct gtm *gtm,
 		edge->busy_permille = (uint32_t)(1000 * fmin(1, rps / region->capacity_rps));
 }
 
-static void tell_edge(const struct traffic *traffic, const struct gtm *gtm, size_t number,
+static void tell_edge(const struct world_traffic *traffic, const struct gtm *gtm, size_t number,
 		      struct view *view)
 {
 	const struct region *region = &traffic->regions[number];
@@ -176,7 +176,7 @@ static void tell_edge(const struct traffic *traffic, const struct gtm *gtm, size
 		edge->notes[NOTE_SIGHTS] = sights_of(traffic, number, view);
 }
 
-static struct view *view_of(const struct traffic *traffic, const struct gtm *gtm)
+static struct view *view_of(const struct world_traffic *traffic, const struct gtm *gtm)
 {
 	struct view *view = view_new(N_PLACES + N_GTMS);
 
@@ -200,7 +200,7 @@ static struct view *view_of(const struct traffic *traffic, const struct gtm *gtm
 	return view;
 }
 
-static void tell_latency(struct traffic *traffic, size_t region)
+static void tell_latency(struct world_traffic *traffic, size_t region)
 {
 	const struct member_id from = { { (uint8_t)region } };
 	struct digest_row row;
@@ -214,7 +214,7 @@ static void tell_latency(struct traffic *traffic, size_t region)
 	}
 }
 
-void gtms_catch_up(struct traffic *traffic, struct gtm *gtm)
+void gtms_catch_up(struct world_traffic *traffic, struct gtm *gtm)
 {
 	struct digest_row rows[DIGEST_MAX_ROWS];
 
@@ -233,7 +233,7 @@ void gtms_catch_up(struct traffic *traffic, struct gtm *gtm)
 }
 
 /* They decide at the same moment, so neither knows yet what the other does. */
-void gtms_step(struct traffic *traffic)
+void gtms_step(struct world_traffic *traffic)
 {
 	struct view *views[N_GTMS];
 

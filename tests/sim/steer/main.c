@@ -10,7 +10,7 @@ static const char *const methods[] = { "meridian", "geo", "healthy", "round-robi
 
 int main(int argc, char **argv)
 {
-	static struct traffic traffic = { .scenario = scenarios };
+	static struct world_traffic traffic = { .scenario = scenarios };
 	bool has_all = argc == 6 || argc == 7;
 	uint64_t seed, n_nets;
 

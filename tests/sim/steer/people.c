@@ -107,7 +107,7 @@ static void choose_resolver(struct rng *rng, struct provider *provider)
 	provider->keeps_s = habit == 0 ? HOUR_S : habit < 6 ? 300 : 0;
 }
 
-static void make_provider(struct traffic *traffic, struct provider *provider)
+static void make_provider(struct world_traffic *traffic, struct provider *provider)
 {
 	struct rng *rng = &traffic->weather;
 	double size = log_normal(rng, 0.4);
@@ -131,7 +131,7 @@ static void make_provider(struct traffic *traffic, struct provider *provider)
 	}
 }
 
-void people_make(struct traffic *traffic, size_t n_nets)
+void people_make(struct world_traffic *traffic, size_t n_nets)
 {
 	traffic->n_providers = n_nets / PROVIDER_NETS;
 	traffic->providers = calloc(traffic->n_providers, sizeof(struct provider));
@@ -150,7 +150,7 @@ void people_make(struct traffic *traffic, size_t n_nets)
 	}
 }
 
-double people_rtt_ms(const struct traffic *traffic, const struct provider *provider,
+double people_rtt_ms(const struct world_traffic *traffic, const struct provider *provider,
 		     const struct client *client, int region)
 {
 	bool is_jammed = traffic->now_s < provider->jam_ends_s && region == provider->jam_region;
@@ -213,7 +213,7 @@ static void put_metadata(FILE *to, size_t n_nodes)
 }
 
 /* A line of nodes to 16.0.0.0/4, and below it a whole tree, numbered as a heap is. */
-void people_write_places(const struct traffic *traffic, FILE *to)
+void people_write_places(const struct world_traffic *traffic, FILE *to)
 {
 	enum {
 		N_LINE = 4,

@@ -9,7 +9,7 @@
 
 enum { MINUTE_S = 60, FAULT_S = 10 * MINUTE_S, SHORT_S = 2 * FAULT_S, JAM_S = 2 * MINUTE_S };
 
-static void darken(struct traffic *traffic, size_t number, bool is_dark)
+static void darken(struct world_traffic *traffic, size_t number, bool is_dark)
 {
 	struct region *region = &traffic->regions[number];
 
@@ -17,13 +17,13 @@ static void darken(struct traffic *traffic, size_t number, bool is_dark)
 	region->is_dark = is_dark;
 }
 
-static void surge(struct traffic *traffic, enum continent continent, double factor)
+static void surge(struct world_traffic *traffic, enum continent continent, double factor)
 {
 	for (size_t i = 0; i < N_PLACES; i++)
 		traffic->regions[i].surge = places[i].continent == continent ? factor : 1;
 }
 
-static void part(struct traffic *traffic, size_t number, region_set unheard, int at_s)
+static void part(struct world_traffic *traffic, size_t number, region_set unheard, int at_s)
 {
 	struct gtm *gtm = &traffic->gtms[number];
 
@@ -33,30 +33,30 @@ static void part(struct traffic *traffic, size_t number, region_set unheard, int
 	gtm->unheard = at_s < FAULT_S ? unheard : 0;
 }
 
-static void region_loss(struct traffic *traffic, int at_s)
+static void region_loss(struct world_traffic *traffic, int at_s)
 {
 	darken(traffic, VICTIM, at_s < FAULT_S);
 }
 
-static void brownout(struct traffic *traffic, int at_s)
+static void brownout(struct world_traffic *traffic, int at_s)
 {
 	(void)at_s;
 	traffic->regions[VICTIM].works_pct = 35;
 }
 
-static void flash_crowd(struct traffic *traffic, int at_s)
+static void flash_crowd(struct world_traffic *traffic, int at_s)
 {
 	(void)at_s;
 	surge(traffic, EUROPE, 2);
 }
 
-static void gradual_fill(struct traffic *traffic, int at_s)
+static void gradual_fill(struct world_traffic *traffic, int at_s)
 {
 	for (size_t i = 0; i < N_PLACES; i++)
 		traffic->regions[i].surge = 1 + 0.7 * at_s / HOUR_S;
 }
 
-static void capacity_lie(struct traffic *traffic, int at_s)
+static void capacity_lie(struct world_traffic *traffic, int at_s)
 {
 	struct region *victim = &traffic->regions[VICTIM];
 
@@ -64,14 +64,14 @@ static void capacity_lie(struct traffic *traffic, int at_s)
 	surge(traffic, EUROPE, 1 + fmin(1, (double)at_s / FAULT_S));
 }
 
-static void gtm_partition(struct traffic *traffic, int at_s)
+static void gtm_partition(struct world_traffic *traffic, int at_s)
 {
 	part(traffic, 0, ALL_REGIONS, at_s);
 	if (at_s == FAULT_S / 2)
 		gtms_restart(traffic, &traffic->gtms[0], true);
 }
 
-static void half_world(struct traffic *traffic, int at_s)
+static void half_world(struct world_traffic *traffic, int at_s)
 {
 	region_set west = region_bit(N_PLACES / 2) - 1;
 
@@ -79,23 +79,23 @@ static void half_world(struct traffic *traffic, int at_s)
 	part(traffic, 1, ALL_REGIONS & ~west, at_s);
 }
 
-static void island(struct traffic *traffic, int at_s)
+static void island(struct world_traffic *traffic, int at_s)
 {
 	part(traffic, 0, ALL_REGIONS & ~region_bit(VICTIM), at_s);
 }
 
-static void stale_state(struct traffic *traffic, int at_s)
+static void stale_state(struct world_traffic *traffic, int at_s)
 {
 	traffic->gtms[0].stale_s = 20;
 	flash_crowd(traffic, at_s);
 }
 
-static void flapping_edge(struct traffic *traffic, int at_s)
+static void flapping_edge(struct world_traffic *traffic, int at_s)
 {
 	darken(traffic, VICTIM, at_s < FAULT_S && at_s % MINUTE_S < 10);
 }
 
-static void jams(struct traffic *traffic, int at_s)
+static void jams(struct world_traffic *traffic, int at_s)
 {
 	(void)at_s;
 	for (struct provider *provider = traffic->providers;
@@ -108,14 +108,14 @@ static void jams(struct traffic *traffic, int at_s)
 	}
 }
 
-static void all_down(struct traffic *traffic, int at_s)
+static void all_down(struct world_traffic *traffic, int at_s)
 {
 	for (size_t i = 0; i < N_PLACES; i++)
 		traffic->regions[i].works_pct = at_s < MINUTE_S ? 0 : 100;
 }
 
 /* Regions come back within 20 s; nobody has a disk. */
-static void cold_restart(struct traffic *traffic, int at_s)
+static void cold_restart(struct world_traffic *traffic, int at_s)
 {
 	for (size_t i = 0; i < N_PLACES; i++) {
 		darken(traffic, i, at_s < 10 + (int)(i * 7 % N_PLACES));
@@ -126,12 +126,12 @@ static void cold_restart(struct traffic *traffic, int at_s)
 		gtms_restart(traffic, &traffic->gtms[i], false);
 }
 
-static void wrong_clocks(struct traffic *traffic, int at_s)
+static void wrong_clocks(struct world_traffic *traffic, int at_s)
 {
 	traffic->gtms[0].clock_ms = (at_s / FAULT_S % 2 ? -1 : 1) * INT64_C(31536017000);
 }
 
-static void drain(struct traffic *traffic, int at_s)
+static void drain(struct world_traffic *traffic, int at_s)
 {
 	struct order order = { .kind = ORDER_DRAIN, .lasts_s = FAULT_S, .ramp_s = MINUTE_S };
 

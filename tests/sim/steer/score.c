@@ -12,7 +12,7 @@ enum { N_TRUTHS = 12, N_LOOKS = 600, N_COMPARED = 8 };
 #define IS_BACK  0.9
 
 /* As oracle.c reads it. */
-static void tell_truth(const struct traffic *traffic)
+static void tell_truth(const struct world_traffic *traffic)
 {
 	float head[2 + N_PLACES] = { N_PLACES, (float)(traffic->n_providers * PROVIDER_NETS) };
 
@@ -31,7 +31,7 @@ static void tell_truth(const struct traffic *traffic)
 	}
 }
 
-static void watch_capacity(struct traffic *traffic)
+static void watch_capacity(struct world_traffic *traffic)
 {
 	struct score *score = &traffic->score;
 	bool is_there_room = false;
@@ -52,7 +52,7 @@ static void watch_capacity(struct traffic *traffic)
 	}
 }
 
-static void watch_victim(struct traffic *traffic, int at_s)
+static void watch_victim(struct world_traffic *traffic, int at_s)
 {
 	const struct region *victim = &traffic->regions[VICTIM];
 	int heals_s = traffic->scenario->heals_s;
@@ -66,7 +66,7 @@ static void watch_victim(struct traffic *traffic, int at_s)
 		traffic->score.back_s += traffic->step_s;
 }
 
-static void compare_gtms(struct traffic *traffic)
+static void compare_gtms(struct world_traffic *traffic)
 {
 	for (size_t i = 0; i < N_COMPARED; i++) {
 		uint32_t ip =
@@ -77,7 +77,7 @@ static void compare_gtms(struct traffic *traffic)
 	}
 }
 
-static void print_look(const struct traffic *traffic, int at_s)
+static void print_look(const struct world_traffic *traffic, int at_s)
 {
 	double sum_ms = 0, sum = 0;
 
@@ -99,7 +99,7 @@ static void print_look(const struct traffic *traffic, int at_s)
 	printf("\n");
 }
 
-void score_step(struct traffic *traffic)
+void score_step(struct world_traffic *traffic)
 {
 	int at_s = traffic->now_s - HOUR_S, lasts_s = traffic->scenario->lasts_s;
 
@@ -115,7 +115,7 @@ void score_step(struct traffic *traffic)
 		tell_truth(traffic);
 }
 
-void score_print(const struct traffic *traffic)
+void score_print(const struct world_traffic *traffic)
 {
 	const struct score *score = &traffic->score;
 	double below = 0;

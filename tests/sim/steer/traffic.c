@@ -23,7 +23,7 @@ double region_capacity_rps(const struct region *region)
 	return region->is_dark ? 0 : region->capacity_rps * fmin(1, region->works_pct / 72.0);
 }
 
-void region_forget(struct traffic *traffic, struct region *region)
+void region_forget(struct world_traffic *traffic, struct region *region)
 {
 	rtt_table_free(region->rtts);
 	MUST(rtt_table_new(RTT_TABLE_MIN_BYTES + traffic->n_providers * 1024, 1, &region->rtts) ==
@@ -36,7 +36,8 @@ static uint32_t ip_of(const struct provider *provider, const struct client *clie
 }
 
 /* The answer holds for all of the provider's clients that its scope covers. */
-static void resolve(struct traffic *traffic, struct provider *provider, const struct client *asker)
+static void resolve(struct world_traffic *traffic, struct provider *provider,
+		    const struct client *asker)
 {
 	uint32_t ip = provider->resolver_ip ? provider->resolver_ip : ip_of(provider, asker);
 	uint64_t lot = rng_u64(&traffic->rng);
@@ -65,8 +66,8 @@ static void resolve(struct traffic *traffic, struct provider *provider, const st
 	}
 }
 
-static void sample(struct traffic *traffic, const struct provider *provider, struct client *client,
-		   double rps)
+static void sample(struct world_traffic *traffic, const struct provider *provider,
+		   struct client *client, double rps)
 {
 	bool is_keen = traffic->now_s < client->moved_s + KEEN_S || traffic->scenario->has_jams;
 	uint32_t ip = htonl(ip_of(provider, client));
@@ -89,7 +90,7 @@ static void sample(struct traffic *traffic, const struct provider *provider, str
 	}
 }
 
-static void send_requests(struct traffic *traffic, const struct provider *provider,
+static void send_requests(struct world_traffic *traffic, const struct provider *provider,
 			  struct client *client)
 {
 	double rps = client->weight * traffic->regions[provider->hub].demand;
@@ -111,7 +112,7 @@ static void send_requests(struct traffic *traffic, const struct provider *provid
 }
 
 /* As an edge does. One that is dark says nothing more. */
-static void report_load(const struct traffic *traffic, struct region *region)
+static void report_load(const struct world_traffic *traffic, struct region *region)
 {
 	size_t n = ARRAY_LEN(region->told_rps);
 
@@ -122,7 +123,7 @@ static void report_load(const struct traffic *traffic, struct region *region)
 					: demand_smooth(region->told_rps[at % n], region->load_rps);
 }
 
-static void step(struct traffic *traffic)
+static void step(struct world_traffic *traffic)
 {
 	if (traffic->now_s >= HOUR_S && traffic->scenario->befall)
 		traffic->scenario->befall(traffic, traffic->now_s - HOUR_S);
@@ -151,7 +152,7 @@ static void step(struct traffic *traffic)
 	score_step(traffic);
 }
 
-void traffic_run(struct traffic *traffic)
+void traffic_run(struct world_traffic *traffic)
 {
 	for (; traffic->now_s < HOUR_S + traffic->scenario->lasts_s;
 	     traffic->now_s += traffic->step_s) {

@@ -83,7 +83,7 @@ struct score {
 	uint64_t n_compared, n_differing;
 };
 
-struct traffic {
+struct world_traffic {
 	const struct scenario *scenario;
 	enum method method;
 	struct rng rng, weather; /* the latter draws the same under any method */
@@ -101,7 +101,7 @@ struct traffic {
 struct scenario {
 	const char *name;
 	/* Called at each step after the first hour, with the seconds since. */
-	void (*befall)(struct traffic *traffic, int at_s);
+	void (*befall)(struct world_traffic *traffic, int at_s);
 	int lasts_s, step_s;
 	int heals_s;      /* the victim is lost until then; 0: there is none */
 	double misplaced; /* the share of providers that the database has on another continent */
@@ -110,29 +110,29 @@ struct scenario {
 extern const struct scenario scenarios[]; /* ends with .name NULL */
 enum { VICTIM = 8 };
 
-void people_make(struct traffic *traffic, size_t n_nets);
+void people_make(struct world_traffic *traffic, size_t n_nets);
 /* Where the database has them, as an MMDB. */
-void people_write_places(const struct traffic *traffic, FILE *to);
-double people_rtt_ms(const struct traffic *traffic, const struct provider *provider,
+void people_write_places(const struct world_traffic *traffic, FILE *to);
+double people_rtt_ms(const struct world_traffic *traffic, const struct provider *provider,
 		     const struct client *client, int region);
 
 /* `rules`: the section `steering`. */
-void gtms_start(struct traffic *traffic, const char *rules);
-void gtms_restart(struct traffic *traffic, struct gtm *gtm, bool has_disk);
+void gtms_start(struct world_traffic *traffic, const char *rules);
+void gtms_restart(struct world_traffic *traffic, struct gtm *gtm, bool has_disk);
 /* It reads the digests of those that it has not heard. */
-void gtms_catch_up(struct traffic *traffic, struct gtm *gtm);
-void gtms_step(struct traffic *traffic);
+void gtms_catch_up(struct world_traffic *traffic, struct gtm *gtm);
+void gtms_step(struct world_traffic *traffic);
 struct steer_answer gtms_ask(const struct gtm *gtm, uint32_t ip);
-void gtms_stop(struct traffic *traffic);
+void gtms_stop(struct world_traffic *traffic);
 
-static inline mono_t traffic_now(const struct traffic *traffic)
+static inline mono_t traffic_now(const struct world_traffic *traffic)
 {
 	return mono_add_ms(MONO_ZERO, (traffic->now_s + 1) * MS_PER_S);
 }
 /* What it can serve now. */
 double region_capacity_rps(const struct region *region);
-void region_forget(struct traffic *traffic, struct region *region);
-void traffic_run(struct traffic *traffic);
+void region_forget(struct world_traffic *traffic, struct region *region);
+void traffic_run(struct world_traffic *traffic);
 
-void score_step(struct traffic *traffic);
-void score_print(const struct traffic *traffic);
+void score_step(struct world_traffic *traffic);
+void score_print(const struct world_traffic *traffic);
