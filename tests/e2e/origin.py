@@ -2,6 +2,7 @@
 """A scripted origin: it serves what a test tells it to, byte for byte, and remembers what it saw."""
 import dataclasses
 import socket
+import struct
 import threading
 from typing import Callable
 
@@ -94,6 +95,10 @@ class Origin:
     @property
     def address(self) -> str:
         return f"{self._host}:{self._port}"
+
+    def n_unaccepted(self) -> int:
+        """Of a listener, tcpi_unacked is the length of its queue."""
+        return struct.unpack_from("I", self._listener.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 32), 24)[0]
 
     def stop(self) -> None:
         """As a killed process: the listener and all connections are gone."""

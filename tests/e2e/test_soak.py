@@ -242,7 +242,8 @@ class Clients:
 class Players:
     """Each kind of client in a thread of its own, round after round."""
 
-    def __init__(self, clients: Clients):
+    def __init__(self, clients: Clients, origin):
+        self.origin = origin
         self.ended, self.failed, self.rounds = threading.Event(), [], collections.Counter()
         self.threads = [threading.Thread(target=self._run, args=(clients, kind, seed))
                         for seed, kind in enumerate(Clients.GOOD + Clients.OTHERS)]
@@ -252,6 +253,8 @@ class Players:
     def _run(self, clients, kind, seed) -> None:
         rng = random.Random(seed)
         while not self.ended.is_set() and not self.failed:
+            if kind in Clients.OTHERS:  # they wait for no answer, and would overrun an origin that shares our interpreter
+                until(lambda: self.origin.n_unaccepted() < 100, "the origin keeps up")
             try:
                 kind(clients, rng)
             except (OSError, EOFError, AssertionError) as error:
@@ -299,7 +302,7 @@ def test_a_soak_leaves_nothing_behind(tmp_path, monkeypatch):
         edge.start()
         settle(edge)
         descriptors, rss = n_descriptors(edge), rss_kb(edge)
-        players = Players(Clients(edge))
+        players = Players(Clients(edge), edge.origin)
         try:
             end = time.monotonic() + SECONDS
             while time.monotonic() < end and not players.failed:
