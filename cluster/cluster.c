@@ -371,15 +371,13 @@ int cluster_report_services(struct cluster *cluster, const struct service_report
 	return 0;
 }
 
-int cluster_report_load(struct cluster *cluster, uint32_t requests_per_second,
-			uint32_t open_connections, uint32_t busy_permille,
-			const struct traffic *traffic, const struct service_load *services,
-			size_t n)
+int cluster_report_load(struct cluster *cluster, const struct load_report *all,
+			const struct service_load *services, size_t n)
 {
-	struct content_load load = { .requests_per_second = requests_per_second,
-				     .open_connections = open_connections,
-				     .busy_permille = busy_permille,
-				     .traffic = *traffic };
+	struct content_load load = { .requests_per_second = all->requests_per_second,
+				     .open_connections = all->open_connections,
+				     .busy_permille = all->busy_permille,
+				     .traffic = all->traffic };
 	uint8_t bytes[CONTENT_MAX_BYTES];
 
 	for (size_t i = 0; i < n; i++)

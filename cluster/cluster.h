@@ -179,10 +179,12 @@ struct service_load {
 	const char *name;
 	uint32_t requests_per_second;
 };
-int cluster_report_load(struct cluster *cluster, uint32_t requests_per_second,
-			uint32_t open_connections, uint32_t busy_permille,
-			const struct traffic *traffic, const struct service_load *services,
-			size_t n);
+struct load_report {
+	uint32_t requests_per_second, open_connections, busy_permille;
+	struct traffic traffic;
+};
+int cluster_report_load(struct cluster *cluster, const struct load_report *all,
+			const struct service_load *services, size_t n);
 int cluster_report_drain(struct cluster *cluster, bool draining);
 /* At most NOTE_MAX_BYTES. */
 int cluster_report_note(struct cluster *cluster, enum note note, struct span bytes);

@@ -172,8 +172,12 @@ static void report_load(struct control *control, uint32_t n_open)
 		loads[i] = (struct service_load){ edge->services[i].name,
 						  demand_take(control->plan->demand, i) };
 	control_rescue_weigh(control, loads, n);
-	int r = cluster_report_load(control->cluster, (uint32_t)(control->requests_per_s + 0.5),
-				    n_open, take_busy(control, n_open), &traffic, loads, n);
+	const struct load_report all = { .requests_per_second =
+						 (uint32_t)(control->requests_per_s + 0.5),
+					 .open_connections = n_open,
+					 .busy_permille = take_busy(control, n_open),
+					 .traffic = traffic };
+	int r = cluster_report_load(control->cluster, &all, loads, n);
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
 }

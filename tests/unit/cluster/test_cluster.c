@@ -248,8 +248,8 @@ static void three_members_find_each_other_and_tell_how_they_are(void **state)
 	(void)state;
 	UNTIL(w, all_alive(w));
 	assert_int_equal(cluster_report_services(a->cluster, services, 2), 0);
-	assert_int_equal(
-		cluster_report_load(a->cluster, 123, 45, 0, &(struct traffic){ 0 }, NULL, 0), 0);
+	const struct load_report load = { .requests_per_second = 123, .open_connections = 45 };
+	assert_int_equal(cluster_report_load(a->cluster, &load, NULL, 0), 0);
 	assert_int_equal(cluster_report_drain(b->cluster, true), 0);
 	UNTIL(w, health(g, "a", "web") == HEALTH_UP && seen(g, "a")->load_rps == 123 &&
 			 seen(g, "b")->draining);
