@@ -80,12 +80,7 @@ static void on_status(struct admin_request *request, void *arg)
 	}
 	if (root && view)
 		json_object_set_new(root, "view", view_to_json(view));
-	if (!root) {
-		admin_fail(request, 500, "out of memory");
-		return;
-	}
-	request->content_type = "application/json";
-	json_into(request->out, root);
+	admin_say(request, TAKE(root));
 }
 
 /* Exactly one of url, prefix, tag, all. */

@@ -114,12 +114,7 @@ static void on_dnssec(struct admin_request *request, void *arg)
 				zones, zone_json(&plan->gtm->dns.zones[i], zone, time(NULL)));
 	}
 	CLEANUP(json_drop) json_t *root = json_pack("{s:o}", "signed_zones", zones);
-	if (!root) {
-		admin_fail(request, 500, "out of memory");
-		return;
-	}
-	request->content_type = "application/json";
-	json_into(request->out, root);
+	admin_say(request, TAKE(root));
 }
 
 static const struct gtm_zone_conf *find_zone(const struct gtm_plan *plan, const char *name)

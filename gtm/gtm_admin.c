@@ -47,8 +47,7 @@ static void on_status(struct admin_request *request, void *arg)
 	json_object_set_new(root, "drill_fault", control_fault_json(control));
 	if (control_view(control))
 		json_object_set_new(root, "view", view_to_json(control_view(control)));
-	request->content_type = "application/json";
-	json_into(request->out, root);
+	admin_say(request, TAKE(root));
 }
 
 static bool find_name(const struct steer_conf *steer, const char *name, size_t *ret_index)
@@ -125,8 +124,7 @@ static void on_explain(struct admin_request *request, void *arg)
 		return;
 	}
 	json_object_set_new(root, "client", json_string(client_text));
-	request->content_type = "application/json";
-	json_into(request->out, root);
+	admin_say(request, TAKE(root));
 }
 
 static void on_sight(struct admin_request *request, void *arg)

@@ -109,8 +109,7 @@ static void on_override(struct admin_request *request, void *arg)
 	json_t *root = json_pack(
 		"{s:o}", "overrides",
 		orders_to_json(pilot_orders(control_pilot(control)), control_moment(control).now));
-	request->content_type = "application/json";
-	json_into(request->out, root);
+	admin_say(request, TAKE(root));
 }
 
 int override_page(struct admin *admin, struct control *control)

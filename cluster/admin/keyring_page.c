@@ -61,12 +61,7 @@ static void list(struct admin_request *request, const struct view *view)
 	json_t *root = json_pack("{s:I, s:I, s:o}", "revision", (json_int_t)view->keyring_revision,
 				 "members", (json_int_t)count_live(view, 0, &n_having), "secrets",
 				 secrets);
-	if (!root) {
-		admin_fail(request, 500, "out of memory");
-		return;
-	}
-	request->content_type = "application/json";
-	json_into(request->out, root);
+	admin_say(request, TAKE(root));
 }
 
 /* --- changing ------------------------------------------------------------------------------- */
