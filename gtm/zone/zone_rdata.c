@@ -176,14 +176,56 @@ static const char *find_changed(const ldns_rr *rr, struct span text)
 					    : NULL;
 }
 
+/* RFC 4398 2.1: 0 is none. */
+static bool begins_with_cert_type(struct span text)
+{
+	struct span word;
+	uint64_t number;
+
+	return zone_text_word(&text, &word) &&
+	       (isalpha(word.at[0]) || (span_to_u64(word, UINT16_MAX, &number) && number > 0));
+}
+
+/* RFC 4025 3.1. To ldns a blank ends a word here, also in quotes. */
+static bool ends_with_ipsec_key(const char *text)
+{
+	ldns_rdf *key = NULL;
+	int at = 0;
+
+	sscanf(text, "%*s %*s %*s %*s %n", &at);
+	bool is_key = at && !strpbrk(text + at, " \t") &&
+		      ldns_str2rdf_b64(&key, text + at) == LDNS_STATUS_OK;
+	ldns_rdf_deep_free(key);
+	return is_key;
+}
+
+/* What ldns 1.8 refuses without freeing what it has read of it; a primary could send that all day.
+ * `line` has the type and then the fields, one blank before each. NULL: it is nothing such. */
+static const char *find_leaky(const char *line)
+{
+	char name[ZONE_TYPE_TEXT];
+	const char *fields = line + strcspn(line, " ");
+
+	snprintf(name, sizeof(name), "%.*s", (int)(fields - line), line);
+	ldns_rr_type type = ldns_get_rr_type_by_name(name);
+	if (strncmp(fields, " \\# ", 4) == 0)
+		return NULL;
+	if (type == LDNS_RR_TYPE_CERT && !begins_with_cert_type(span_str(fields)))
+		return "expected a certificate's type: its name, or 1 to 65535";
+	if (type == LDNS_RR_TYPE_IPSECKEY && !ends_with_ipsec_key(fields))
+		return "expected three numbers, a gateway, and a key in one word of base64";
+	return NULL;
+}
+
 static int read_any(struct zone_rdata *reader, struct span type, struct span text)
 {
+	static const char head[] = ". 0 IN ";
 	ldns_rr *rr = NULL;
 
 	if (!fits_behind(SPAN_LIT("TYPE"), type))
 		return wrong(reader, "expected a type up to TYPE65535");
 	buf_empty(&reader->text);
-	buf_add_str(&reader->text, ". 0 IN ");
+	buf_add_str(&reader->text, head);
 	buf_add(&reader->text, type);
 	/* ldns takes a blank behind a last quoted field for more text. */
 	for (struct span rest = text, word; zone_text_word(&rest, &word);) {
@@ -195,12 +237,15 @@ static int read_any(struct zone_rdata *reader, struct span type, struct span tex
 		return err_new(-ENOMEM);
 	if (strlen(line) != reader->text.len)
 		return wrong(reader, "there is a NUL byte");
+	const char *why = find_leaky(line + strlen(head));
+	if (why)
+		return wrong(reader, why);
 	ldns_status status = ldns_rr_new_frm_str(&rr, line, 0, reader->origin, NULL);
 	if (status == LDNS_STATUS_MEM_ERR)
 		return err_new(-ENOMEM);
 	if (status != LDNS_STATUS_OK)
 		return wrong(reader, ldns_get_errorstr_by_id(status));
-	const char *why = find_changed(rr, text);
+	why = find_changed(rr, text);
 	int r = why ? wrong(reader, why) : take(reader, rr);
 	ldns_rr_free(rr);
 	return r;
