@@ -122,6 +122,11 @@ static void on_stop(void *arg, bool at_once)
 	phase_wait(control, control->plan->edge->timeouts.drain_notice_ms);
 }
 
+static void on_heir(void *arg)
+{
+	control_origins_bequeath(OBJ_CAST(struct control, arg, CONTROL_KIND));
+}
+
 /* A successor has our sockets and serves. It is the same member of the cluster, so we say nothing
  * there; nor do we close what it listens on. The operator speaks to it alone: what he would have us
  * purge, it would go on serving. */
@@ -201,8 +206,11 @@ static int offer_open(struct control *control)
 
 	if (!path)
 		return 0;
-	return err_pass(sock_offer_open(control->socks, control->loop, path, on_taken, control,
-					&control->offer));
+	int r = sock_offer_open(control->socks, control->loop, path, on_taken, control,
+				&control->offer);
+	if (r == 0)
+		sock_offer_on_heir(control->offer, on_heir);
+	return err_pass(r);
 }
 
 static int serve(struct control *control, enum process_exit *ret_exit)

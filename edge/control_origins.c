@@ -2,6 +2,8 @@
  *
  * control_origins: servers that an operator adds, changes and removes while we run.
  */
+#include <stdio.h>
+
 #include "core/error.h"
 #include "core/obj.h"
 #include "core/small_file.h"
@@ -110,7 +112,7 @@ static void on_remember(void *arg)
 	int r = state_path(control, memory_name, path);
 
 	if (r == 0)
-		r = origin_memory_write(control->origins, path);
+		r = origin_memory_write(control->origins, false, path);
 	if (r < 0)
 		LOG_ERROR("origins.remember", kv_str("file", path), kv_err(r));
 }
@@ -125,12 +127,34 @@ void control_origins_remember(struct control *control)
 	loop_timer_set(&control->remember, mono_add_ms(loop_now(control->loop), REMEMBER_MS));
 }
 
+/* Beside the socket by which he comes: that folder is there, and can be written. */
+static void bequest_path(const struct control *control, char *ret_path)
+{
+	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.origins",
+		 control->first->edge->process.takeover);
+}
+
+void control_origins_bequeath(const struct control *control)
+{
+	char path[SMALL_FILE_PATH_MAX];
+
+	bequest_path(control, path);
+	int r = origin_memory_write(control->origins, true, path);
+	if (r < 0)
+		LOG_ERROR("origins.remember", kv_str("file", path), kv_err(r));
+}
+
 int control_origins_recall(struct control *control)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	int r = origin_edits_new(&control->edits);
 
 	loop_timer_init(&control->remember, control->loop, on_remember, control);
+	if (r == 0 && control->heir) {
+		bequest_path(control, path);
+		r = origin_memory_read(path, &control->origins);
+		(void)unlink(path); /* it is true for this moment alone */
+	}
 	if (r < 0 || !control->plan->edge->state_folder)
 		return err_pass(r);
 	r = state_path(control, edits_name, path);
@@ -138,7 +162,7 @@ int control_origins_recall(struct control *control)
 		r = origin_edits_load(control->edits, path);
 	if (r == 0)
 		r = state_path(control, memory_name, path);
-	if (r == 0)
+	if (r == 0 && !control->origins)
 		r = origin_memory_read(path, &control->origins);
 	return err_pass(r);
 }

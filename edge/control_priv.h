@@ -170,6 +170,8 @@ int control_origins_recall(struct control *control);
 bool control_has_pool(const struct control *control, const char *name);
 /* Leaves it to the next one, if there is something new. */
 void control_origins_remember(struct control *control);
+/* Leaves it to a successor who begins now, with who is down: he serves before he has checked. */
+void control_origins_bequeath(const struct control *control);
 
 /* ---- control_drains.c --------------------------------------------------------------------------
  */

@@ -82,6 +82,8 @@ void sock_take_no_more(int fd);
 struct sock_offer;
 int sock_offer_open(struct sock_registry *registry, struct loop *loop, const char *path,
 		    void (*on_taken)(void *arg), void *arg, struct sock_offer **ret_offer);
+/* `on_heir` runs, with the same `arg`, when one has come and before it gets a socket. */
+void sock_offer_on_heir(struct sock_offer *offer, void (*on_heir)(void *arg));
 /* Has a new process come that does not serve yet? It may have read what we change now. NULL is
  * fine. */
 bool sock_offer_has_heir(const struct sock_offer *offer);

@@ -30,7 +30,7 @@ struct sock_offer {
 	uint32_t kind;
 	struct sock_registry *registry; /* borrowed */
 	struct loop *loop;
-	void (*on_taken)(void *arg);
+	void (*on_taken)(void *arg), (*on_heir)(void *arg);
 	void *arg;
 	struct sockaddr_un path;
 	ino_t inode; /* of the path when we made it */
@@ -218,6 +218,8 @@ static void on_offer_readable(void *arg)
 	offer->n_changes = offer->registry->n_changes;
 	loop_timer_set(&offer->heir_deadline, mono_add_ms(loop_now(offer->loop), SOCK_TALK_MS));
 	loop_io_want(&offer->io, false, false); /* the next one waits */
+	if (offer->on_heir)
+		offer->on_heir(offer->arg);
 }
 
 /* What is no socket is somebody's file. */
@@ -290,6 +292,11 @@ int sock_offer_open(struct sock_registry *registry, struct loop *loop, const cha
 	}
 	*ret_offer = offer;
 	return 0;
+}
+
+void sock_offer_on_heir(struct sock_offer *offer, void (*on_heir)(void *arg))
+{
+	offer->on_heir = on_heir;
 }
 
 bool sock_offer_has_heir(const struct sock_offer *offer)

@@ -14,6 +14,7 @@
 struct line {
 	const char *pool, *server;
 	struct addr address;
+	bool down;
 };
 struct lines {
 	struct line *addresses;
@@ -25,6 +26,7 @@ static const struct conf_key line_keys[] = {
 	CONF_STRING(struct line, pool, CONF_REQUIRED, CONF_NO_INITIAL, "its name"),
 	CONF_SCALAR(struct line, CONF_TYPE_ENDPOINT, server, CONF_REQUIRED, "host:port as configured or discovered"),
 	CONF_SCALAR(struct line, CONF_TYPE_ADDRESS, address, CONF_REQUIRED, "one that it had"),
+	CONF_BOOL(struct line, down, "false", "by its checks"),
 	CONF_END
 };
 static const struct conf_section line_section = {
@@ -64,25 +66,27 @@ uint64_t origin_memory_stamp(const struct origin_view *view)
 /* ---- writing -----------------------------------------------------------------------------------
  */
 
-static void pool_put(const struct origin_pool_fact *pool, json_t *addresses)
+static void pool_put(const struct origin_pool_fact *pool, bool with_health, json_t *addresses)
 {
 	char text[ADDR_TEXT_MAX];
 
 	for (size_t i = 0; i < pool->n_origins; i++) {
 		const struct origin_fact *fact = &pool->origins[i];
-		json_array_append_new(addresses, json_pack("{s:s, s:s, s:s}", "pool", pool->name,
-							   "server", fact->server, "address",
-							   addr_text(&fact->addr, text)));
+		json_t *down = with_health && fact->state == ORIGIN_DOWN ? json_true() : NULL;
+		json_array_append_new(addresses,
+				      json_pack("{s:s, s:s, s:s, s:o*}", "pool", pool->name,
+						"server", fact->server, "address",
+						addr_text(&fact->addr, text), "down", down));
 	}
 }
 
-int origin_memory_write(const struct origin_view *view, const char *path)
+int origin_memory_write(const struct origin_view *view, bool with_health, const char *path)
 {
 	CLEANUP(json_drop) json_t *root = json_object();
 	json_t *addresses = json_array();
 
 	for (size_t i = 0; i < view->n_pools; i++)
-		pool_put(&view->pools[i], addresses);
+		pool_put(&view->pools[i], with_health, addresses);
 	json_object_set_new(root, "addresses", addresses);
 	return err_pass(saved_write(path, root, false));
 }
@@ -116,6 +120,7 @@ static int pool_fill(struct origin_view *view, struct origin_pool_fact *pool,
 			.id = origin_id(pool->name, server, &lines[i].address),
 			.server = server,
 			.addr = lines[i].address,
+			.state = lines[i].down ? ORIGIN_DOWN : ORIGIN_UNKNOWN,
 			.reason = "",
 		};
 	}

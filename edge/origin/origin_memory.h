@@ -9,8 +9,9 @@
 
 /* Changes when there is something else to remember; 0: nothing is, for no server has a name. */
 uint64_t origin_memory_stamp(const struct origin_view *view);
-/* Errors: -ENOMEM, those of writing. The file that was there stays then. */
-int origin_memory_write(const struct origin_view *view, const char *path);
-/* What an earlier process knew: names and addresses, of their health nothing. The reference is the
- * caller's; NULL: there is none, or none that can be read, which is logged. Errors: -ENOMEM. */
+/* `with_health`: also who is down, for a file that is read at once. Errors: -ENOMEM, those of
+ * writing. The file that was there stays then. */
+int origin_memory_write(const struct origin_view *view, bool with_health, const char *path);
+/* What an earlier process knew. The reference is the caller's; NULL: there is none, or none that
+ * can be read, which is logged. Errors: -ENOMEM. */
 int origin_memory_read(const char *path, struct origin_view **ret_view);

@@ -13,7 +13,7 @@ from cache_origin import Pieces, head
 from cluster import WWW, Cluster
 from load import H2, Load, LoadH2, reach, tls_context
 from one_edge import OneEdge
-from origin import Peer, plain
+from origin import Origin, Peer, plain
 from program import NotReady, Program, run_tool
 from wait import until
 
@@ -70,6 +70,23 @@ def test_successors_take_over_again_and_again_without_a_failed_request(edge):
     finally:
         loads.end()
     assert edge.programs[-1].stop() == 0
+
+
+def test_a_successor_sends_nobody_to_an_origin_that_is_down(edge):
+    sick, pool = Origin("sick"), edge.program.config["pools"][0]
+    try:
+        sick.answers["/health"] = plain("", "503 Service Unavailable")
+        pool["origins"].append({"address": sick.address})
+        pool["health_check"] = {"http": {"path": "/health"}, "interval": "200ms", "timeout": "60s"}
+        edge.reload()
+        until(lambda: edge.program.says("origin.down"), "it is down")
+        sick.answers["/health"] = Pieces(head(Content_Length="0"))  # the successor's first check does not end
+        edge.programs.append(Program("eu-west-1", "meridian-edge", edge.program.config, edge.cluster.folder).start())
+        until(lambda: edge.program.says("to=DRAINING"), "the old one drains")
+        for _ in range(8):
+            assert edge.ask(REQUEST.replace(b"1.1", b"1.0")).endswith(b"loaded")
+    finally:
+        sick.stop()
 
 
 def test_a_capacity_that_the_cluster_hears_only_at_the_start_is_said_to_wait(edge):

@@ -30,7 +30,7 @@ static void names_find_their_addresses_again(void **state)
 
 	(void)state;
 	edge_test_file(path, "");
-	assert_int_equal(origin_memory_write(&view, path), 0);
+	assert_int_equal(origin_memory_write(&view, false, path), 0);
 	assert_int_equal(origin_memory_read(path, &again), 0);
 	const struct origin_pool_fact *pool = origin_view_pool(again, "app");
 	assert_int_equal(pool->n_origins, 3);
