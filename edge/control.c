@@ -551,6 +551,11 @@ const struct outlier *control_outlier(const struct control *control, uint64_t id
 	return ejector_find(control->ejector, id);
 }
 
+bool control_is_settled(const struct control *control)
+{
+	return control->phase != CONTROL_STARTING && !sock_offer_has_heir(control->offer);
+}
+
 bool control_is_draining(const struct control *control)
 {
 	return control->drain_causes != 0;

@@ -78,6 +78,10 @@ int control_change_origin(struct control *control, enum origin_change change,
 int control_save_origins(const struct control *control);
 const struct origin_edits *control_edits(const struct control *control);
 json_t *control_rescue_json(const struct control *control); /* the caller's; null: it has no part */
+/* Not while we begin, nor while our successor does: whoever begins has read what was purged and
+ * drained so far, and would not know of more. */
+bool control_is_settled(const struct control *control);
+#define CONTROL_UNSETTLED "a new process begins: ask again"
 bool control_is_draining(const struct control *control);
 /* It drains while there is any cause. */
 enum drain_cause { DRAIN_BY_OPERATOR = 1, DRAIN_TO_STOP = 2, DRAIN_FOR_DRILL = 4 };

@@ -175,8 +175,12 @@ static const char *take(const struct admin_request *request, struct control *con
 static void on_page(struct admin_request *request, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const char *wrong = request->method == ADMIN_POST ? take(request, control) : NULL;
 
+	if (request->method == ADMIN_POST && !control_is_settled(control)) {
+		admin_fail(request, 503, CONTROL_UNSETTLED);
+		return;
+	}
+	const char *wrong = request->method == ADMIN_POST ? take(request, control) : NULL;
 	if (wrong) {
 		admin_fail(request, 400, wrong);
 		return;

@@ -148,7 +148,7 @@ static int todo_do(struct control *control, const struct cluster_todo *todo, uns
 	int r = 0;
 
 	*ret_n = 0;
-	if (!control_may_purge(control))
+	if (!control_is_settled(control))
 		return err_new(-EAGAIN);
 	if (todo->doubt) {
 		say_doubt(control->plan, todo->doubt);
@@ -236,7 +236,7 @@ int control_purge_all(struct control *control, const struct edge_purge *purge, c
 {
 	struct buf bytes;
 
-	if (!control_may_purge(control))
+	if (!control_is_settled(control))
 		return err_pass(control_purge_refuse(reterr));
 	int r = edge_purge_check(control->plan, purge, reterr);
 	if (r < 0)

@@ -248,9 +248,7 @@ void control_cache_taken(struct control *control);
 void control_purge_look(struct control *control);
 /* Nobody can be told any more. */
 void control_purge_forget(struct control *control);
-/* Not while we begin, nor while our successor does: whoever begins reads what was purged so far. */
-bool control_may_purge(const struct control *control);
-int control_purge_refuse(char *reterr); /* says so: -EAGAIN */
+int control_purge_refuse(char *reterr); /* says CONTROL_UNSETTLED: -EAGAIN */
 /* `fn` runs once when all that was purged lasts. */
 void control_purge_last(struct control *control, unsigned n_records, control_purged_fn fn,
 			void *arg);

@@ -119,14 +119,9 @@ void control_purge_last(struct control *control, unsigned n_records, control_pur
 	free(wait);
 }
 
-bool control_may_purge(const struct control *control)
-{
-	return control->phase != CONTROL_STARTING && !sock_offer_has_heir(control->offer);
-}
-
 int control_purge_refuse(char *reterr)
 {
-	snprintf(reterr, EDGE_PURGE_ERROR_MAX, "a new process begins: ask again");
+	snprintf(reterr, EDGE_PURGE_ERROR_MAX, CONTROL_UNSETTLED);
 	return err_new(-EAGAIN);
 }
 
@@ -135,7 +130,7 @@ int control_purge(struct control *control, const struct edge_purge *purge, char 
 {
 	unsigned n;
 
-	if (!control_may_purge(control))
+	if (!control_is_settled(control))
 		return err_pass(control_purge_refuse(reterr));
 	int r = edge_purge(control->plan, purge, &n, reterr);
 

@@ -18,6 +18,7 @@ from program import NotReady, Program, run_tool
 from wait import until
 
 REQUEST = b"GET /load HTTP/1.1\r\nHost: " + WWW.encode() + b"\r\n\r\n"
+ASK_FOR_SOCKETS = b"MSCK\x01\x01"  # core/net/sock_wire.c
 
 
 @pytest.fixture
@@ -87,6 +88,15 @@ def test_a_successor_sends_nobody_to_an_origin_that_is_down(edge):
             assert edge.ask(REQUEST.replace(b"1.1", b"1.0")).endswith(b"loaded")
     finally:
         sick.stop()
+
+
+def test_no_drain_is_promised_that_a_successor_would_not_know(edge):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as heir:
+        heir.connect(edge.program.config["process"]["takeover"])
+        heir.send(ASK_FOR_SOCKETS)
+        assert heir.recv(65536)
+        assert "a new process begins" in edge.cluster.ctl("eu-west-1", "drain", "edge", status=1)
+    until(lambda: edge.cluster.ctl("eu-west-1", "drain", "edge"), "it is taken when he has gone")
 
 
 def test_a_capacity_that_the_cluster_hears_only_at_the_start_is_said_to_wait(edge):
