@@ -77,11 +77,12 @@ static uint8_t *put_nsid(uint8_t *at, struct span nsid)
 	return at + nsid.len;
 }
 
-/* How long we wait for the next query, in tenths of a second (RFC 7828 3.1). */
-static uint8_t *put_keepalive(uint8_t *at, const struct tcp_limits *tcp)
+/* How long we wait for the next query, in tenths of a second (RFC 7828 3.1); 0 asks the client to
+ * close (3.3.2). */
+static uint8_t *put_keepalive(uint8_t *at, int64_t wait_ms)
 {
 	at = put_option(at, OPTION_KEEPALIVE, KEEPALIVE_BYTES - OPTION_BYTES);
-	wire_put_u16(at, (uint32_t)MIN(tcp->idle_timeout_ms / 100, UINT16_MAX));
+	wire_put_u16(at, (uint32_t)MIN(wait_ms / 100, UINT16_MAX));
 	return at + KEEPALIVE_BYTES - OPTION_BYTES;
 }
 
@@ -126,7 +127,7 @@ void answer_add_opt(struct answer *a)
 	if (a->why)
 		at = put_ede(at, a->why);
 	if (q->wants_keepalive && a->transport != ANSWER_UDP)
-		at = put_keepalive(at, a->serving->tcp);
+		at = put_keepalive(at, q->shall_leave ? 0 : a->serving->tcp->idle_timeout_ms);
 	if (is_padded(a))
 		at = put_padding(at, a);
 	wire_put_u16(start + 9, (uint32_t)(at - start - OPT_BYTES));

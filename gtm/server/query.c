@@ -276,6 +276,7 @@ enum query_outcome query_parse(struct span packet, struct query *ret_query)
 	query->type = query->class = 0;
 	query->has_edns = query->has_ecs = query->wants_dnssec = query->wants_nsid = false;
 	query->wants_padding = query->wants_keepalive = query->takes_compact = false;
+	query->shall_leave = false;
 	query->cookie = SPAN_NONE;
 	query->packet = packet;
 	query->signature_at = 0;

@@ -35,6 +35,7 @@ struct query {
 	bool takes_compact; /* it knows a denial by its NSEC, whatever the code (RFC 9824 5.1) */
 	bool has_ecs, wants_nsid;
 	bool wants_padding, wants_keepalive; /* RFC 7830, 7828 */
+	bool shall_leave;   /* not of the packet: its connection is about to be closed */
 	struct span cookie; /* RFC 7873; empty: none; else the client's part at least */
 	uint8_t ecs_source_bits;
 	uint16_t ecs_family;

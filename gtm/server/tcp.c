@@ -131,6 +131,7 @@ static bool answer(struct tcp_client *client, struct span packet, uint8_t *out)
 	struct question question;
 
 	answer_read(serving, packet, &question);
+	question.query.shall_leave = client->server->stopping;
 	if (asks_for_zone(&question)) {
 		if (client->transfer)
 			return false;
@@ -222,8 +223,8 @@ static bool flush(struct tcp_client *client)
 	return true;
 }
 
-/* DNS has no word for "ask no more here", and a close loses the query that is on its way. So a
- * server that stops waits for each client to fall silent. */
+/* Only who has asked for our keepalive can be told to leave, and a close loses the query that is on
+ * its way. So a server that stops waits for each client to fall silent. */
 static void close_when_silent(struct tcp_client *client)
 {
 	if (client->has_asked && !client->in.len && !client->out.len && !client->transfer)

@@ -7,6 +7,7 @@ import socket
 import struct
 import subprocess
 
+import dns.edns
 import dns.message
 import dns.query
 import pytest
@@ -49,6 +50,14 @@ def ask_on(peer: Peer, at_once: int = 1) -> None:
     peer.sock.sendall((struct.pack(">H", len(QUERY)) + QUERY) * at_once)
     for _ in range(at_once):
         judge(peer.exactly(int.from_bytes(peer.exactly(2), "big")))
+
+
+def keepalive_of(sock: socket.socket) -> int:
+    """RFC 7828."""
+    dns.query.send_tcp(sock, dns.message.make_query(ZONE_NAME, "SOA", options=[dns.edns.GenericOption(11, b"")]))
+    reply, _ = dns.query.receive_tcp(sock)
+    assert reply.answer
+    return int.from_bytes(reply.options[0].data, "big")
 
 
 class Visits(Load):
@@ -222,5 +231,7 @@ def test_a_gtm_that_has_handed_over_answers_its_clients_but_not_the_operator(sit
         Peer(operator).until(b"\r\n\r\n")
         site.succeed(site.gtm)
         rest(Peer(operator))
-        ask_on(Peer(client))
+        until(lambda: keepalive_of(client) == 0, "he is answered, and told to leave")
+    with socket.create_connection(reach(site.cluster.dns(GTM)), timeout=30) as client:
+        assert keepalive_of(client) > 0
     assert site.gtm.wait() == 0
