@@ -188,11 +188,11 @@ groups:
           runbook: runbooks.md#meridiancertificateending
 
       - alert: MeridianAcmeFailing
-        expr: increase(meridian_acme_failures_total[12h]) > 2
+        expr: max by (name) (meridian_acme_failing) == 1
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} keeps failing to order a certificate for {{ $labels.name }}"
+          summary: "No new certificate can be had for {{ $labels.name }}"
           runbook: runbooks.md#meridianacmefailing
 
       - alert: MeridianAcmeOverdue

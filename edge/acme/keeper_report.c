@@ -8,11 +8,12 @@
 #include "edge/acme/objects.h"
 
 enum { COMPLAIN_MS = 3600 * 1000, LABELS_BYTES = 256 };
-enum { METRIC_FAILURES, METRIC_OVERDUE, N_METRICS };
+enum { METRIC_FAILURES, METRIC_FAILING, METRIC_OVERDUE, N_METRICS };
 
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
 	[METRIC_FAILURES] = { "meridian_acme_failures_total", METRIC_COUNTER, "orders of this edge that failed, and tries to get a certificate from another edge" },
+	[METRIC_FAILING]  = { "meridian_acme_failing",        METRIC_GAUGE,   "1 from an order that has failed, at whichever edge, or a certificate that cannot be fetched, until this edge has a new one" },
 	[METRIC_OVERDUE]  = { "meridian_acme_overdue",        METRIC_GAUGE,   "1 while a certificate by ACME is missing, or has less than a quarter of its life left" },
 };
 /* clang-format on */
@@ -69,6 +70,11 @@ static bool is_overdue(const struct acme_keeper *keeper, const struct holding *h
 	return keeper_wall_s(keeper) >= acme_overdue_at_s(holding->validity);
 }
 
+static bool is_failing(const struct holding *holding)
+{
+	return holding->standing.n_failures || holding->problem[0];
+}
+
 static const char *state_of(const struct acme_keeper *keeper, const struct holding *holding,
 			    const struct census *census)
 {
@@ -76,13 +82,14 @@ static const char *state_of(const struct acme_keeper *keeper, const struct holdi
 		return holding->validity.until_s ? "expired" : "missing";
 	if (is_overdue(keeper, holding))
 		return "overdue";
-	return holding->standing.n_failures || census->problem ? "failing" : "valid";
+	return is_failing(holding) || census->problem ? "failing" : "valid";
 }
 
 void keeper_report(const struct acme_keeper *keeper, struct charge *charge)
 {
 	const struct holding *holding = &charge->holding;
 
+	metric_set(charge->metrics, METRIC_FAILING, is_failing(holding));
 	metric_set(charge->metrics, METRIC_OVERDUE, is_overdue(keeper, holding));
 	if (!is_overdue(keeper, holding) || mono_before(keeper_now(keeper), charge->complain_at))
 		return;

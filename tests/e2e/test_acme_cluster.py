@@ -12,6 +12,7 @@ from program import now_s
 from wait import until
 
 WILD = {"name": "wild", "hosts": [ZONE_NAME, f"*.{ZONE_NAME}"], "challenge": "dns-01"}
+FAILING = 'meridian_acme_failing{name="mail"}'
 
 
 def texts(cluster, gtm: str) -> int:
@@ -99,12 +100,14 @@ class TestTogether:
             cluster.want(edge, {"name": "mail", "hosts": [f"mail.{ZONE_NAME}"], "challenge": "dns-01"})
         for edge in edges:
             until(lambda: cluster.metric(edge.name, 'meridian_acme_failures_total{name="mail"}'), f"{edge.name} has tried", 120)
+        assert [cluster.metric(edge.name, FAILING) for edge in edges] == [1, 1]
         print(until(lambda: "allow it in dns.zones[].acme" in (shown := cluster.ctl("us-east-1", "certificates", status=2)) and shown, "it says why"))
         for gtm in cluster.gtms.values():
             gtm.config["dns"]["zones"][0]["acme"][0]["hosts"].append(f"mail.{ZONE_NAME}")
             gtm.write_config()
             gtm.signal(signal.SIGHUP)
         cluster.shared(edges, f"mail.{ZONE_NAME}")
+        until(lambda: not any(cluster.metric(edge.name, FAILING) for edge in edges), "it is over")
 
 
 @pytest.fixture

@@ -211,12 +211,12 @@ tests:
 
   - interval: 1m
     input_series:
-      - {series: 'meridian_acme_failures_total{instance="bad"}', values: 0+1x5 5+0x85}
-      - {series: 'meridian_acme_failures_total{instance="good"}', values: 0 1+0x89}
+      - {series: 'meridian_acme_failing{name="bad"}', values: 1+0x90}
+      - {series: 'meridian_acme_failing{name="good"}', values: 1+0x30 0+0x59}
     promql_expr_test:
       - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianAcmeFailing",alertstate="firing"})
         eval_time: 80m
-        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+        exp_samples: [{labels: '{name="bad"}', value: 1}]
 
   - interval: 1m
     input_series:
