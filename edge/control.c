@@ -15,7 +15,7 @@
 #include "edge/edge_admin.h"
 #include "edge/trace/exporter.h"
 
-enum { RESOLVE_WAIT_MS = 3000, OWN_FDS = 64 };
+enum { RESOLVE_WAIT_MS = 3000, HEIR_LOOK_MS = 100, OWN_FDS = 64 };
 
 /* clang-format off */
 static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
@@ -134,7 +134,7 @@ static void on_taken(void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
-	if (control->phase != CONTROL_SERVING && control->phase != CONTROL_NOTICE)
+	if (control->phase == CONTROL_ENDED) /* in this very turn */
 		return;
 	control_drill_close(control);
 	if (control->cluster)
@@ -150,6 +150,18 @@ static void on_taken(void *arg)
 	drain(control, false);
 }
 
+/* The sockets that we shut are a successor's, too. So one who is beginning is waited for, and none
+ * comes after. */
+static void notice_end(struct control *control)
+{
+	if (sock_offer_has_heir(control->offer)) {
+		phase_wait(control, HEIR_LOOK_MS);
+		return;
+	}
+	sock_offer_close(TAKE(control->offer));
+	drain(control, true);
+}
+
 static void on_timer(void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
@@ -160,7 +172,7 @@ static void on_timer(void *arg)
 		control_origins_known(control);
 		return;
 	case CONTROL_NOTICE:
-		drain(control, true);
+		notice_end(control);
 		return;
 	case CONTROL_DRAINING:
 		LOG_WARN("edge.drain-timeout",

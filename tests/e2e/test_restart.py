@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Successors, reloads and stops while clients ask over HTTP/1.1 and HTTP/2, plain and over TLS: none of their
 requests may fail. Beside test_life.py, which looks at a member of a cluster."""
+import contextlib
 import http.client
 import json
 import signal
@@ -90,13 +91,41 @@ def test_a_successor_sends_nobody_to_an_origin_that_is_down(edge):
         sick.stop()
 
 
-def test_no_drain_is_promised_that_a_successor_would_not_know(edge):
+@contextlib.contextmanager
+def a_successor_begins(edge):
+    """He has the sockets, and never comes to serve."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as heir:
         heir.connect(edge.program.config["process"]["takeover"])
         heir.send(ASK_FOR_SOCKETS)
         assert heir.recv(65536)
+        yield
+
+
+def test_no_drain_is_promised_that_a_successor_would_not_know(edge):
+    with a_successor_begins(edge):
         assert "a new process begins" in edge.cluster.ctl("eu-west-1", "drain", "edge", status=1)
     until(lambda: edge.cluster.ctl("eu-west-1", "drain", "edge"), "it is taken when he has gone")
+
+
+def test_who_stops_shuts_no_socket_that_a_successor_has_and_hands_over_none_that_he_shuts(edge):
+    edge.origin.answers["/slow"] = slow = Pieces(head(Content_Length="4"), b"slow")
+    edge.program.config["timeouts"].update(drain_notice="0s", drain="10m")
+    edge.reload()
+    with edge.client() as peer:
+        peer.sock.sendall(REQUEST.replace(b"/load", b"/slow"))
+        slow.let(1)
+        peer.until(b"\r\n\r\n")
+        with a_successor_begins(edge):
+            edge.program.signal(signal.SIGTERM)
+            until(lambda: edge.metric("meridian_edge_draining"), "it has heard the signal")
+            assert edge.ask(REQUEST.replace(b"1.1", b"1.0")).endswith(b"loaded")
+            assert not edge.program.says("to=DRAINING")
+        until(lambda: edge.program.says("to=DRAINING"), "it goes on when he has gone")
+        edge.programs.append(Program("eu-west-1", "meridian-edge", edge.program.config, edge.cluster.folder))
+        with pytest.raises(NotReady, match="in use"):
+            edge.programs[-1].start()
+        slow.let(1)
+    assert edge.program.wait(60) == 0
 
 
 def test_a_capacity_that_the_cluster_hears_only_at_the_start_is_said_to_wait(edge):
