@@ -87,7 +87,7 @@ void sock_offer_on_heir(struct sock_offer *offer, void (*on_heir)(void *arg));
 /* Has a new process come that does not serve yet? It may have read what we change now. NULL is
  * fine. */
 bool sock_offer_has_heir(const struct sock_offer *offer);
-/* Leaves the path when it was taken over. NULL is fine. */
+/* Leaves the path, and the registry its files, when it was or is being taken over. NULL is fine. */
 void sock_offer_close(struct sock_offer *offer);
 
 enum sock_take_outcome { SOCK_TAKEN = 0, SOCK_NOBODY = 1 };

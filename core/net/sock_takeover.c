@@ -311,6 +311,7 @@ void sock_offer_close(struct sock_offer *offer)
 	if (!offer)
 		return;
 	MUST(offer->kind == OFFER_KIND);
+	offer->registry->given |= sock_offer_has_heir(offer); /* he goes on without us */
 	heir_drop(offer, NULL);
 	loop_io_stop(&offer->io);
 	loop_timer_stop(&offer->heir_deadline);

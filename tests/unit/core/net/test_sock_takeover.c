@@ -202,21 +202,42 @@ static void heir_that_dies_leaves_the_old_one_serving(void **state)
 	LOOP_UNTIL(bench->loop, bench->taken);
 }
 
-static void heir_that_gives_up_leaves_the_files_of_sockets(void **state)
+static void socket_file_make(struct bench *bench, char *ret_path)
 {
-	struct bench *bench = *state;
-	struct sock_heir *heir = NULL;
 	struct sock_wish wish = { .purpose = "admin", .type = SOCK_TYPE_STREAM };
-	char path[NET_TEST_PATH];
 	struct addr addr;
-	struct stat st;
 	int fd;
 
 	wish.addr.un.sun_family = AF_UNIX;
 	wish.addr.len = sizeof(wish.addr.un);
 	snprintf(wish.addr.un.sun_path, sizeof(wish.addr.un.sun_path), "%.100s",
-		 test_file(&bench->folder, "admin", path));
+		 test_file(&bench->folder, "admin", ret_path));
 	assert_int_equal(sock_get(bench->old, &wish, &fd, &addr), 0);
+}
+
+static void old_one_that_ends_meanwhile_leaves_the_files_of_sockets(void **state)
+{
+	struct bench *bench = *state;
+	struct sock_heir *heir = NULL;
+	char path[NET_TEST_PATH];
+	struct stat st;
+
+	socket_file_make(bench, path);
+	assert_int_equal(take_over(bench, &heir), SOCK_TAKEN);
+	sock_offer_close(TAKE(bench->offer));
+	sock_registry_free(TAKE(bench->old));
+	sock_heir_ready(heir);
+	assert_int_equal(stat(path, &st), 0);
+}
+
+static void heir_that_gives_up_leaves_the_files_of_sockets(void **state)
+{
+	struct bench *bench = *state;
+	struct sock_heir *heir = NULL;
+	char path[NET_TEST_PATH];
+	struct stat st;
+
+	socket_file_make(bench, path);
 	assert_int_equal(take_over(bench, &heir), SOCK_TAKEN);
 	sock_heir_give_up(heir, bench->fresh);
 	sock_registry_free(TAKE(bench->fresh));
@@ -348,6 +369,7 @@ int main(void)
 		BENCH_TEST(connection_that_waits_in_the_queue_is_not_lost),
 		BENCH_TEST(nobody_there_is_an_outcome),
 		BENCH_TEST(heir_that_dies_leaves_the_old_one_serving),
+		BENCH_TEST(old_one_that_ends_meanwhile_leaves_the_files_of_sockets),
 		BENCH_TEST(heir_that_gives_up_leaves_the_files_of_sockets),
 		BENCH_TEST(next_process_offers_at_the_same_path),
 		BENCH_TEST(file_of_somebody_is_left_alone),
