@@ -130,6 +130,14 @@ static bool has_port(const struct sock_entries *entries, enum sock_type type,
 	return false;
 }
 
+/* SO_REUSEPORT would deal the clients of a listener to the admin port, too. */
+static bool serves_another_purpose(const struct sock_entry *entry, const struct sock_fact *fact)
+{
+	return entry->claimed && entry->fact.type == fact->type && addr_port(&fact->asked) &&
+	       addr_eq(&entry->fact.bound, &fact->asked) &&
+	       strcmp(entry->fact.purpose, fact->purpose) != 0;
+}
+
 /* SO_REUSEPORT would let us share a port with a second instance that somebody started by mistake.
  * So the first slot tries without it. Sockets of our own on that port, perhaps at another address,
  * are no stranger's. */
@@ -247,8 +255,11 @@ static int socket_bind(const struct sock_registry *registry, const struct sock_w
 static int socket_open(const struct sock_registry *registry, const struct sock_wish *wish,
 		       struct sock_fact *fact, int *ret_fd)
 {
-	struct sock_entry *lent = sock_lent_find(registry, wish->type, &wish->addr);
+	struct sock_entry *lent = sock_lent_find(registry, wish->type, &wish->addr), *entry;
 
+	TAILQ_FOREACH (entry, &registry->entries, link)
+		if (entry != lent && serves_another_purpose(entry, fact))
+			return err_new(-EADDRINUSE);
 	if (!lent)
 		return err_pass(socket_bind(registry, wish, fact, ret_fd));
 	int r = socket_tune(lent->fd, wish);

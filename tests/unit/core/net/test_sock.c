@@ -121,6 +121,19 @@ static void own_sockets_on_a_port_do_not_stand_in_the_way(void **state)
 	assert_true(r == 0 || r == -EAFNOSUPPORT);
 }
 
+static void one_address_serves_one_purpose(void **state)
+{
+	struct sock_wish admin = wish_of("admin", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
+	struct sock_wish http = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
+	struct addr addr;
+	int fd;
+
+	assert_int_equal(sock_get(*state, &admin, &fd, &http.addr), 0);
+	assert_int_equal(sock_get(*state, &http, &fd, &addr), -EADDRINUSE);
+	TAILQ_FIRST(&((struct sock_registry *)*state)->entries)->claimed = false; /* inherited */
+	assert_int_equal(sock_get(*state, &http, &fd, &addr), 0);
+}
+
 static void address_that_is_not_ours_is_an_error(void **state)
 {
 	struct sock_wish wish = wish_of("http", SOCK_TYPE_STREAM, "192.0.2.1:0", 0);
@@ -235,6 +248,7 @@ int main(void)
 		REGISTRY_TEST(purposes_and_types_are_kept_apart),
 		REGISTRY_TEST(port_of_a_stranger_is_not_shared_even_if_it_would),
 		REGISTRY_TEST(own_sockets_on_a_port_do_not_stand_in_the_way),
+		REGISTRY_TEST(one_address_serves_one_purpose),
 		REGISTRY_TEST(address_that_is_not_ours_is_an_error),
 		REGISTRY_TEST(stale_socket_file_is_replaced_but_a_living_one_is_not),
 		REGISTRY_TEST(unclaimed_sockets_are_dropped),
