@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "core/error.h"
+#include "core/hash.h"
 #include "core/log.h"
 #include "core/metrics.h"
 #include "core/net/crypto.h"
@@ -148,10 +149,22 @@ static void lock(int fd)
 		nanosleep(&moment, NULL);
 }
 
+/* Machines purge all day, and a drill calls each of its members: one by one, these would push all
+ * else out of the timeline. Those with the same page, first key and status are one subject. 0: it
+ * is a change like any other. */
+static uint64_t chore_of(const struct audit_entry *entry)
+{
+	const struct span target = span_str(entry->target);
+
+	if (!span_starts(target, SPAN_LIT("/purge?")) && !span_starts(target, SPAN_LIT("/drill/")))
+		return 0;
+	return hash_fixed(span_first(target, span_find(target, '=')), (uint64_t)entry->status);
+}
+
 /* Without the log's usual limit: ten harmless changes would hide the eleventh. */
 static void vouch(const struct audit_entry *entry, const char *hash)
 {
-	static struct log_site site = { .max_per_s = UINT32_MAX };
+	struct log_site site = { .max_per_s = UINT32_MAX, .subject = chore_of(entry) };
 	const struct log_field fields[] = { kv_str("who", entry->who),
 					    kv_str("method", entry->method),
 					    kv_str("target", entry->target),

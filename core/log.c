@@ -406,17 +406,24 @@ bool log_wants(enum log_level level)
 	return is_written(level) || (level != LOG_LEVEL_DEBUG && timeline_is_open());
 }
 
-static void tell_timeline(const struct record *record)
+static uint64_t subject_of(const struct record *record)
 {
 	uint64_t subject = hash_fixed(span_str(record->event), 0);
-	struct line line;
 
 	for (size_t i = 0; i < record->n_fields; i++) {
 		if (record->fields[i].type == LOG_FIELD_STR && record->fields[i].str)
 			subject = hash_fixed(span_str(record->fields[i].str), subject);
 	}
+	return subject;
+}
+
+static void tell_timeline(const struct log_site *site, const struct record *record)
+{
+	struct line line;
+
 	line_compose(&line, record, LOG_FORMAT_JSON);
-	timeline_add(record->event, subject, span_of(line.at, line.len - 1), wall_read_us());
+	timeline_add(record->event, site->subject ? site->subject : subject_of(record),
+		     span_of(line.at, line.len - 1), wall_read_us());
 }
 
 void log_write(struct log_site *site, enum log_level level, const char *event,
@@ -429,9 +436,8 @@ void log_write(struct log_site *site, enum log_level level, const char *event,
 
 	if (!site_admits(site, &record.n_suppressed))
 		return;
-	bool is_flood = site->max_per_s && site->n > MAX_LINES_PER_S; /* the timeline is short */
-	if (!is_flood && timeline_wants(level, event))
-		tell_timeline(&record);
+	if (timeline_wants(level, event))
+		tell_timeline(site, &record);
 	if (!is_written(level))
 		return;
 	record.n_lost = atomic_exchange(&the_log.n_lost, 0);

@@ -103,6 +103,7 @@ static inline struct log_field kv_err(int r)
 /* What a call site remembers for its limit; zeroed at first. */
 struct log_site {
 	uint32_t max_per_s; /* 0: ten */
+	uint64_t subject;   /* for the timeline; 0: the event and its texts */
 	_Atomic int64_t second;
 	_Atomic uint32_t n;
 	_Atomic uint32_t n_suppressed;

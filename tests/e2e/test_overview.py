@@ -96,6 +96,14 @@ def test_all_members_events_are_one_timeline(site):
     assert curl(f"http://{site.admin(EU)}/events?after=-1").status == 400
 
 
+def test_many_purges_are_one_event_and_push_no_other_out(site):
+    for query in ("purge?all=1", "drain?on=0&reason=[1-2]", "purge?tag=t[1-60]"):
+        curl(f"http://localhost/{query}", "-X", "POST", "--unix-socket", site.folder / US / "admin.sock")
+    changes = [(event["fields"]["target"], event.get("times")) for event in site.overview(US)["events"]
+               if (event["member"], event["event"]) == (US, "admin.change")]
+    assert changes[-4:] == [("/purge", None), ("/drain", None), ("/drain", None), ("/purge", 60)]
+
+
 def test_an_edge_whose_gtm_hangs_shows_what_it_knows_and_says_so(site):
     site.gtms["gtm-1"].signal(signal.SIGSTOP)
     try:

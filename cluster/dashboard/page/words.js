@@ -34,7 +34,7 @@ const SENTENCES = new Map(Object.entries({
   "steer.region_up": (f) => ["up", `${f.region} is in DNS`, joined(f.reason !== "up" && f.reason, f.name)],
   "steer.admits": (f) => [f.own_pct < 100 ? "degraded" : "up", `${f.region} keeps ${f.own_pct}% of its clients`, joined(f.reason, f.name)],
   "steer.override": (f) => ["drained", `Override: ${f.kind} ${f.region}`, joined(f.reason, f.service)],
-  "admin.change": (f) => [f.status >= 400 ? "degraded" : null, f.status >= 400 ? "A change was refused" : "A change was made", `${f.method} ${f.target}`],
+  "admin.change": (f, times) => [f.status >= 400 ? "degraded" : null, f.status >= 400 ? "A change was refused" : "A change was made", `${f.method} ${f.target}${times}`],
   "drill.began": (f) => ["drill", `Drill ${f.name} has begun`, `${f.fault} of ${f.target}, by ${f.owner}`],
   "drill.phase": (f) => ["drill", `Drill ${f.name}: ${f.phase}`],
   "drill.ended": (f) => ["drill", `Drill ${f.name} has ended: ${f.outcome}`, f.reason],
@@ -43,5 +43,6 @@ const SENTENCES = new Map(Object.entries({
 export function sentence({ event, member, level, fields, times }) {
   const pairs = Object.entries(fields).map(([key, value]) => `${key}=${value}`).join(" ");
   const state = event.startsWith("drill.") ? "drill" : LEVELS[level];
-  return SENTENCES.get(event)?.(fields) ?? [state, `${member}: ${event}${times ? ` ×${times}` : ""}`, pairs];
+  const often = times ? ` ×${times}` : "";
+  return SENTENCES.get(event)?.(fields, often) ?? [state, `${member}: ${event}${often}`, pairs];
 }
