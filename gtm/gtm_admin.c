@@ -152,6 +152,12 @@ static void on_drain(struct admin_request *request, void *arg)
 		   "`meridianctl override` shows drained regions");
 }
 
+static void on_pools(struct admin_request *request, void *arg)
+{
+	(void)arg;
+	admin_fail(request, 404, "this is a GTM, and pools are of edges: name one with --at");
+}
+
 int gtm_admin_pages(struct admin *admin, struct control *control)
 {
 	int r = admin_page(admin, "/status", ADMIN_GET, on_status, control,
@@ -159,6 +165,8 @@ int gtm_admin_pages(struct admin *admin, struct control *control)
 
 	if (r == 0)
 		r = admin_page(admin, "/drain", ADMIN_GET | ADMIN_POST, on_drain, NULL, "");
+	if (r == 0)
+		r = admin_page(admin, "/pools", ADMIN_GET, on_pools, NULL, "");
 	if (r == 0)
 		r = admin_page(admin, "/explain", ADMIN_GET, on_explain, control,
 			       "?name=NAME&client=PREFIX: which region, and why");

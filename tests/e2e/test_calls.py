@@ -109,6 +109,7 @@ def test_a_drain_that_would_not_outlast_a_restart_says_so(cluster):
 
 def test_a_gtm_says_that_it_is_no_edge(cluster):
     assert "this is a GTM" in cluster.ctl("gtm-1", "drain", "list", status=1)
+    assert "this is a GTM" in cluster.ctl("gtm-1", "pool", "list", status=1)
 
 
 def test_who_does_not_answer_is_named(cluster):
