@@ -32,7 +32,7 @@ static void recall(struct control *control)
 	int r = control_state_path(control, file_name, path) ? small_file_read(path, &file)
 							     : -ENOENT;
 	if (r == 0)
-		board_merge(&control->drill->board, buf_span(&file), NULL, loop_now(control->loop));
+		board_recall(&control->drill->board, buf_span(&file), control_moment(control));
 	else if (r != -ENOENT)
 		LOG_WARN("drill.unread", kv_str("file", path), kv_err(r),
 			 kv_str("then",

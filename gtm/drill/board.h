@@ -77,5 +77,7 @@ void board_hear_incident(struct board *board, const struct incident *heard);
 void board_pack(const struct board *board, struct buf *out);
 /* Hears all that is sound in a note. */
 void board_merge(struct board *board, struct span note, const char *teller, mono_t now);
+/* The same of our last life's note. A lease does not outlive its process: what ran is aborted. */
+void board_recall(struct board *board, struct span note, struct moment moment);
 /* {"drill":…, "incident":…, "history":[…]}. Owned by the caller. */
 json_t *board_to_json(struct board *board, mono_t now);

@@ -108,7 +108,9 @@ static void read_text(const json_t *json, const char *key, char *ret_text)
 	drill_text_set(ret_text, json_string_value(json_object_get(json, key)));
 }
 
-void board_merge(struct board *board, struct span note, const char *teller, mono_t now)
+/* `lost_at_ms`: when the drills that have no end are to have ended; 0: they have not. */
+static void hear_note(struct board *board, struct span note, const char *teller, mono_t now,
+		      int64_t lost_at_ms)
 {
 	char wrong[160];
 	CLEANUP(json_drop)
@@ -129,7 +131,21 @@ void board_merge(struct board *board, struct span note, const char *teller, mono
 
 		for (size_t k = 0; k < N_DRILL_TEXTS; k++)
 			read_text(json, drill_text_keys[k], drill.texts[k]);
-		if (drill.began_at_ms && drill.texts[DRILL_ID][0])
-			board_hear_drill(board, &drill, teller, now);
+		if (!drill.began_at_ms || !drill.texts[DRILL_ID][0])
+			continue;
+		if (lost_at_ms)
+			drill_end(&drill, "aborted", "its GTM was restarted or upgraded",
+				  (struct moment){ now, lost_at_ms });
+		board_hear_drill(board, &drill, teller, now);
 	}
+}
+
+void board_merge(struct board *board, struct span note, const char *teller, mono_t now)
+{
+	hear_note(board, note, teller, now, 0);
+}
+
+void board_recall(struct board *board, struct span note, struct moment moment)
+{
+	hear_note(board, note, NULL, moment.now, moment.wall_ms);
 }

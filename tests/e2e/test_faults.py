@@ -123,6 +123,17 @@ def test_an_incident_aborts_bars_and_outlasts_all_gtms(cluster, drill):
     until(lambda: not ask(cluster, "gtm-2", "GET", "/drill")["incident"], "it is closed everywhere", 90)
 
 
+def test_a_gtm_that_died_in_a_drill_remembers_it(cluster, drill):
+    drill.walk_away()
+    drill.do("renew")
+    cluster.gtms["gtm-1"].kill()
+    cluster.gtms["gtm-1"].start()
+
+    def last(gtm):
+        return [(row["id"], row["outcome"]) for row in ask(cluster, gtm, "GET", "/drill")["history"][:1]]
+    until(lambda: last("gtm-1") == last("gtm-2") == [(drill.id, "aborted")], "both know how it has ended")
+
+
 def test_what_is_refused(cluster, drill):
     order = {"id": drill.id, "fault": "kill", "for_ms": 60_000}
     ask(cluster, "us-east-1", "POST", "/drill/fault", 403, at=EDGE, **order)
