@@ -119,6 +119,21 @@ static void check_fresh(json_t *plan)
 	say(plan, "fresh", true, "all regions that are up are heard");
 }
 
+/* The dry run has each region as it is now, and would count on one that is on its way out. */
+static void check_drains(json_t *plan)
+{
+	JSON_EACH (order, json_object_get(plan, "overrides")) {
+		if (number_at(order, "will_keep_pct") < number_at(order, "keeps_pct")) {
+			say(plan, "drains", false,
+			    "%s is being drained, from %lld%% to %lld%%: wait for the ramp's end",
+			    string_at(order, "region"), number_at(order, "keeps_pct"),
+			    number_at(order, "will_keep_pct"));
+			return;
+		}
+	}
+	say(plan, "drains", true, "no region is being drained");
+}
+
 static void check_headroom(json_t *plan, const struct drill *drill)
 {
 	const char *fullest = NULL;
@@ -188,6 +203,7 @@ bool plan_check(json_t *plan, const struct drill *drill, int64_t wall_s)
 	check_calm(plan);
 	check_schedule(plan, &drill->schedule, wall_s);
 	check_fresh(plan);
+	check_drains(plan);
 	check_nobody(plan, "agreed", "dissent", "all GTMs see the regions alike");
 	check_nobody(plan, "willing", "refusals", "all targets and observers take part");
 	check_limits(plan, &drill->limits);
@@ -203,6 +219,7 @@ const char *plan_check_anew(json_t *plan, const struct drill *drill, int64_t wal
 		return "out of memory";
 	check_schedule(plan, &drill->schedule, wall_s);
 	check_fresh(plan);
+	check_drains(plan);
 	check_limits(plan, &drill->limits);
 	check_headroom(plan, drill);
 	return first_objection(plan);

@@ -208,7 +208,7 @@ static bool read_supposition(struct admin_request *request, const struct view *v
 	       all_live(request, view, supposition->order.cut.regions, true);
 }
 
-void plan_page_answer(struct admin_request *request, const struct pilot *pilot, struct view *view,
+void plan_page_answer(struct admin_request *request, struct pilot *pilot, struct view *view,
 		      struct moment moment)
 {
 	CLEANUP(json_drop)
@@ -232,6 +232,8 @@ void plan_page_answer(struct admin_request *request, const struct pilot *pilot, 
 	if (after && forecast_make(&run.forecast, pilot, moment) == 0) {
 		add_regions(&run);
 		add_steering(&run);
+		json_object_set_new(root, "overrides",
+				    orders_to_json(pilot_orders(pilot), moment.now));
 		admin_say(request, TAKE(root));
 	} else {
 		admin_fail(request, 500, "out of memory");

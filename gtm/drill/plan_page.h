@@ -9,5 +9,5 @@
 #include "gtm/decide/pilot.h"
 
 /* `view` may be NULL. */
-void plan_page_answer(struct admin_request *request, const struct pilot *pilot, struct view *view,
+void plan_page_answer(struct admin_request *request, struct pilot *pilot, struct view *view,
 		      struct moment moment);

@@ -83,6 +83,14 @@ def test_what_cannot_go_well_does_not_begin(demo, changes, options, status, word
     assert demo.run("meridianctl drill list") == before
 
 
+def test_none_begins_while_an_operators_drain_is_on_its_way(demo):
+    demo.run("meridianctl drain region us-east --ramp 1h")
+    try:
+        assert "NO  us-east is being drained" in demo.run("meridianctl drill plan drill.yaml", 2)
+    finally:
+        demo.run("meridianctl undrain region us-east --ramp 0s")
+
+
 def test_nothing_is_injected_if_clients_are_not_served(demo):
     untrusting = {key: value for key, value in CLIENTS.items() if key != "ca"}
     report = run(demo, clients=untrusting, observers=[DUBLIN, {**DUBLIN, "name": "six", "ipv6": True}])
