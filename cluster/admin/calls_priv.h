@@ -11,6 +11,8 @@
 
 #define CALLS_KIND OBJ_KIND('c', 'a', 'l', 'l')
 
+enum { CALLS_MAX_DEBTORS = 16 };
+
 struct calls {
 	uint32_t kind;
 	struct calls_setup home; /* admin NULL: it is closed */
@@ -20,6 +22,10 @@ struct calls {
 	size_t n_waiting;
 	uint64_t next_number;
 	mono_t owed_until; /* the time that others' calls have taken, paid off */
+	struct debtor {
+		struct member_id id;
+		mono_t owed_until;    /* likewise, of all his letters */
+	} debtors[CALLS_MAX_DEBTORS]; /* who have taken the most */
 };
 
 bool calls_mean_us(const struct calls *calls, const char *at);

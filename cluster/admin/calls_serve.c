@@ -6,8 +6,12 @@
 
 #include "cluster/admin/calls_priv.h"
 #include "core/error.h"
+#include "core/log.h"
 
-enum { MAX_OWED_MS = 2000 };
+enum {
+	MAX_OWED_MS = 2000,
+	MAX_OWED_BY_ONE_MS = 3000, /* more: who only reads too much is told so, and may change */
+};
 
 /* ---- an operator's ---- */
 
@@ -155,9 +159,14 @@ static bool has_time(const struct calls *calls, const struct call_message *messa
 	       mono_diff_ms(calls->owed_until, mono_read()) < MAX_OWED_MS;
 }
 
-void calls_read(const struct letter *letter, const struct certificate *from, void *arg)
+static void owe(mono_t *until, mono_t began)
 {
-	struct calls *calls = OBJ_CAST(struct calls, arg, CALLS_KIND);
+	until->ns = mono_max(*until, began).ns + 2 * (mono_read().ns - began.ns);
+}
+
+static void read_letter(struct calls *calls, const struct letter *letter,
+			const struct certificate *from)
+{
 	CLEANUP(door_fini) struct door door;
 	struct call_message message;
 	mono_t began = mono_read();
@@ -178,6 +187,36 @@ void calls_read(const struct letter *letter, const struct certificate *from, voi
 		return;
 	}
 	serve(way, from, &message);
-	calls->owed_until.ns =
-		mono_max(calls->owed_until, began).ns + 2 * (mono_read().ns - began.ns);
+	owe(&calls->owed_until, began);
+}
+
+/* One who is new takes the place of him who owes the least. */
+static struct debtor *debtor_of(struct calls *calls, const struct member_id *id)
+{
+	struct debtor *least = &calls->debtors[0];
+
+	for (size_t i = 0; i < ARRAY_LEN(calls->debtors); i++) {
+		if (member_id_equal(&calls->debtors[i].id, id))
+			return &calls->debtors[i];
+		if (mono_before(calls->debtors[i].owed_until, least->owed_until))
+			least = &calls->debtors[i];
+	}
+	*least = (struct debtor){ .id = *id };
+	return least;
+}
+
+/* A letter of some bytes may take milliseconds before it is known to be refused, or nobody's
+ * answer. So no member gets more than half of the time, whatever he writes. */
+void calls_read(const struct letter *letter, const struct certificate *from, void *arg)
+{
+	struct calls *calls = OBJ_CAST(struct calls, arg, CALLS_KIND);
+	struct debtor *debtor = debtor_of(calls, &letter->peer);
+	mono_t began = mono_read();
+
+	if (from != &calls->self && mono_diff_ms(debtor->owed_until, began) >= MAX_OWED_BY_ONE_MS) {
+		LOG_WARN("cluster.calls_dropped", kv_str("member", from->name));
+		return;
+	}
+	read_letter(calls, letter, from);
+	owe(&debtor->owed_until, began);
 }

@@ -7,6 +7,7 @@ import pathlib
 import select
 import socket
 import struct
+import zlib
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives import hashes, serialization
@@ -18,8 +19,9 @@ from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 HELLO, WELCOME, DATA, RESET, HINT = 1, 2, 3, 4, 5
 GREETING_BYTES, HEADER_BYTES, TAG_BYTES = 640, 28, 16
 ALIVE, SUSPECT, DEAD, LEFT = 0, 1, 2, 3
-PING, ACK, GOSSIP, EVENTS_PUSH = 1, 3, 5, 32
+PING, ACK, GOSSIP, EVENTS_PUSH, LETTER = 1, 3, 5, 32, 56
 NODE, LOAD, DRAIN, KEYRING, SERVICES = 1, 2, 3, 4, 16
+ANSWER, GET, POST, PUT = 0, 1, 2, 4
 
 
 def hkdf(secret: bytes, salt: bytes, info: bytes, length: int = 32) -> bytes:
@@ -64,6 +66,14 @@ def fields(message: bytes) -> dict[int, bytes | int]:
             value = message[at - value:at]
         out[key >> 3] = value
     return out
+
+
+def letter(method: int, target: str = "", body: bytes = b"") -> bytes:
+    """A call that claims all rights, or an answer."""
+    call = b"\x09" + bytes(8) + field(2, method) + field(3, target.encode()) + field(4, b"") + field(5, b"") + \
+        field(6, 1) + field(7, 200 if method == ANSWER else 0) + field(8, 0) + field(9, 0) + field(10, len(body)) + \
+        field(11, zlib.compress(body)) + field(12, bytes([127, 0, 0, 1, 0, 9]))
+    return field(1, LETTER) + field(38, call)
 
 
 class Peer:
@@ -167,6 +177,13 @@ class Peer:
         self.say(field(1, PING) + field(2, 7) + field(3, target))
         while fields(self.hear())[1] != ACK:
             pass
+
+    def call(self, method: int, target: str) -> int:
+        """The status of the answer."""
+        self.say(letter(method, target))
+        while not (message := self.hear()).startswith(field(1, LETTER)):
+            assert message, "the line has ended"
+        return fields(fields(message)[38][9:])[7]
 
     def is_ended(self, wait_s: float = 0) -> bool:
         """What still comes is read and forgotten."""

@@ -8,7 +8,7 @@ import struct
 import pytest
 
 from cluster import Cluster
-from member_peer import DEAD, KEYRING, SERVICES, WELCOME, Peer, field
+from member_peer import ANSWER, DEAD, GET, KEYRING, POST, PUT, SERVICES, WELCOME, Peer, field, letter
 from program import now_s, run_tool
 from wait import until
 
@@ -92,6 +92,32 @@ def test_only_edges_purge(cluster, role, is_done):
         return
     traitor.ping(bytes.fromhex(member(cluster, "eu-west-1")["id"]))  # answered when all before it was read
     assert counted_there("events") == done
+
+
+@pytest.mark.parametrize("role, calls", [
+    ("edge", [("eu-west-1", POST, "/drill/fault?do=end"), ("eu-west-1", POST, "/drain?on=1"),
+              ("gtm-1", POST, "/drill?do=open-incident"), ("gtm-1", PUT, "/drill/clients"), ("gtm-1", GET, "/audit")]),
+    ("gtm", [("eu-west-1", POST, "/purge?all=1"), ("eu-west-1", GET, "/config"), ("gtm-1", POST, "/keyring")]),
+], ids=["edge", "gtm"])
+def test_a_call_has_the_rights_of_its_role_whatever_it_claims(cluster, role, calls):
+    traitor = Traitor(cluster, role)
+    for at, method, target in calls:
+        assert traitor.dial(traitor.target(at)) == WELCOME
+        assert traitor.call(method, target) == 403, target
+    assert traitor.call(GET, "/status") == 200
+
+
+def test_a_flood_of_letters_leaves_time_for_steering_and_for_other_members(cluster):
+    """Each is nobody's answer, and takes milliseconds to inflate."""
+    traitor, bomb = Traitor(cluster, "edge"), letter(ANSWER, body=bytes(4 << 20))
+    assert traitor.dial(traitor.target()) == WELCOME
+
+    def is_dropped() -> bool:
+        for _ in range(500):
+            traitor.say(bomb)
+        return "cluster.calls_dropped member=traitor" in cluster.gtms["gtm-1"].log()
+    until(is_dropped, "its letters are not read")
+    cluster.ctl("gtm-1", "drain", "edge", "eu-west-1")
 
 
 def test_what_makes_no_sense_ends_at_the_door(cluster):
