@@ -37,6 +37,12 @@ bool calls_mean_us(const struct calls *calls, const char *at)
 	return is_meant(at, calls->self.name, calls->self.roles);
 }
 
+/* Any edge can put any name into a roster: a certificate is believed before that. */
+static unsigned doubt_of(const struct view_member *member)
+{
+	return 2 * (unsigned)member->state + member->is_told;
+}
+
 /* The most alive of those who are meant; `at` NULL: our speakers are. The dead are tried, too: they
  * may only play it. */
 static const struct view_member *find(const struct view *view, const char *at)
@@ -49,7 +55,7 @@ static const struct view_member *find(const struct view *view, const char *at)
 			       : member->post == POST_SPEAKS;
 
 		if (fits && !member_id_equal(&member->id, &view->self) &&
-		    (!best || member->state < best->state))
+		    (!best || doubt_of(member) < doubt_of(best)))
 			best = member;
 	}
 	return best;

@@ -20,7 +20,7 @@ HELLO, WELCOME, DATA, RESET, HINT = 1, 2, 3, 4, 5
 GREETING_BYTES, HEADER_BYTES, TAG_BYTES = 640, 28, 16
 ALIVE, SUSPECT, DEAD, LEFT = 0, 1, 2, 3
 PING, ACK, GOSSIP, EVENTS_PUSH, LETTER = 1, 3, 5, 32, 56
-NODE, LOAD, DRAIN, KEYRING, SERVICES = 1, 2, 3, 4, 16
+NODE, LOAD, DRAIN, KEYRING, SERVICES, ROSTER = 1, 2, 3, 4, 16, 32
 ANSWER, GET, POST, PUT = 0, 1, 2, 4
 
 
@@ -74,6 +74,12 @@ def letter(method: int, target: str = "", body: bytes = b"") -> bytes:
         field(6, 1) + field(7, 200 if method == ANSWER else 0) + field(8, 0) + field(9, 0) + field(10, len(body)) + \
         field(11, zlib.compress(body)) + field(12, bytes([127, 0, 0, 1, 0, 9]))
     return field(1, LETTER) + field(38, call)
+
+
+def roster_row(member_id: bytes, name: str, node: bytes = b"", health: bytes = b"") -> bytes:
+    """Of a living edge, as it stands in a page."""
+    return field(2, field(1, member_id) + field(2, name.encode()) + field(3, ALIVE) +
+                 field(4, bytes([127, 0, 0, 1, 0, 9])) + field(5, node) + field(6, health) + field(7, b"") + field(8, 0))
 
 
 class Peer:

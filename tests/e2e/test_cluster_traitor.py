@@ -8,7 +8,7 @@ import struct
 import pytest
 
 from cluster import Cluster
-from member_peer import ANSWER, DEAD, GET, KEYRING, POST, PUT, SERVICES, WELCOME, Peer, field, letter
+from member_peer import ANSWER, DEAD, GET, KEYRING, POST, PUT, ROSTER, SERVICES, WELCOME, Peer, field, letter, roster_row
 from program import now_s, run_tool
 from wait import until
 
@@ -117,6 +117,13 @@ def test_a_flood_of_letters_leaves_time_for_steering_and_for_other_members(clust
             traitor.say(bomb)
         return "cluster.calls_dropped member=traitor" in cluster.gtms["gtm-1"].log()
     until(is_dropped, "its letters are not read")
+    cluster.ctl("gtm-1", "drain", "edge", "eu-west-1")
+
+
+def test_a_name_in_a_roster_diverts_no_call_from_who_has_it_by_certificate(cluster):
+    traitor, first_of_all = Traitor(cluster, "edge").join(), bytes(7) + b"\1"
+    traitor.say(traitor.gossip(facts=[traitor.fact(ROSTER, roster_row(first_of_all, "eu-west-1"))]))
+    until(lambda: member(cluster, "eu-west-1")["id"] == first_of_all.hex(), "the GTM has heard of the namesake")
     cluster.ctl("gtm-1", "drain", "edge", "eu-west-1")
 
 
