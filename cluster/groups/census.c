@@ -70,13 +70,14 @@ static bool may_tell(const struct groups *groups, const struct member *speaker,
 	       is_edge_of(certificate_of(groups, known), certificate_of(groups, speaker)->region);
 }
 
-static void add_page(struct census *census, const struct member *speaker, struct span bytes,
+/* False: the speaker has a page behind it that we lack. */
+static bool add_page(struct census *census, const struct member *speaker, struct span bytes,
 		     enum standing standing)
 {
 	struct page *page = ARENA_NEW(&census->arena, struct page);
 
 	if (!page || !roster_unpack(&census->groups->door, bytes, &census->arena, &page->roster))
-		return;
+		return true;
 	for (size_t i = 0; i < page->roster.n_rows; i++) {
 		const struct roster_row *row = &page->roster.rows[i];
 		bool is_gone = standing == TOLD_LIVE && !member_is_live(row->state);
@@ -89,6 +90,8 @@ static void add_page(struct census *census, const struct member *speaker, struct
 						   .page = page,
 						   .row = row });
 	}
+	return page->roster.next_key == 0 ||
+	       facts_bytes(&speaker->facts, page->roster.next_key).len > 0;
 }
 
 /* A view that rests on it has to be made anew when it is over. */
@@ -184,8 +187,8 @@ static void add_roster(struct census *census, const struct swim *wan, const stru
 		bool is_echo = first && first != speaker &&
 			       span_eq(bytes, facts_bytes(&first->facts, key));
 
-		if (bytes.len > 0 && !is_echo)
-			add_page(census, speaker, bytes, standing);
+		if (bytes.len > 0 && !is_echo && !add_page(census, speaker, bytes, standing))
+			census->is_incomplete |= speaker == first && !census->remembered;
 	}
 }
 

@@ -73,6 +73,7 @@ struct groups {
 	mono_t summary_at;
 	struct said_page {
 		uint64_t sum; /* of the members that it was made of */
+		uint32_t next_key;
 		size_t n_untold;
 	} pages[CONTENT_ROSTER_PAGES];
 

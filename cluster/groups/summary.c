@@ -12,6 +12,7 @@ enum { SPACING_MS = 50 };
 struct page {
 	const struct member **members; /* the living first, by id */
 	size_t n;
+	uint32_t next_key;
 	struct view *view; /* of these, in their order */
 	struct arena *arena;
 };
@@ -101,7 +102,8 @@ static struct span pack_first(struct groups *groups, const struct page *page, si
 {
 	struct roster roster = { .rows = arena_take(page->arena,
 						    n_rows * sizeof(struct roster_row)),
-				 .n_rows = n_rows };
+				 .n_rows = n_rows,
+				 .next_key = page->next_key };
 	uint8_t *at = arena_take_bytes(page->arena, SWIM_MAX_FACT_BYTES);
 	bool whole = roster.rows && at && name_services(page, &roster);
 
@@ -187,7 +189,7 @@ static void say(struct groups *groups, uint32_t key, struct span bytes, struct n
 }
 
 /* Who does not speak any more empties it. False: out of memory. */
-static bool renew(struct groups *groups, uint32_t number, struct news *news)
+static bool renew(struct groups *groups, uint32_t number, uint32_t next_key, struct news *news)
 {
 	struct arena arena;
 	struct span bytes;
@@ -196,6 +198,7 @@ static bool renew(struct groups *groups, uint32_t number, struct news *news)
 
 	arena_init(&arena, GROUPS_SCRATCH_BYTES);
 	struct page page = { .members = arena_take(&arena, (n + 1) * sizeof(const struct member *)),
+			     .next_key = next_key,
 			     .arena = &arena };
 	for (size_t i = 0; page.members && groups->post == POST_SPEAKS && i < n; i++) {
 		if (page_of(all[i]) == number)
@@ -206,6 +209,17 @@ static bool renew(struct groups *groups, uint32_t number, struct news *news)
 		say(groups, CONTENT_ROSTER + number, bytes, news);
 	arena_fini(&arena);
 	return done;
+}
+
+/* 0: the page itself is empty. */
+static uint32_t next_key_of(const uint64_t sums[CONTENT_ROSTER_PAGES], uint32_t number)
+{
+	if (sums[number] == 0)
+		return 0;
+	do
+		number = (number + 1) % CONTENT_ROSTER_PAGES;
+	while (sums[number] == 0);
+	return CONTENT_ROSTER + number;
 }
 
 mono_t summary_run(struct groups *groups)
@@ -224,10 +238,17 @@ mono_t summary_run(struct groups *groups)
 	for (size_t i = 0; groups->post == POST_SPEAKS && i < n; i++)
 		sums[page_of(all[i])] += all[i]->sum + 1; /* a tombstone that fades has none */
 	for (uint32_t number = 0; number < CONTENT_ROSTER_PAGES; number++) {
-		if (sums[number] == groups->pages[number].sum || renew(groups, number, &news))
-			groups->pages[number].sum = sums[number];
-		else
+		struct said_page *page = &groups->pages[number];
+		uint32_t next_key = next_key_of(sums, number);
+
+		if (sums[number] == page->sum && next_key == page->next_key)
+			continue;
+		if (!renew(groups, number, next_key, &news)) {
 			groups->region_changed = true;
+			continue;
+		}
+		page->sum = sums[number];
+		page->next_key = next_key;
 	}
 	tell_gtms(groups, &news);
 	return groups->region_changed ? groups->summary_at : MONO_NEVER;

@@ -48,6 +48,8 @@ size_t roster_pack(struct door *door, const struct roster *roster, uint8_t *at, 
 		to.services[to.n_services++] = door_lend(span_str(roster->services[i]));
 	for (size_t i = 0; i < roster->n_rows; i++)
 		to.rows[to.n_rows++] = put_row(&roster->rows[i], roster->n_services, &rooms[i]);
+	to.has_next_key = roster->next_key != 0;
+	to.next_key = roster->next_key;
 	return door_pack(&to.base, at, max);
 }
 
@@ -122,6 +124,7 @@ bool roster_unpack(struct door *door, struct span bytes, struct arena *arena,
 		.n_services = from->n_services,
 		.rows = arena_take(arena, (from->n_rows + 1) * sizeof(struct roster_row)),
 		.n_rows = from->n_rows,
+		.next_key = from->next_key,
 	};
 	if (!roster.services || !roster.rows || !get_services(from, arena, roster.services))
 		return false;

@@ -38,6 +38,9 @@ struct roster {
 	size_t n_services;
 	struct roster_row *rows;
 	size_t n_rows;
+	/* The fact of the next page that has rows, in a ring: so who has one page sees whether he
+	 * lacks any. 0: not said. */
+	uint32_t next_key;
 };
 
 /* The length; 0 also when it does not fit, or memory is short. Uses the door for scratch. */

@@ -311,6 +311,35 @@ static void wards_stay_in_sight_when_both_speakers_are_thrown_out(void **state)
 	assert_true(view_of(GTM)->is_incomplete);
 }
 
+static uint32_t page_of(size_t host)
+{
+	return CONTENT_ROSTER + world.hosts[host].id.bytes[0] % CONTENT_ROSTER_PAGES;
+}
+
+static void whichever_page_of_a_roster_is_missing_is_missed(void **state)
+{
+	uint8_t bytes[CONTENT_MAX_BYTES];
+
+	(void)state;
+	start(0, EAST - 1);
+	start(EAST - 1, EAST); /* his page comes between others */
+	size_t one = with_post(WEST, POST_SPEAKS), other = with_post(one + 1, POST_SPEAKS);
+	const struct facts *said = &swim_me(groups_swim(world.hosts[one].groups, LEVEL_WAN))->facts;
+	for (size_t i = WEST; i < EAST; i++) {
+		struct span page = facts_bytes(said, page_of(i));
+
+		if (page_of(i) == page_of(one) || page_of(i) == page_of(other))
+			continue; /* whatever they publish has these said anew */
+		page.at = memcpy(bytes, page.at, page.len);
+		for (int is_missing = 1; is_missing >= 0; is_missing--) {
+			publish(one, page_of(i), is_missing ? SPAN_NONE : page);
+			publish(other, page_of(i), is_missing ? SPAN_NONE : page);
+			world_run(&world, 3000);
+			assert_int_equal(view_of(GTM)->is_incomplete, is_missing);
+		}
+	}
+}
+
 #define STORY(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -327,6 +356,7 @@ int main(void)
 		STORY(a_ward_whose_farewell_was_missed_says_it_again),
 		STORY(a_region_that_has_slept_is_back_with_its_wards),
 		STORY(wards_have_not_left_because_their_speakers_have),
+		STORY(whichever_page_of_a_roster_is_missing_is_missed),
 		STORY(wards_stay_in_sight_when_both_speakers_are_thrown_out),
 	};
 

@@ -20,7 +20,7 @@ static bool comes_back(struct page page)
 				  .node = SPAN_LIT("node"),
 				  .health = page.health,
 				  .secrets = { { { 1, 2, 3, 4 } }, 1 } };
-	struct roster roster = { page.services, 2, &row, 1 };
+	struct roster roster = { page.services, 2, &row, 1, CONTENT_ROSTER + 5 };
 	uint8_t bytes[256];
 	struct arena arena;
 	struct door door;
@@ -37,6 +37,7 @@ static bool comes_back(struct page page)
 		const struct roster_row *came = &roster.rows[0];
 
 		assert_string_equal(roster.services[1], page.services[1]);
+		assert_int_equal(roster.next_key, CONTENT_ROSTER + 5);
 		assert_string_equal(came->name, page.name);
 		assert_memory_equal(came->health, page.health, 2);
 		assert_memory_equal(&came->secrets, &row.secrets, sizeof(row.secrets));
