@@ -131,7 +131,8 @@ struct cluster {
 		mono_t until; /* from then on they are counted anew */
 		unsigned n;
 	} rejections[N_REJECTS];
-	bool has_met; /* a session with anybody */
+	bool has_met;      /* a session with anybody */
+	bool is_only_seed; /* `join` names us, and nobody else */
 	bool leaving;
 	struct cluster_cut cut;
 };

@@ -557,10 +557,14 @@ static void on_second(void *arg)
 
 static void on_seeds(const struct addr *addrs, size_t n, void *arg)
 {
+	struct cluster *cluster = drive_enter(arg);
 	const struct swim_event event = { .kind = SWIM_SEEDS, .seeds = addrs, .n_seeds = n };
 
 	_Static_assert((int)SEEDS_MAX_ADDRS <= (int)SWIM_MAX_SEEDS, "the core takes all seeds");
-	drive_step(drive_enter(arg), &event);
+	cluster->is_only_seed = n == 1 && addr_eq(&addrs[0], &cluster->addr);
+	if (cluster->is_only_seed)
+		drive_view_changed(cluster);
+	drive_step(cluster, &event);
 }
 
 /* --- start and stop ------------------------------------------------------------------------- */

@@ -189,7 +189,7 @@ void drive_events_members(struct cluster *cluster)
 	const struct view *view = cluster->view;
 	struct events_event event = { .kind = EVENTS_MEMBERS,
 				      .post = groups_post(cluster->groups),
-				      .is_incomplete = view->is_incomplete };
+				      .is_incomplete = view->is_incomplete || view->is_joining };
 	CLEANUP(free_drop)
 	struct events_member *members = calloc(view->n_members + 1, sizeof(*members));
 

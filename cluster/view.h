@@ -143,6 +143,7 @@ struct view {
 	bool is_regional; /* we are a ward: those are the edges of our region, and there may be more
 			   */
 	bool is_incomplete; /* some region has wards, and we have not been told of all yet */
+	bool is_joining;    /* we are new in the WAN group, or alone: there may be any more */
 	bool is_deaf;       /* we hear nobody: whom we take for dead may well live */
 	struct view_report beyond;
 	struct span evicted; /* their ids */

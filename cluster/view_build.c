@@ -86,6 +86,8 @@ struct view *view_build(struct cluster *cluster)
 	if (cluster->events)
 		view->beyond = *events_beyond(cluster->events);
 	add_keyring(&cluster->keyring, view);
+	if ((cluster->conf->n_join == 0 || cluster->is_only_seed) && groups_alone(cluster->groups))
+		view->is_joining = false; /* there is nobody to be joined */
 	view->is_deaf = drive_is_deaf(cluster);
 	view->number = ++cluster->view_number;
 	return view;

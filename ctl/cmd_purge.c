@@ -130,7 +130,7 @@ static void print_outcome(struct ctl *ctl, const struct wish *wish, const json_t
 		buf_printf(&ctl->out, "; confirmed %zu/%zu", progress.n_confirmed, n);
 		print_laggards(&ctl->out, answer);
 	} else if (n != json_array_size(json_object_get(answer, "edges"))) {
-		buf_add_str(&ctl->out, "; told to the edges of all regions");
+		buf_add_str(&ctl->out, "; it goes to the edges of all regions");
 	} else if (n > 1) {
 		buf_printf(&ctl->out, "; told to %zu other edge%s", n - 1, n > 2 ? "s" : "");
 	}

@@ -182,6 +182,8 @@ static json_t *edges_json(const struct control *control, uint64_t number, bool d
 		add_beyond(edges, &view->beyond, number);
 	if (view && view->is_incomplete)
 		add_unnamed(edges, 0, "no word yet", false);
+	if (view && view->is_joining)
+		add_unnamed(edges, 0, "this edge has not joined them yet", false);
 	return edges;
 }
 

@@ -362,6 +362,7 @@ struct view *groups_view(struct groups *groups, const struct swim *past)
 	view->self = groups->self.id;
 	view->is_incomplete = census.is_incomplete;
 	view->is_regional = groups->post == POST_WARD;
+	view->is_joining = !view->is_regional && !groups->in[LEVEL_WAN].is_settled;
 	load_share_out(groups, view);
 	return view;
 }

@@ -94,18 +94,19 @@ void groups_view_changed(struct groups *groups)
 
 /* --- one group ------------------------------------------------------------------------------ */
 
-/* One that never comes to rest is taken as it is. */
-static void note_settling(struct groups *groups, struct group *group)
+/* One that never comes to rest is taken as it is. True: it has settled now. */
+static bool note_settling(struct groups *groups, struct group *group)
 {
 	enum { SETTLE_MOST_MS = 10000 };
 
 	if (group->is_settled || swim_n_live(group->swim) == 1)
-		return;
+		return false;
 	group->met_at = mono_min(group->met_at, groups->now);
 	group->is_settled = swim_is_settled(group->swim) ||
 			    mono_diff_ms(groups->now, group->met_at) > SETTLE_MOST_MS;
 	if (group->is_settled)
 		post_review_soon(groups);
+	return group->is_settled;
 }
 
 void group_step(struct groups *groups, enum level level, const struct swim_event *event)
@@ -125,7 +126,7 @@ void group_step(struct groups *groups, enum level level, const struct swim_event
 		groups->region_changed = true;
 		post_review_soon(groups);
 	}
-	note_settling(groups, group);
+	actions.view_changed |= note_settling(groups, group);
 	act(groups, actions);
 }
 

@@ -49,6 +49,10 @@ class Site:
             assert self.page(edge) == self.page(edge) == self.version
         self.version += 1
 
+    def confirmed(self, number: int) -> list[bool]:
+        answer = json.loads(curl(f"http://{self.cluster.admin(HERE)}/purge?number={number}").body)
+        return [row["confirmed"] for row in answer["edges"]]
+
     def purge(self, *what: str, edge: str = HERE, status: int = 0) -> str:
         return run_tool("meridianctl", "purge", *what, "--admin", f"unix:{self.cluster.folder}/{edge}/admin.sock",
                         status=status)
@@ -67,6 +71,17 @@ def test_all_edges_forget_the_page_and_confirm_it(site):
     site.store_and_change()
     site.purge(f"//{WWW}/page", "--here")
     assert [site.page(edge) for edge in EDGES] == [3, 2, 2]
+
+
+@pytest.mark.parametrize("join, is_all", [("others", False), ("itself", True), ("nobody", True)])
+def test_an_edge_that_has_met_nobody_is_not_all_edges(empty_cluster, join, is_all):
+    site = Site(empty_cluster)
+    edge = empty_cluster.edges[HERE]
+    if join != "others":
+        edge.config["cluster"]["join"] = [edge.config["cluster"]["listen"]] if join == "itself" else []
+        edge.write_config()
+    edge.start()
+    until(lambda: site.confirmed(0) == ([True] if is_all else [True, False]), "it says so")
 
 
 def test_who_is_stopped_is_named_and_purges_when_he_goes_on(site):
@@ -163,8 +178,8 @@ def test_a_strict_edge_that_hears_nobody_serves_nothing_without_asking(empty_clu
 
 def test_what_cannot_be_meant_is_refused_before_anybody_hears_of_it(site):
     assert "no service is configured" in site.purge("//elsewhere.example/", status=1)
-    status = json.loads(curl(f"http://{site.cluster.admin(HERE)}/purge?number=1").body)
-    assert [edge["confirmed"] for edge in status["edges"]] == [False] * 3
+    until(lambda: len(site.confirmed(1)) == 3, "it has joined")
+    assert site.confirmed(1) == [False] * 3
     forged = curl(f"http://localhost/purge?all=1&source=member/{'0' * 16}&number=9", "-X", "POST", "--unix-socket",
                   f"{site.cluster.folder}/{HERE}/admin.sock")
     assert forged.status == 400 and "no member's" in forged.body

@@ -340,6 +340,23 @@ static void whichever_page_of_a_roster_is_missing_is_missed(void **state)
 	}
 }
 
+static void a_ward_that_takes_a_post_is_joining_until_it_knows_the_world(void **state)
+{
+	(void)state;
+	start(0, N_HOSTS);
+	size_t ward = with_post(WEST, POST_WARD);
+	assert_false(view_of(ward)->is_joining);
+	for (size_t i = WEST; i < EAST; i++) {
+		if (groups_post(world.hosts[i].groups) != POST_WARD)
+			world_kill(&world, i);
+	}
+	for (int64_t ms = 0; view_of(ward)->is_regional || view_of(ward)->is_joining; ms++) {
+		assert_true(ms < REST_MS);
+		world_run(&world, 1);
+	}
+	assert_int_equal(n_live_in(view_of(ward), EAST), SIZE);
+}
+
 #define STORY(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -357,6 +374,7 @@ int main(void)
 		STORY(a_region_that_has_slept_is_back_with_its_wards),
 		STORY(wards_have_not_left_because_their_speakers_have),
 		STORY(whichever_page_of_a_roster_is_missing_is_missed),
+		STORY(a_ward_that_takes_a_post_is_joining_until_it_knows_the_world),
 		STORY(wards_stay_in_sight_when_both_speakers_are_thrown_out),
 	};
 
