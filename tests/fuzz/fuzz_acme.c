@@ -2,6 +2,7 @@
  *
  * fuzz: what members say of certificates, what an authority answers, and what is sent as a bundle.
  */
+#include "core/net/crypto.h"
 #include "edge/acme/bundle.h"
 #include "edge/acme/objects.h"
 
@@ -40,6 +41,15 @@ static void as_answer(struct span bytes)
 	MUST(wait_s >= 0 && wait_s <= ACME_MAX_WAIT_S);
 }
 
+static void as_sealed(struct span bytes)
+{
+	static const uint8_t key[CRYPTO_KEY_BYTES] = { 1 };
+	CLEANUP(bundle_fini) struct buf bundle;
+
+	bundle_init(&bundle);
+	MUST(!bundle_open(bytes, key, &bundle) && bundle.len == 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const char *host = "a.test";
@@ -48,6 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	as_note(span_of(data, size));
 	as_answer(span_of(data, size));
+	as_sealed(span_of(data, size));
 	bundle_read(span_of(data, size), &wanted, &validity);
 	return 0;
 }
