@@ -125,17 +125,6 @@ void node_section_check(struct conf *conf, const struct node_conf *node)
 			   node->region);
 }
 
-static bool is_any(const struct addr *addr)
-{
-	struct span ip = addr_ip(addr);
-
-	for (size_t i = 0; i < ip.len; i++) {
-		if (ip.at[i] != 0)
-			return false;
-	}
-	return ip.len > 0;
-}
-
 static void check_address(struct conf *conf, const struct addr *addr)
 {
 	if (addr->len != 0 && addr_ip(addr).len == 0)
@@ -151,13 +140,14 @@ void cluster_section_check(struct conf *conf, const struct cluster_conf *cluster
 		conf_fault(conf, &cluster->timing, "`%s` does not fit the others", wrong);
 	check_address(conf, &cluster->listen);
 	check_address(conf, &cluster->advertise);
-	if (cluster->listen.len != 0 && is_any(&cluster->listen) && cluster->advertise.len == 0)
+	if (cluster->listen.len != 0 && addr_is_any(&cluster->listen) &&
+	    cluster->advertise.len == 0)
 		conf_fault(
 			conf, &cluster->listen,
 			"others cannot reach a member at an unspecified address: name one, or set "
 			"`advertise`");
 	if (cluster->advertise.len != 0 &&
-	    (is_any(&cluster->advertise) || addr_port(&cluster->advertise) == 0))
+	    (addr_is_any(&cluster->advertise) || addr_port(&cluster->advertise) == 0))
 		conf_fault(conf, &cluster->advertise,
 			   "expected the address and port where others reach us");
 }

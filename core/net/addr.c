@@ -248,6 +248,14 @@ bool addr_is_loopback(const struct addr *addr)
 	return addr->len != 0; /* unix */
 }
 
+bool addr_is_any(const struct addr *addr)
+{
+	static const uint8_t zeros[V6_BYTES];
+	struct span ip = addr_ip(addr);
+
+	return ip.len > 0 && span_eq(ip, span_of(zeros, ip.len));
+}
+
 static struct prefix prefix_none(void)
 {
 	return (struct prefix){ 0 };

@@ -43,6 +43,7 @@ struct span addr_ip(const struct addr *addr);
 bool addr_eq(const struct addr *a, const struct addr *b); /* address and port */
 bool addr_ip_eq(const struct addr *a, const struct addr *b);
 bool addr_is_loopback(const struct addr *addr); /* unix counts */
+bool addr_is_any(const struct addr *addr);      /* 0.0.0.0 or :: */
 /* Where somebody is, not who: the first address of its /24, or /48; a unix one as it is. */
 struct addr addr_network(const struct addr *addr);
 

@@ -184,17 +184,6 @@ static void set_up(struct udp_server *server)
 	}
 }
 
-static bool is_any(const struct addr *addr)
-{
-	struct span ip = addr_ip(addr);
-
-	for (size_t i = 0; i < ip.len; i++) {
-		if (ip.at[i])
-			return false;
-	}
-	return true;
-}
-
 static int learn_destinations(const struct udp_server *server, const struct addr *listen)
 {
 	bool v4 = listen->any.sa_family == AF_INET;
@@ -231,7 +220,7 @@ int udp_server_new(struct loop *loop, int fd, const struct addr *listen,
 		return err_new(-ENOMEM);
 	server->fd = fd;
 	server->serving = serving;
-	server->any_address = is_any(listen);
+	server->any_address = addr_is_any(listen);
 	set_up(server);
 	loop_io_init(&server->io, loop, fd, on_readable, NULL, server);
 	loop_timer_init(&server->listen_timer, loop, listen_on, server);
