@@ -45,6 +45,7 @@ target_sources(gtm-lib PRIVATE
 	server/cookie.c
 	server/dnstap.c
 	server/gtm_metrics.c
+	server/handover.c
 	server/overlay.c
 	server/query.c
 	server/query_log.c

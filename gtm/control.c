@@ -46,7 +46,7 @@ static void drain(struct control *control)
 	control->draining = true;
 	control_close_drills(control);
 	for (size_t i = 0; i < control->n_workers; i++)
-		worker_drain(control->workers[i]);
+		worker_drain(control->workers[i], control->has_successor);
 }
 
 static void on_stop(void *arg, bool at_once)
@@ -92,13 +92,14 @@ static void on_reopen(void *arg)
 
 /* ---- the beginning ------------------------------------------------------------------------- */
 
-static int make_worker(struct control *control, unsigned slot)
+static int make_worker(struct control *control, unsigned slot, int handover_fd)
 {
 	const struct gtm_dns_conf *dns = &control->first->gtm->dns;
 	const struct worker_setup setup = {
 		.slot = slot,
 		.cpu = dns->pin_workers ? pin_cpu_of(slot) : PIN_NONE,
 		.socks = control->socks,
+		.handover_fd = handover_fd,
 		.counts = control->counts,
 		.bell = follower_bell(control->follower),
 		.world = control->world,
@@ -115,13 +116,14 @@ static int make_workers(struct control *control)
 	size_t n = process_n_workers(control->first->gtm->dns.workers,
 				     sock_n_slots(control->socks, "dns"));
 	CLEANUP(free_drop) struct port_socket *sockets = NULL;
-	int r = 0;
+	int handover_fd = HANDOVER_NONE;
+	int r = control_get_handover(control, &handover_fd);
 
 	control->workers = calloc(n, sizeof(struct worker *));
 	if (!control->workers)
 		return err_new(-ENOMEM);
 	while (r == 0 && control->n_workers < n) {
-		r = make_worker(control, (unsigned)control->n_workers);
+		r = make_worker(control, (unsigned)control->n_workers, handover_fd);
 		control->n_workers += r == 0;
 	}
 	if (r == 0)

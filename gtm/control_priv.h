@@ -158,6 +158,9 @@ void control_review_probes(struct control *control);
  * faults of the plan's configuration. */
 int control_get_sockets(struct control *control, const struct gtm_plan *plan,
 			struct port_socket **ret_sockets);
+/* The queue of server/handover.h, or HANDOVER_NONE: no successor can come. Errors: those of
+ * sock_get(), which are logged. */
+int control_get_handover(struct control *control, int *ret_fd);
 /* Those of the present plan, to the workers. Errors: those of worker_set_sockets(). */
 int control_deal_sockets(struct control *control, const struct port_socket *sockets);
 

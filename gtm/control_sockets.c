@@ -4,6 +4,8 @@
  */
 #include "gtm/control_priv.h"
 
+#include <stdio.h>
+
 enum { UDP_BUFFER_BYTES = 4 << 20 };
 
 static size_t n_a_worker(const struct gtm_plan *plan)
@@ -51,6 +53,32 @@ int control_get_sockets(struct control *control, const struct gtm_plan *plan,
 			return err_pass(r);
 	}
 	*ret_sockets = TAKE(all);
+	return 0;
+}
+
+int control_get_handover(struct control *control, int *ret_fd)
+{
+	const char *takeover = control->first->gtm->process.takeover;
+	struct sock_wish wish = { .purpose = "dns-clients", .type = SOCK_TYPE_DATAGRAM };
+	char text[ADDR_TEXT_MAX];
+	struct addr bound;
+	int fd = HANDOVER_NONE;
+
+	if (!takeover) {
+		*ret_fd = HANDOVER_NONE;
+		return 0;
+	}
+	snprintf(text, sizeof(text), "unix:%s.tcp", takeover);
+	int r = addr_parse(span_str(text), &wish.addr) ? 0 : err_new(-ENAMETOOLONG);
+	if (r == 0)
+		r = sock_get(control->socks, &wish, &fd, &bound);
+	if (r == 0)
+		r = handover_open(fd, &bound);
+	if (r < 0) {
+		sock_error_log(&wish, r);
+		return err_pass(r);
+	}
+	*ret_fd = fd;
 	return 0;
 }
 

@@ -51,14 +51,14 @@ static void on_look(void *arg)
 	tell_if_drained(ports);
 }
 
-static void port_leave(struct port *port)
+static void port_leave(struct port *port, int handover_fd)
 {
 	mono_t now = loop_now(port->ports->site.loop);
 
 	if (port->udp)
 		udp_server_stop(port->udp);
 	else
-		tcp_server_stop(port->tcp);
+		tcp_server_stop(port->tcp, handover_fd);
 	port->is_leaving = true;
 	port->leaves_by = mono_add_ms(now, LEAVING_MS);
 	loop_timer_set(&port->look, now);
@@ -103,7 +103,7 @@ static void leave_unless_wanted(struct port *port, const struct port_socket *soc
 	while (i < n && sockets[i].fd != port->socket.fd)
 		i++;
 	if (i == n || sockets[i].way != port->socket.way)
-		port_leave(port);
+		port_leave(port, HANDOVER_NONE);
 	if (i == n)
 		sock_give_back(port->ports->socks, port->ports->control, port->socket.fd);
 }
@@ -122,13 +122,49 @@ int ports_set(struct ports *ports, const struct port_socket *sockets, size_t n)
 	return err_pass(r);
 }
 
-void ports_drain(struct ports *ports, struct mail *drained)
+static bool listens_at(const struct port *port, const struct addr *local)
+{
+	const struct addr *addr = &port->socket.addr;
+
+	return !port->is_leaving && port->socket.way == PORT_TCP &&
+	       addr_port(addr) == addr_port(local) &&
+	       (addr_is_any(addr) || addr_ip_eq(addr, local));
+}
+
+/* One a turn, so that all workers get some. */
+static void on_handed(void *arg)
+{
+	struct ports *ports = arg;
+	struct handed handed;
+	struct port *port;
+
+	if (!handover_take(ports->handover_fd, &handed))
+		return;
+	LIST_FOREACH (port, &ports->all, link)
+		if (listens_at(port, &handed.local))
+			break;
+	if (port)
+		tcp_server_admit(port->tcp, handed.fd, &handed.from);
+	else
+		close(handed.fd);
+}
+
+int ports_inherit(struct ports *ports)
+{
+	if (ports->handover_fd == HANDOVER_NONE)
+		return 0;
+	loop_io_init(&ports->handed, ports->site.loop, ports->handover_fd, on_handed, NULL, ports);
+	return err_pass(loop_io_want(&ports->handed, true, false));
+}
+
+void ports_drain(struct ports *ports, bool has_successor, struct mail *drained)
 {
 	struct port *port;
 
+	loop_io_stop(&ports->handed);
 	LIST_FOREACH (port, &ports->all, link)
 		if (!port->is_leaving)
-			port_leave(port);
+			port_leave(port, has_successor ? ports->handover_fd : HANDOVER_NONE);
 	ports->drained = drained;
 	tell_if_drained(ports);
 }
@@ -137,6 +173,7 @@ void ports_fini(struct ports *ports)
 {
 	struct port *port, *next;
 
+	loop_io_stop(&ports->handed);
 	LIST_FOREACH_SAFE (port, &ports->all, link, next)
 		port_free(port);
 }

@@ -23,6 +23,7 @@ struct worker {
 	struct serving serving;
 	struct ports ports;
 	struct mail drain_mail, drained_mail;
+	bool has_successor; /* travels with drain_mail */
 };
 
 #define WORKER_KIND OBJ_KIND('g', 'w', 'r', 'k')
@@ -143,11 +144,12 @@ static void on_drain_mail(struct mail *mail, bool dropped)
 	struct worker *worker = CONTAINER_OF(mail, struct worker, drain_mail);
 
 	if (!dropped)
-		ports_drain(&worker->ports, &worker->drained_mail);
+		ports_drain(&worker->ports, worker->has_successor, &worker->drained_mail);
 }
 
-void worker_drain(struct worker *worker)
+void worker_drain(struct worker *worker, bool has_successor)
 {
+	worker->has_successor = has_successor;
 	mailbox_post(&worker->thread.mailbox, &worker->drain_mail);
 }
 
@@ -178,6 +180,7 @@ static int make(struct worker *worker)
 		.site = { worker->thread.loop, &worker->serving, worker->setup.counts },
 		.socks = worker->setup.socks,
 		.control = worker->setup.control,
+		.handover_fd = worker->setup.handover_fd,
 	};
 	r = metric_block_new(gtm_metric_defs, GTM_METRIC_N, NULL, &worker->serving.metrics);
 	if (r < 0)
@@ -218,6 +221,8 @@ int worker_start(struct worker *worker, struct watchdog *watchdog)
 {
 	int r = watchdog_watch(watchdog, &worker->thread.mailbox);
 
+	if (r == 0)
+		r = ports_inherit(&worker->ports);
 	if (r == 0)
 		r = loop_thread_start(&worker->thread);
 	if (r == 0)

@@ -99,3 +99,10 @@ void sock_heir_ready(struct sock_heir *heir);
 /* We end without ever having served: the old process goes on, and the files of unix sockets stay.
  * Frees heir. NULL is fine. */
 void sock_heir_give_up(struct sock_heir *heir, struct sock_registry *registry);
+
+/* One packet of a unix socket, with up to 200 descriptors. Neither waits. False: it has not left.
+ */
+bool sock_send_fds(int fd, struct iovec bytes, const int *fds, unsigned n_fds);
+/* Its length. *n_fds: how many have room; then how many have come, which are the caller's also on
+ * failure. Errors: -EAGAIN, -EPROTO (too long), -EMFILE (too many, for `fds` or for our limit). */
+int sock_receive_fds(int fd, struct iovec room, int *fds, unsigned *n_fds);

@@ -91,28 +91,20 @@ static void on_heir_deadline(void *arg)
 	heir_drop(OBJ_CAST(struct sock_offer, arg, OFFER_KIND), "stalled");
 }
 
-static void fds_attach(struct msghdr *message, union control *control, const int *fds, unsigned n)
+bool sock_send_fds(int fd, struct iovec bytes, const int *fds, unsigned n_fds)
 {
-	if (n == 0)
-		return;
-	size_t bytes = n * sizeof(int);
-	message->msg_control = control;
-	message->msg_controllen = CMSG_SPACE(bytes);
-	struct cmsghdr *header = CMSG_FIRSTHDR(message);
-	header->cmsg_level = SOL_SOCKET;
-	header->cmsg_type = SCM_RIGHTS;
-	header->cmsg_len = CMSG_LEN(bytes);
-	memcpy(CMSG_DATA(header), fds, bytes);
-}
+	size_t fds_bytes = n_fds * sizeof(int);
+	union control control = { .header = { .cmsg_len = CMSG_LEN(fds_bytes),
+					      .cmsg_level = SOL_SOCKET,
+					      .cmsg_type = SCM_RIGHTS } };
+	const struct msghdr message = { .msg_iov = &bytes,
+					.msg_iovlen = 1,
+					.msg_control = &control,
+					.msg_controllen = n_fds ? CMSG_SPACE(fds_bytes) : 0 };
 
-static bool batch_send(int fd, struct buf *text, const int *fds, unsigned n)
-{
-	union control control = { 0 };
-	struct iovec piece = { .iov_base = text->at, .iov_len = text->len };
-	struct msghdr message = { .msg_iov = &piece, .msg_iovlen = 1 };
-
-	fds_attach(&message, &control, fds, n);
-	return sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT) == (ssize_t)text->len;
+	MUST(n_fds <= SOCK_BATCH_MAX);
+	memcpy(control.room + CMSG_LEN(0), fds, fds_bytes);
+	return sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT) == (ssize_t)bytes.iov_len;
 }
 
 static struct sock_entry *entry_at(const struct sock_registry *registry, size_t at)
@@ -140,7 +132,9 @@ static void next_batch_send(struct sock_offer *offer)
 		fds[i] = entry->fd;
 		sock_fact_write(&text, &entry->fact);
 	}
-	bool sent = !text.failed && batch_send(offer->heir_fd, &text, fds, batch.n);
+	bool sent =
+		!text.failed &&
+		sock_send_fds(offer->heir_fd, (struct iovec){ text.at, text.len }, fds, batch.n);
 	buf_fini(&text);
 	if (!sent) {
 		heir_drop(offer, "cannot send");
@@ -365,42 +359,40 @@ static int readable_wait(int fd, mono_t until)
 	return n == 0 ? err_new(-ETIMEDOUT) : 0;
 }
 
-/* All that came beside a message, of whatever shape: what we don't keep must not stay open. */
-static void fds_receive(struct msghdr *message, struct batch_in *in)
+int sock_receive_fds(int fd, struct iovec room, int *fds, unsigned *n_fds)
 {
-	struct cmsghdr *header;
+	union control control = { 0 };
+	struct msghdr message = { .msg_iov = &room,
+				  .msg_iovlen = 1,
+				  .msg_control = &control,
+				  .msg_controllen = CMSG_LEN(*n_fds * sizeof(int)) };
 
-	for (header = CMSG_FIRSTHDR(message); header; header = CMSG_NXTHDR(message, header)) {
-		if (header->cmsg_level != SOL_SOCKET || header->cmsg_type != SCM_RIGHTS)
-			continue;
-		unsigned n = (unsigned)((header->cmsg_len - CMSG_LEN(0)) / sizeof(int));
-		MUST(in->n_fds + n <= SOCK_BATCH_MAX); /* control has no room for more */
-		memcpy(in->fds + in->n_fds, CMSG_DATA(header), n * sizeof(int));
-		in->n_fds += n;
-	}
+	MUST(*n_fds <= SOCK_BATCH_MAX);
+	*n_fds = 0;
+	ssize_t n = recvmsg(fd, &message, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
+	if (n < 0)
+		return err_new(-errno);
+	/* We ask for no other kind, and the kernel makes one list of all that were sent. */
+	if (control.header.cmsg_level == SOL_SOCKET && control.header.cmsg_type == SCM_RIGHTS)
+		*n_fds = (unsigned)((control.header.cmsg_len - CMSG_LEN(0)) / sizeof(int));
+	memcpy(fds, control.room + CMSG_LEN(0), *n_fds * sizeof(int));
+	if (message.msg_flags & MSG_CTRUNC)
+		return err_new(-EMFILE);
+	return message.msg_flags & MSG_TRUNC ? err_new(-EPROTO) : (int)n;
 }
 
 static int batch_receive(int fd, mono_t until, struct batch_in *in)
 {
-	union control control = { 0 };
-	struct iovec piece = { .iov_base = in->bytes, .iov_len = SOCK_MESSAGE_MAX };
-	struct msghdr message = { .msg_iov = &piece,
-				  .msg_iovlen = 1,
-				  .msg_control = &control,
-				  .msg_controllen = sizeof(control) };
-
 	int r = readable_wait(fd, until);
+
 	if (r < 0)
 		return err_pass(r);
-	ssize_t n = recvmsg(fd, &message, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
-	if (n < 0)
-		return err_new(-errno);
-	fds_receive(&message, in);
-	if (message.msg_flags & MSG_CTRUNC)
-		return err_new(-EMFILE); /* our limit of descriptors */
-	if (message.msg_flags & MSG_TRUNC)
-		return err_new(-EPROTO);
-	if (!sock_batch_read(span_of(in->bytes, (size_t)n), &in->batch, in->facts) ||
+	in->n_fds = SOCK_BATCH_MAX;
+	r = sock_receive_fds(fd, (struct iovec){ in->bytes, SOCK_MESSAGE_MAX }, in->fds,
+			     &in->n_fds);
+	if (r < 0)
+		return err_pass(r);
+	if (!sock_batch_read(span_of(in->bytes, (size_t)r), &in->batch, in->facts) ||
 	    in->batch.n != in->n_fds)
 		return err_new(-EPROTO);
 	return 0;

@@ -30,6 +30,7 @@ struct tcp_client {
 	LIST_ENTRY(tcp_client) link;
 	struct tcp_server *server;
 	struct conn *conn; /* owned */
+	int fd;            /* the conn's */
 	struct buf in, out;
 	size_t sent; /* of out */
 	bool has_asked;
@@ -50,6 +51,7 @@ struct tcp_server {
 	size_t n_clients;
 	struct buf lent; /* empty, with memory: who answers has it for as long as answers wait */
 	bool stopping;
+	int handover_fd; /* while it is stopping */
 };
 
 #define TCP_KIND    OBJ_KIND('t', 'c', 'p', 's')
@@ -131,7 +133,8 @@ static bool answer(struct tcp_client *client, struct span packet, uint8_t *out)
 	struct question question;
 
 	answer_read(serving, packet, &question);
-	question.query.shall_leave = client->server->stopping;
+	question.query.shall_leave =
+		client->server->stopping && client->server->handover_fd == HANDOVER_NONE;
 	if (asks_for_zone(&question)) {
 		if (client->transfer)
 			return false;
@@ -223,13 +226,24 @@ static bool flush(struct tcp_client *client)
 	return true;
 }
 
-/* Only who has asked for our keepalive can be told to leave, and a close loses the query that is on
- * its way. So a server that stops waits for each client to fall silent. */
-static void close_when_silent(struct tcp_client *client)
+/* Of a server that stops. Only who has asked for our keepalive can be told to leave, and a close
+ * loses the query that is on its way: so whom no successor takes has time to fall silent. True: he
+ * has gone to the successor, and is freed. */
+static bool see_off(struct tcp_client *client)
 {
-	if (client->has_asked && !client->in.len && !client->out.len && !client->transfer)
-		conn_set_deadline(client->conn, mono_add_ms(loop_now(client->server->site.loop),
-							    STOPPING_IDLE_MS));
+	const struct tcp_server *server = client->server;
+
+	if (client->in.len || client->out.len || client->transfer)
+		return false;
+	if (server->handover_fd != HANDOVER_NONE &&
+	    handover_give(server->handover_fd, client->fd)) {
+		client_close(client);
+		return true;
+	}
+	if (client->has_asked)
+		conn_set_deadline(client->conn,
+				  mono_add_ms(loop_now(server->site.loop), STOPPING_IDLE_MS));
+	return false;
 }
 
 /* An idle connection holds no buffer. */
@@ -248,8 +262,8 @@ static void rest(struct tcp_client *client, bool more)
 	}
 	if (client->in.len == 0)
 		buf_fini(&client->in);
-	if (client->server->stopping)
-		close_when_silent(client);
+	if (client->server->stopping && see_off(client))
+		return;
 	bool asks_on = !waits || (client->transfer && client->in.len < MAX_IN);
 	conn_want(client->conn, asks_on && !client->ended, waits);
 }
@@ -360,6 +374,7 @@ static void client_new(struct tcp_server *server, int fd, const struct addr *fro
 		return;
 	}
 	client->server = server;
+	client->fd = fd;
 	buf_init(&client->in, MAX_IN);
 	buf_init(&client->out, MAX_OUT);
 	int r = conn_accept(server->site.loop, fd, from, tls, &client_events, client,
@@ -398,6 +413,18 @@ static bool client_enter(struct tcp_server *server, const struct addr *from,
 	return false;
 }
 
+void tcp_server_admit(struct tcp_server *server, int fd, const struct addr *from)
+{
+	_Atomic uint32_t *count;
+
+	if ((server->tls && !server->site.serving->tls) || !client_enter(server, from, &count)) {
+		metric_add(server->site.serving->metrics, GTM_METRIC_TCP_REFUSED, 1);
+		close(fd);
+		return;
+	}
+	client_new(server, fd, from, count);
+}
+
 static void server_rest(struct tcp_server *server)
 {
 	loop_io_stop(&server->io);
@@ -428,14 +455,7 @@ static void on_acceptable(void *arg)
 			return; /* none waits, or no descriptor is free: then those that are open
 				   end first */
 		struct addr from = addr_from_sockaddr((struct sockaddr *)&ss, len);
-		_Atomic uint32_t *count;
-		if ((server->tls && !server->site.serving->tls) ||
-		    !client_enter(server, &from, &count)) {
-			metric_add(server->site.serving->metrics, GTM_METRIC_TCP_REFUSED, 1);
-			close(fd);
-			continue;
-		}
-		client_new(server, fd, &from, count);
+		tcp_server_admit(server, fd, &from);
 	}
 }
 
@@ -462,16 +482,17 @@ int tcp_server_new(const struct tcp_site *site, int fd, bool tls, struct tcp_ser
 	return 0;
 }
 
-void tcp_server_stop(struct tcp_server *server)
+void tcp_server_stop(struct tcp_server *server, int handover_fd)
 {
-	struct tcp_client *client;
+	struct tcp_client *client, *next;
 
 	on_acceptable(server); /* whom the kernel has greeted for us */
 	loop_io_stop(&server->io);
 	loop_timer_stop(&server->rest);
 	server->stopping = true;
-	LIST_FOREACH (client, &server->clients, link)
-		close_when_silent(client);
+	server->handover_fd = server->tls ? HANDOVER_NONE : handover_fd;
+	LIST_FOREACH_SAFE (client, &server->clients, link, next)
+		see_off(client);
 }
 
 size_t tcp_server_n_conns(const struct tcp_server *server)

@@ -9,6 +9,7 @@
 #include "core/loop.h"
 #include "core/net/crowd.h"
 #include "gtm/server/answer.h"
+#include "gtm/server/handover.h"
 
 struct tcp_server;
 
@@ -22,7 +23,10 @@ struct tcp_site {
 /* `fd` is the socket registry's. `tls`: with serving->tls, as it then is; while that is NULL,
  * nobody is served. Errors: -ENOMEM. */
 int tcp_server_new(const struct tcp_site *site, int fd, bool tls, struct tcp_server **ret_server);
-/* Accepts no more, and is done with `fd`. Who is connected is answered until he falls silent. */
-void tcp_server_stop(struct tcp_server *server);
+/* A client that has connected, here or at our predecessor. `fd` is moved. */
+void tcp_server_admit(struct tcp_server *server, int fd, const struct addr *from);
+/* Accepts no more, and is done with `fd`. Who is connected goes into the queue between two queries;
+ * with TLS, or with HANDOVER_NONE, he is answered until he falls silent. */
+void tcp_server_stop(struct tcp_server *server, int handover_fd);
 size_t tcp_server_n_conns(const struct tcp_server *server);
 void tcp_server_free(struct tcp_server *server); /* NULL is fine */

@@ -186,6 +186,11 @@ def go_on(loads: dict[str, Load]) -> None:
     assert not {name: load.failed for name, load in loads.items() if load.failed}
 
 
+def end_flood(dnsperf: subprocess.Popen) -> dict[str, str]:
+    dnsperf.send_signal(signal.SIGINT)
+    return dict(re.findall(r"Queries (\w+): +(\d+)", dnsperf.communicate(timeout=60)[0]))
+
+
 def test_nothing_is_lost_over_fifty_reloads_and_ten_upgrades(site):
     cluster, began_s = site.cluster, now_s()
     http, https, names, ca = cluster.http(EDGE), cluster.https(EDGE), cluster.dns(GTM), cluster.authority.ca
@@ -195,9 +200,9 @@ def test_nothing_is_lost_over_fifty_reloads_and_ten_upgrades(site):
     site.has_disk(1)
     lasting = open_websocket(reach(http))  # keeps the first process to the very end
     (cluster.folder / "queries").write_text(f"{WWW} A\n")
-    flood = subprocess.Popen(["dnsperf", "-s", reach(names)[0], "-p", str(reach(names)[1]), "-d", cluster.folder / "queries",
-                              "-c", "8", "-q", "64", "-Q", "20000", "-t", "10", "-l", "900"],
-                             stdout=subprocess.PIPE, text=True)
+    floods = {way: subprocess.Popen(["dnsperf", "-m", way, "-s", reach(names)[0], "-p", str(reach(names)[1]), "-c", "8", "-q", "64",
+                                     "-d", cluster.folder / "queries", "-Q", per_s, "-t", "10", "-l", "900"],
+                                    stdout=subprocess.PIPE, text=True) for way, per_s in (("udp", "20000"), ("tcp", "5000"))}
     loads = {"h1": Load(http, 2), "h1 tls": Load(https, 2, tls_context(ca)), "h2c": LoadH2(http, 2),
              "h2": LoadH2(https, 2, tls_context(ca, "h2")), "websocket": WebSockets(http, 2),
              "udp": DnsOverUdp(names, 2), "tcp": DnsOverTcp(names, 2)}
@@ -215,23 +220,36 @@ def test_nothing_is_lost_over_fifty_reloads_and_ten_upgrades(site):
     finally:
         ends = {name: load.end() for name, load in loads.items()}
         lasting.sock.close()
-        flood.send_signal(signal.SIGINT)
-        flooded = dict(re.findall(r"Queries (\w+): +(\d+)", flood.communicate(timeout=60)[0]))
+        flooded = {way: end_flood(flood) for way, flood in floods.items()}
     print(f"{now_s() - began_s:.0f} s:", ends, "dnsperf:", flooded)
     assert not any(failed for _, failed in ends.values()), ends
-    assert flooded["lost"] == "0" and int(flooded["completed"]) > 0
+    assert all(queries["lost"] == "0" and int(queries["completed"]) > 0 for queries in flooded.values()), flooded
     assert [program.wait(60) for program in site.retired] == [0] * 2 * UPGRADES
     assert "identity_clash" not in site.edge.log() + site.gtm.log()
 
 
-def test_a_gtm_that_has_handed_over_answers_its_clients_but_not_the_operator(site):
-    with socket.create_connection(reach(site.cluster.dns(GTM)), timeout=30) as client, \
+def test_a_gtm_hands_its_clients_over_between_two_queries_but_not_the_operator(site):
+    site.gtm.config["dns"]["tcp_idle_timeout"] = "10m"
+    site.apply(site.gtm)
+    whole = struct.pack(">H", len(QUERY)) + QUERY
+    with socket.create_connection(reach(site.cluster.dns(GTM)), timeout=30) as idle, \
+            socket.create_connection(reach(site.cluster.dns(GTM)), timeout=30) as halfway, \
             socket.create_connection(reach(site.gtm.config["admin"]["listen"]), timeout=30) as operator:
         operator.sendall(b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
         Peer(operator).until(b"\r\n\r\n")
+        ask_on(Peer(idle))
+        halfway.sendall(whole[:7])
         site.succeed(site.gtm)
         rest(Peer(operator))
-        until(lambda: keepalive_of(client) == 0, "he is answered, and told to leave")
+        halfway.sendall(whole[7:])
+        assert dns.query.receive_tcp(halfway)[0].answer
+        assert site.gtm.wait() == 0
+        assert keepalive_of(idle) > 0 and keepalive_of(halfway) > 0
+
+
+def test_a_gtm_that_stops_tells_its_clients_to_leave(site):
     with socket.create_connection(reach(site.cluster.dns(GTM)), timeout=30) as client:
         assert keepalive_of(client) > 0
+        site.gtm.signal(signal.SIGTERM)
+        until(lambda: keepalive_of(client) == 0, "he is answered, and told to leave")
     assert site.gtm.wait() == 0

@@ -278,7 +278,7 @@ static void a_zone_under_way_arrives_though_the_server_stops(void **state)
 
 	ask_for_zone(fd, 1);
 	turns(s, 2);
-	tcp_server_stop(s->server);
+	tcp_server_stop(s->server, HANDOVER_NONE);
 	while ((heard = next_message(s, fd)).id)
 		n += heard.n_answers;
 	assert_int_equal(n, LONG_ZONE_RECORDS);
