@@ -192,6 +192,17 @@ static void open_wide(struct sketch *sketch)
 	}
 }
 
+/* Half of the way to just above `low`: who comes back may be a large resolver, and bring several
+ * times what was meant. */
+static double wanted_rps(const struct sketch *sketch, size_t region, double step)
+{
+	double load_rps = sketch->loads_rps[region];
+	double end_rps = allowed_rps(sketch, region, fmin(sketch->low + SLACK, sketch->target));
+
+	return fmin((load_rps + end_rps) / 2,
+		    load_rps + step * sketch->room->sites[region].usage.capacity_rps);
+}
+
 /* A step is small in load and in width: the model knows least of those who are not here. But there
  * is one, or what it believes of them would never be put right. */
 static void open_gates(struct sketch *sketch, const struct room_conf *conf, mono_t now)
@@ -204,9 +215,7 @@ static void open_gates(struct sketch *sketch, const struct room_conf *conf, mono
 		    mono_before(now, site->opens_at) || is_over(sketch, i, sketch->low))
 			continue;
 		fit_gate(sketch, i, MAX(0, site->closed - (int)(step * GATE_SHUT)),
-			 MAX(0, site->closed - LEAST_STEP),
-			 fmin(allowed_rps(sketch, i, sketch->target),
-			      sketch->loads_rps[i] + step * site->usage.capacity_rps));
+			 MAX(0, site->closed - LEAST_STEP), wanted_rps(sketch, i, step));
 	}
 }
 

@@ -7,7 +7,7 @@
     tests/sim/steer/run.py --without damping            must miss a target
     tests/sim/steer/run.py --rules '{room: {high: 95}}' with another section `steering`
 
-Parameters were chosen on seeds below 100; tests/sim/steer/numbers reports others.
+Parameters were chosen on seeds below 100 and from 2000; tests/sim/steer/numbers reports others.
 """
 import argparse
 import pathlib

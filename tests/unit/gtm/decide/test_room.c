@@ -84,6 +84,26 @@ static void who_has_moved_stays_until_there_is_room_and_a_pin_never_moves(void *
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
 }
 
+/* What the first step brings, if after a crowd Dublin has so much. */
+static uint32_t taken_back_rps(uint32_t load_rps)
+{
+	BRIDGE b = bridge_new("steering: {room: {lag: 0}}", "");
+
+	b->edges[DUBLIN].load_rps[WEB] = 1640;
+	bridge_pass(b, 10);
+	b->edges[DUBLIN].load_rps[WEB] = load_rps;
+	uint32_t kept = bridge_standing(b, DUBLIN)->admits.own_permille;
+	bridge_pass(b, 65);
+	return load_rps * bridge_standing(b, DUBLIN)->admits.own_permille / kept - load_rps;
+}
+
+static void steps_back_get_smaller_as_a_region_fills(void **state)
+{
+	(void)state;
+	assert_in_range(taken_back_rps(600), 45, 50);
+	assert_in_range(taken_back_rps(710), 5, 10);
+}
+
 static void when_all_are_full_everybody_gets_the_nearest(void **state)
 {
 	(void)state;
@@ -205,6 +225,7 @@ int main(void)
 		cmocka_unit_test(nor_is_it_by_two_gtms_whose_views_differ),
 		cmocka_unit_test(a_lost_region_fills_its_neighbour_no_further_than_is_good),
 		cmocka_unit_test(who_has_moved_stays_until_there_is_room_and_a_pin_never_moves),
+		cmocka_unit_test(steps_back_get_smaller_as_a_region_fills),
 		cmocka_unit_test(when_all_are_full_everybody_gets_the_nearest),
 		cmocka_unit_test(one_edge_without_a_limit_does_not_lift_that_of_its_region),
 		cmocka_unit_test(a_flood_that_is_over_keeps_no_gate_shut),
