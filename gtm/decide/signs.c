@@ -200,6 +200,21 @@ static void count(const struct eye *eye, const struct seen *seen, uint64_t place
 	}
 }
 
+/* A probe that gets through nowhere tells no region from another, and most likely is wrong. If it
+ * took all out, we would fail open: to those that really fail, too, and without rescue. */
+static void doubt_the_probe(struct outside *regions, size_t n_regions)
+{
+	size_t n_looked_at = 0;
+
+	for (size_t i = 0; i < n_regions; i++) {
+		if (regions[i].n_failing[0] < regions[i].n_eyes)
+			return;
+		n_looked_at += regions[i].n_eyes || regions[i].n_blind;
+	}
+	for (size_t i = 0; n_looked_at > 1 && i < n_regions; i++)
+		regions[i] = (struct outside){ .n_blind = regions[i].n_blind + regions[i].n_eyes };
+}
+
 static bool is_heard(const struct view *view, const struct view_member *member)
 {
 	if (member_id_equal(&member->id, &view->self))
@@ -230,6 +245,8 @@ int signs_outside(const struct steer_conf *conf, const struct view *view, struct
 		for (size_t k = 0; k < conf->n_services; k++)
 			count(&eye, &seen[k], region_bit(place), ret_all + k * conf->n_regions);
 	}
+	for (size_t k = 0; k < conf->n_services; k++)
+		doubt_the_probe(ret_all + k * conf->n_regions, conf->n_regions);
 	return 0;
 }
 

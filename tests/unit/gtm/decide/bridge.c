@@ -13,7 +13,7 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 {
 	const struct bridge_edge *edge = &bridge->edges[number];
 	struct view_member *member = &view->members[number];
-	struct sight sights[N_REGIONS];
+	struct sight sights[2 * N_REGIONS];
 	CLEANUP(buf_fini) struct buf note;
 
 	buf_init(&note, NOTE_MAX_BYTES);
@@ -44,9 +44,12 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 		member->services[N_SERVICES + i] =
 			(struct view_service){ view_str(view, name), HEALTH_UP, .share_pct = 100 };
 	}
-	for (size_t i = 0; i < N_REGIONS; i++)
+	for (size_t i = 0; i < N_REGIONS; i++) {
 		sights[i] = (struct sight){ "web", regions[i], edge->n_failed[i] };
-	MUST(sights_pack(sights, edge->looks ? N_REGIONS : 0, &note) == 0);
+		sights[N_REGIONS + i] = (struct sight){ "api", regions[i], 0 };
+	}
+	size_t n_sights = edge->reaches_api ? ARRAY_LEN(sights) : N_REGIONS;
+	MUST(sights_pack(sights, edge->looks ? n_sights : 0, &note) == 0);
 	member->notes[NOTE_SIGHTS] = view_bytes(view, buf_span(&note));
 }
 

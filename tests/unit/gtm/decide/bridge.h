@@ -23,6 +23,7 @@ struct bridge {
 		bool says_no_capacity;
 		uint32_t busy_permille;
 		bool looks;
+		bool reaches_api;             /* everywhere, if it looks */
 		uint32_t n_failed[N_REGIONS]; /* as it sees "web" there */
 	} edges[N_REGIONS + 1];
 	bool has_second;

@@ -143,6 +143,22 @@ static void what_is_unreachable_does_not_return_because_more_are(void **state)
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
 }
 
+static void a_probe_that_fails_everywhere_does_not_hide_a_real_failure(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	for (int i = 0; i < N_REGIONS * N_REGIONS; i++) {
+		struct bridge_edge *edge = &b->edges[i / N_REGIONS];
+
+		edge->looks = edge->reaches_api = true;
+		edge->n_failed[i % N_REGIONS] = 3;
+	}
+	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
+}
+
 static void a_gtm_that_has_started_during_an_outage_ends_it_slowly_too(void **state)
 {
 	(void)state;
@@ -207,6 +223,7 @@ int main(void)
 		cmocka_unit_test(silence_is_outweighed_from_outside_and_a_refusal_is_not),
 		cmocka_unit_test(nor_does_the_last_of_a_name),
 		cmocka_unit_test(what_is_unreachable_does_not_return_because_more_are),
+		cmocka_unit_test(a_probe_that_fails_everywhere_does_not_hide_a_real_failure),
 		cmocka_unit_test(a_gtm_that_has_started_during_an_outage_ends_it_slowly_too),
 		cmocka_unit_test(silence_makes_no_region_better_than_it_was),
 	};
