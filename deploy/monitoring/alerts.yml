@@ -27,6 +27,14 @@ groups:
           summary: "{{ $labels.service }} in {{ $labels.region }} is at {{ $value | humanizePercentage }} of its capacity"
           runbook: runbooks.md#meridianregionfull
 
+      - alert: MeridianProbesFail
+        expr: meridian_probe_targets_failing > 0 unless on () min(meridian_gtm_site_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach regions that count as up"
+          runbook: runbooks.md#meridianprobesfail
+
       - alert: MeridianErrors
         expr: |
           sum by (service, region) (rate(meridian_edge_responses_total{class="5xx"}[5m]))

@@ -34,6 +34,19 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'meridian_probe_targets_failing{instance="bad"}', values: 2+0x90}
+      - {series: 'meridian_probe_targets_failing{instance="good"}', values: 0+0x90}
+      - {series: 'meridian_gtm_site_up{region="a",service="web"}', values: 0+0x40 1+0x49}
+    promql_expr_test:
+      - expr: ALERTS{alertname="MeridianProbesFail"}
+        eval_time: 30m
+        exp_samples: []
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianProbesFail",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'meridian_edge_responses_total{region="bad",service="web",class="5xx"}', values: 0+60x90}
       - {series: 'meridian_edge_responses_total{region="good",service="web",class="5xx"}', values: 0+6x90}
       - {series: 'meridian_edge_responses_total{region="bad",service="web",class="2xx"}', values: 0+600x90}
