@@ -51,9 +51,9 @@ static struct span listener_alpn(const struct listener_section *listener, struct
 		return tcp_alpn(&listener->tcp, room);
 	switch ((enum listener_http)listener->http) {
 	case LISTENER_HTTP_BOTH:
-		return SPAN_LIT("\x02h2\x08http/1.1");
+		return SPAN_LIT("\x02h2\x08http/1.1\x08http/1.0");
 	case LISTENER_HTTP1:
-		return SPAN_LIT("\x08http/1.1");
+		return SPAN_LIT("\x08http/1.1\x08http/1.0");
 	case LISTENER_HTTP2:
 		return SPAN_LIT("\x02h2");
 	}

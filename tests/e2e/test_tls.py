@@ -184,6 +184,7 @@ def test_renegotiation_is_refused(edge):
 def test_alpn_without_a_common_protocol_gets_an_alert(edge):
     assert "no application protocol" in edge.s_client("-alpn", "spdy/3")
     assert "ALPN protocol: http/1.1" in edge.s_client("-alpn", "spdy/3,http/1.1")
+    assert "ALPN protocol: http/1.0" in edge.s_client("-alpn", "http/1.0")  # curl --http1.0
     assert "No ALPN negotiated" in edge.s_client()
 
 
