@@ -18,4 +18,4 @@ if(TARGET meridian-edge AND TARGET meridian-gtm)
 endif()
 
 add_test(NAME tidy.all COMMAND bash ${lint}/tidy ${CMAKE_BINARY_DIR} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-set_tests_properties(tidy.all PROPERTIES TIMEOUT 1800 LABELS tidy)
+set_tests_properties(tidy.all PROPERTIES TIMEOUT 3600 LABELS tidy) # tests/run gives it only the time that others leave
