@@ -167,7 +167,7 @@ def test_a_broken_response_to_http_1_0_is_a_reset(edge):
         client.until(b"hello")
         read.set()
         assert was_reset(client)
-    edge.origin.answers["/whole10"] = says(CUT["last"] + b"0\r\n\r\n")
+    edge.origin.answers["/whole10"] = says(CUT["last"] + b"0\r\n\r\n", then_close=False)  # a late close would meet the next POST
     with edge.client() as client:
         client.sock.sendall(get(b"/whole10", version=b"1.0"))
         client.until(b"hello")
