@@ -65,7 +65,7 @@ int control_get_handover(struct control *control, int *ret_fd)
 	int fd = HANDOVER_NONE;
 
 	if (!takeover) {
-		*ret_fd = HANDOVER_NONE;
+		*ret_fd = fd;
 		return 0;
 	}
 	snprintf(text, sizeof(text), "unix:%s.tcp", takeover);

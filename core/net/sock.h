@@ -70,6 +70,9 @@ int sock_borrow(struct sock_registry *registry);
 /* Is it the supervisor's? Then it outlives us, and must not be shut down or filtered. */
 bool sock_is_lent(const struct sock_registry *registry, int fd);
 
+/* Where any socket is bound. Any thread. Errors: those of getsockname(2). */
+int sock_bound_read(int fd, struct addr *ret_addr);
+
 /* A listening socket that will be closed takes no more connections: the kernel drops who knocks
  * from now on, and who is in the middle of it still comes through. So between the last accept() and
  * the close nobody is reset who believes to be connected. Where it cannot be done nothing changes.

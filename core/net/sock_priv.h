@@ -50,7 +50,6 @@ struct sock_registry {
 struct sock_registry *sock_registry_check(struct sock_registry *registry);
 struct sock_entry *sock_find(const struct sock_entries *entries, const struct sock_fact *key);
 void sock_entries_close(struct sock_entries *entries);
-int sock_bound_read(int fd, struct addr *ret_addr);
 
 /* ---- sock_lent.c ---- */
 

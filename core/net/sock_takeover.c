@@ -401,18 +401,14 @@ static int batch_receive(int fd, mono_t until, struct batch_in *in)
 /* Is this descriptor what it is said to be? The kernel knows. */
 static bool fact_holds(int fd, const struct sock_fact *fact)
 {
-	union {
-		struct sockaddr any;
-		struct sockaddr_storage room;
-	} sa;
+	struct addr bound;
 	int type = 0;
-	socklen_t len = sizeof(type), sa_len = sizeof(sa);
+	socklen_t len = sizeof(type);
 
 	if (getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len) != 0 ||
 	    type != (fact->type == SOCK_TYPE_STREAM ? SOCK_STREAM : SOCK_DGRAM) ||
-	    getsockname(fd, &sa.any, &sa_len) != 0)
+	    sock_bound_read(fd, &bound) < 0)
 		return false;
-	struct addr bound = addr_from_sockaddr(&sa.any, sa_len);
 	return addr_eq(&bound, &fact->bound) && addr_ip_eq(&bound, &fact->asked) &&
 	       (addr_port(&fact->asked) == 0 || addr_port(&fact->asked) == addr_port(&bound));
 }

@@ -25,19 +25,20 @@ bool handover_give(int queue_fd, int fd)
 
 bool handover_take(int queue_fd, struct handed *ret_handed)
 {
-	struct sockaddr_storage from, local;
-	socklen_t from_len = sizeof(from), local_len = sizeof(local);
+	struct sockaddr_storage from;
+	socklen_t from_len = sizeof(from);
+	struct addr local;
 	CLEANUP(fd_drop) int fd = -1;
 	unsigned n_fds = 1;
 
 	if (sock_receive_fds(queue_fd, (struct iovec){ 0 }, &fd, &n_fds) < 0 || n_fds == 0 ||
 	    getpeername(fd, (struct sockaddr *)&from, &from_len) != 0 ||
-	    getsockname(fd, (struct sockaddr *)&local, &local_len) != 0)
+	    sock_bound_read(fd, &local) < 0)
 		return false;
 	*ret_handed = (struct handed){
 		.fd = TAKE_FD(fd),
 		.from = addr_from_sockaddr((struct sockaddr *)&from, from_len),
-		.local = addr_from_sockaddr((struct sockaddr *)&local, local_len),
+		.local = local,
 	};
 	return true;
 }
