@@ -12,6 +12,7 @@ target_sources(cluster PRIVATE
 	drive_feed.c
 	drive_letters.c
 	edge_tls.c
+	error_report.c
 	journal.c
 	proof.c
 	remembered.c
@@ -80,6 +81,7 @@ target_sources(cluster PRIVATE
 	wire/call_wire.c
 	wire/content.c
 	wire/door.c
+	wire/errors_wire.c
 	wire/events_wire.c
 	wire/handshake.c
 	wire/line.c

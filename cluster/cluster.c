@@ -380,6 +380,8 @@ int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 				     .traffic = all->traffic };
 	uint8_t bytes[CONTENT_MAX_BYTES];
 
+	if (all->errors)
+		load.errors = *all->errors;
 	for (size_t i = 0; i < n; i++)
 		content_add_service_load(&load, services[i].name, services[i].requests_per_second);
 	return post_report(cluster, CONTENT_LOAD, span_of(bytes, content_pack_load(&load, bytes)),

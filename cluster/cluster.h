@@ -182,6 +182,7 @@ struct service_load {
 struct load_report {
 	uint32_t requests_per_second, open_connections, busy_permille;
 	struct traffic traffic;
+	const struct error_report *errors; /* NULL: none */
 };
 int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 			const struct service_load *services, size_t n);

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/error_report.h"
 #include "core/arena.h"
 #include "core/must.h"
 #include "core/obj.h"
@@ -79,6 +80,20 @@ struct view_service *view_services(struct view *view, size_t n)
 	if (services)
 		memset(services, 0, len);
 	return services;
+}
+
+const struct error_report *view_errors(struct view *view, const struct error_report *report)
+{
+	static const struct error_report no_failures = { .is_present = true };
+
+	if (!report->is_present)
+		return NULL;
+	if (!report->n_rows && !report->is_truncated)
+		return &no_failures;
+	struct error_report *copy = arena_take(&whole_of(view)->arena, sizeof(*copy));
+	if (copy)
+		*copy = *report;
+	return copy;
 }
 
 static int compare_id(const void *a, const void *b)

@@ -76,6 +76,8 @@ struct view_secret {
 };
 enum { VIEW_MAX_SECRETS = 8 };
 
+struct error_report;
+
 struct view_member {
 	struct member_id id;
 	const char *name;
@@ -105,6 +107,7 @@ struct view_member {
 	uint32_t busy_permille;
 	bool load_is_share;     /* of its region's, by capacity: its own does not travel so far */
 	struct traffic traffic; /* in a large region one living edge has that of all */
+	const struct error_report *errors; /* likewise; NULL: none */
 	bool draining;
 	uint64_t confirmed;  /* of what we said (cluster_issue()): it has done all up to here */
 	const char *version; /* of its software */
@@ -172,3 +175,5 @@ struct view *view_new(size_t n_members);
 const char *view_str(struct view *view, const char *s);          /* copies into the view */
 struct span view_bytes(struct view *view, struct span bytes);    /* likewise; empty: no memory */
 struct view_service *view_services(struct view *view, size_t n); /* zeroed, of the view */
+/* Copies into the view. NULL: the report is not present, or there is no memory. */
+const struct error_report *view_errors(struct view *view, const struct error_report *report);

@@ -184,6 +184,7 @@ target_sources(edge-lib PRIVATE
 	exchange/lookup.c
 	exchange/lookup_heard.c
 	exchange/mirror.c
+	exchange/outcome.c
 	exchange/pace.c
 	exchange/reply.c
 	exchange/send.c
@@ -311,6 +312,9 @@ target_sources(edge-lib PRIVATE
 	origin/origin_watch_pool.c
 	origin/origin_watch_server.c
 	origin/resolve.c
+	outcome/path_times.c
+	outcome/recorder.c
+	outcome/windows.c
 	report/access_log.c
 	report/access_log_rules.c
 	report/access_log_writer.c

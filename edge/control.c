@@ -303,6 +303,7 @@ static int workers_make(struct control *control)
 	control->workers = calloc(n, sizeof(struct worker *));
 	if (!control->workers)
 		return err_new(-ENOMEM);
+	control->outcomes.n_workers = n;
 	while (control->n_workers < n) {
 		const struct worker_setup setup = {
 			.slot = (unsigned)control->n_workers,
@@ -316,6 +317,7 @@ static int workers_make(struct control *control)
 			.control = &control->mailbox,
 			.on_drained = on_worker_drained,
 			.socks = control->socks,
+			.outcomes = edge->cluster.set ? &control->outcomes : NULL,
 			.on_samples = edge->cluster.set ? control_report_rtts : NULL,
 			.arg = control,
 		};
@@ -508,6 +510,7 @@ void control_free(struct control *control)
 	origin_edits_free(control->edits);
 	view_unref(control->view);
 	control_rescue_fini(control);
+	outcome_windows_fini(&control->outcomes.windows);
 	sock_offer_close(control->offer);
 	sock_heir_give_up(control->heir, control->socks);
 	dashboard_free(control->dashboard);

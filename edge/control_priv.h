@@ -65,6 +65,7 @@ struct control {
 	uint64_t n_requests; /* at the last report */
 	double requests_per_s;
 	struct traffic_window traffic;
+	struct outcomes outcomes;
 	struct busy busy;
 	uint32_t busy_permille;
 

@@ -160,6 +160,22 @@ static struct traffic take_traffic(struct control *control)
 	return traffic_window_step(&control->traffic, &ever);
 }
 
+/* A service that is down here already gets no new clients, so its failures say nothing about the
+ * region's other edges. */
+static void take_errors(struct control *control, const struct service_load *loads, size_t n,
+			struct error_report *report)
+{
+	struct error_counts counts;
+
+	for (size_t i = 0; i < n && !control_is_draining(control); i++) {
+		if (!outcome_windows_count(&control->outcomes.windows, loads[i].name, &counts) ||
+		    control_service_report(control, i).health == HEALTH_DOWN)
+			continue;
+		counts.load_rps = loads[i].requests_per_second;
+		error_report_add_row(report, &counts);
+	}
+}
+
 static void report_load(struct control *control, uint32_t n_open)
 {
 	const struct edge_conf *edge = control->plan->edge;
@@ -172,11 +188,14 @@ static void report_load(struct control *control, uint32_t n_open)
 		loads[i] = (struct service_load){ edge->services[i].name,
 						  demand_take(control->plan->demand, i) };
 	control_rescue_weigh(control, loads, n);
+	struct error_report errors = { .is_present = true };
+	take_errors(control, loads, n, &errors);
 	const struct load_report all = { .requests_per_second =
 						 (uint32_t)(control->requests_per_s + 0.5),
 					 .open_connections = n_open,
 					 .busy_permille = take_busy(control, n_open),
-					 .traffic = traffic };
+					 .traffic = traffic,
+					 .errors = &errors };
 	int r = cluster_report_load(control->cluster, &all, loads, n);
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
@@ -198,6 +217,7 @@ static void on_report(void *arg)
 	control_guards_share(control);
 	if (control->cluster)
 		report_load(control, n_open > 0 ? (uint32_t)n_open : 0);
+	outcome_windows_advance(&control->outcomes.windows);
 }
 
 void control_report_start(struct control *control)

@@ -164,6 +164,7 @@ json_t *control_rescue_json(const struct control *control)
 		{ "no_origin", "meridian_edge_rescued_total", "cause=\"no-origin\"" },
 		{ "drained", "meridian_edge_rescued_total", "cause=\"drained\"" },
 		{ "excess", "meridian_edge_rescued_total", "cause=\"excess\"" },
+		{ "errors", "meridian_edge_rescued_total", "cause=\"errors\"" },
 		{ "missed", "meridian_edge_rescue_missed_total" },
 		{ "taken", "meridian_edge_rescue_taken_total" },
 		{ "declined", "meridian_edge_rescue_declined_total" },

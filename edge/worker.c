@@ -55,6 +55,7 @@ struct worker {
 	struct chart *chart; /* a reference; NULL: none has come */
 	struct crowd crowd;
 	struct sampler *sampler; /* NULL: nobody wants to know */
+	struct outcome_recorder outcomes;
 	struct port_list ports;
 	bool draining;
 	unsigned n_lingered; /* looks at those that linger, at the end of a drain */
@@ -526,6 +527,7 @@ static void on_end(void *arg)
 	sampler_free(TAKE(worker->sampler));
 	conn_end_lingering(worker->thread.loop);
 	exchange_env_fini(&worker->env);
+	outcome_recorder_fini(&worker->outcomes);
 }
 
 static int sampler_make(struct worker *worker)
@@ -572,6 +574,9 @@ static int worker_make(struct worker *worker)
 		.region = worker->setup.region,
 		.origin_max_fd = worker->setup.origin_max_fd,
 	};
+	outcome_recorder_init(&worker->outcomes, worker->setup.outcomes, worker->thread.loop,
+			      worker->setup.control);
+	worker->env.outcomes = worker->setup.outcomes ? &worker->outcomes : NULL;
 	rng_seed_os(&worker->env.rng);
 	overload_init(&worker->env.overload);
 	r = errands_new(worker->env.mailbox, &worker->env.errands);

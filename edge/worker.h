@@ -10,6 +10,7 @@
 #include "edge/edge_plan.h"
 #include "edge/listen/sampler.h"
 #include "edge/origin/origin_view.h"
+#include "edge/outcome/recorder.h"
 #include "edge/rescue/chart.h"
 
 struct worker;
@@ -26,6 +27,7 @@ struct worker_setup {
 	struct sock_registry *socks;      /* gets back the sockets of listeners that are gone */
 	sampler_fn on_samples;            /* NULL: none are taken */
 	void *arg;
+	struct outcomes *outcomes; /* borrowed; NULL: requests are not sampled */
 };
 
 /* Nothing runs yet. Errors: -ENOMEM, those of the kernel. */

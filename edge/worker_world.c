@@ -7,6 +7,7 @@
 
 #include "core/error.h"
 #include "core/obj.h"
+#include "edge/outcome/recorder.h"
 #include "edge/report/edge_metrics.h"
 #include "edge/rescue/havens.h"
 
@@ -35,6 +36,7 @@ static void world_free(struct exchange_world *base)
 		origin_set_free(base->pools[i].origins);
 	}
 	free(base->pools);
+	free(base->outcome_rates);
 	for (size_t i = 0; i < base->n_service_metrics; i++)
 		metric_block_free(base->service_metrics[i]);
 	free(base->service_metrics);
@@ -148,13 +150,15 @@ int worker_world_new(const struct exchange_env *env, struct edge_plan *plan,
 		.service_confs = edge->services,
 		.brownouts = plan->brownouts,
 		.demand = demand_counters(plan->demand),
+		.outcome_rates = calloc(edge->n_services * N_OUTCOME_CLASSES + 1,
+					sizeof(struct outcome_rate)),
 		.tracer = edge->tracing.set ? &plan->tracer : NULL,
 		.total_timeout_ms = edge->timeouts.total_ms,
 		.max_lag_us = edge->limits.lag_ms * 1000,
 		.tunnel_idle_ms = edge->timeouts.tunnel_idle_ms,
 		.pools = calloc(edge->n_pools + 1, sizeof(struct exchange_pool)),
 	};
-	int r = world->world.pools ? 0 : err_new(-ENOMEM);
+	int r = world->world.pools && world->world.outcome_rates ? 0 : err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < edge->n_pools; i++) {
 		world->world.n_pools = i + 1;
 		r = pool_make(env, plan, i, &rng, &world->world.pools[i]);

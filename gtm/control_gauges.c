@@ -5,7 +5,7 @@
  */
 #include "gtm/control_priv.h"
 
-enum { UP, DRAINED, EDGES, EDGES_UP, ADMITTED, LOAD, ZONE_UP, SERIAL, EXPIRY, VALIDITY };
+enum { UP, DRAINED, EDGES, EDGES_UP, ADMITTED, LOAD, SHED, ZONE_UP, SERIAL, EXPIRY, VALIDITY };
 /* clang-format off */
 static const struct metric_def defs[] = {
 	[UP]       = { "meridian_gtm_site_up",             METRIC_GAUGE, "1: the region is given clients of the service; 0: it is down, or drained" },
@@ -14,6 +14,7 @@ static const struct metric_def defs[] = {
 	[EDGES_UP] = { "meridian_gtm_site_edges_up",       METRIC_GAUGE, "edges of the region at which the service works" },
 	[ADMITTED] = { "meridian_gtm_site_admitted_ratio", METRIC_GAUGE, "the share of its nearest clients that the region is given" },
 	[LOAD]     = { "meridian_gtm_site_load_ratio",     METRIC_GAUGE, "load by capacity, the service's or the region's, whichever is fuller; absent without a capacity" },
+	[SHED]     = { "meridian_gtm_site_error_shed_ratio", METRIC_GAUGE, "the share of its clients that is moved away from the region because its requests fail" },
 	[ZONE_UP]  = { "meridian_gtm_zone_up",             METRIC_GAUGE, "0: a zone has not come from its primaries, or has expired" },
 	[SERIAL]   = { "meridian_gtm_zone_serial",         METRIC_GAUGE, "the serial of a zone's SOA" },
 	[EXPIRY]   = { "meridian_gtm_zone_signature_expiry_timestamp_seconds", METRIC_GAUGE, "when the first of our signatures in a zone ends" },
@@ -30,6 +31,7 @@ static void say_site(struct metric_sheet *sheet, const struct standing *standing
 	metric_say(sheet, &defs[EDGES], labels, standing->n_live);
 	metric_say(sheet, &defs[EDGES_UP], labels, standing->n_works);
 	metric_say(sheet, &defs[ADMITTED], labels, standing->admits.own_permille / 1000.0);
+	metric_say(sheet, &defs[SHED], labels, standing->errors.shed_permille / 1000.0);
 	if (standing->has_capacity)
 		metric_say(sheet, &defs[LOAD], labels, standing->full_pct / 100.0);
 }

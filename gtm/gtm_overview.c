@@ -13,12 +13,14 @@ enum { MAX_NAMES = 4 /* that are shown of a service */ };
 /* Empty: we have nothing to add to what its edges say. */
 static json_t *site_json(const struct standing *standing)
 {
+	char text[ERROR_TEXT_MAX];
+
 	if (standing->is_out || (!standing->is_up && standing->finding == FINDING_RESTING))
 		return condition_to_json(CONDITION_DRAINED, standing->why);
 	if (!standing->is_up)
-		return condition_to_json(CONDITION_DOWN, standing->why);
+		return condition_to_json(CONDITION_DOWN, standing_why(standing, text));
 	if (standing->why_fewer)
-		return condition_to_json(CONDITION_DEGRADED, standing->why_fewer);
+		return condition_to_json(CONDITION_DEGRADED, standing_why_fewer(standing, text));
 	if (standing->finding == FINDING_WORKS)
 		return json_object();
 	return condition_to_json(standing->finding == FINDING_STATIC ? CONDITION_UP

@@ -26,7 +26,8 @@ static void add_node(struct door *door, struct span bytes, struct view *view,
 		out->version = version;
 }
 
-static void add_load(struct groups *groups, const struct member *member, struct view_member *out)
+static void add_load(struct groups *groups, const struct member *member, struct view *view,
+		     struct view_member *out)
 {
 	struct content_load load = groups->load;
 
@@ -38,6 +39,7 @@ static void add_load(struct groups *groups, const struct member *member, struct 
 	out->open_connections = load.open_connections;
 	out->busy_permille = load.busy_permille;
 	out->traffic = load.traffic;
+	out->errors = view_errors(view, &load.errors);
 	for (size_t i = 0; i < out->n_services; i++) {
 		size_t at = content_find_service_load(&load, out->services[i].name);
 
@@ -103,7 +105,7 @@ bool describe_member(struct groups *groups, const struct member *member, struct 
 	out->roles = certificate->roles;
 	add_node(&groups->door, facts_bytes(&member->facts, CONTENT_NODE), view, out);
 	add_services(&groups->door, member, view, out);
-	add_load(groups, member, out);
+	add_load(groups, member, view, out);
 	add_notes(member, view, out);
 	(void)content_unpack_drain(&groups->door, facts_bytes(&member->facts, CONTENT_DRAIN),
 				   &out->draining);

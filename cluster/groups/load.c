@@ -10,7 +10,8 @@ enum {
 	PERIOD_MS = 1000,
 	GATHER_MS = 3000, /* till a new speaker has heard all */
 	FORGET_MS = 120000,
-	N_TOLD_IN_TURN = 5, /* who are no GTMs only show it */
+	N_TOLD_IN_TURN = 5,                             /* who are no GTMs only show it */
+	MAX_LOAD_BYTES = SWIM_MAX_DATAGRAM_BYTES - 128, /* the rest is for the message around it */
 };
 
 static bool is_large(const struct groups *groups)
@@ -75,8 +76,14 @@ static void say(struct groups *groups, const struct member *to, struct swim_mess
 		const struct content_load *load)
 {
 	uint8_t bytes[CONTENT_MAX_BYTES];
+	struct content_load sent = *load;
+	size_t len;
 
-	message.load = span_of(bytes, content_pack_load(load, bytes));
+	while ((len = content_pack_load(&sent, bytes)) > MAX_LOAD_BYTES && sent.errors.n_rows) {
+		sent.errors.n_rows -= 1 + sent.errors.n_rows / 8;
+		sent.errors.is_truncated = true;
+	}
+	message.load = span_of(bytes, len);
 	groups_send(groups, &to->id, &to->alive.addr, SWIM_UDP, &message);
 }
 
@@ -277,6 +284,7 @@ static void share_out(struct view *view, const char *region, const struct conten
 		at_each_pot(&pots, edges[i], edges[i] == self ? take_known : queue_up);
 	for (size_t i = 0; i < n; i++) {
 		edges[i]->traffic = i == 0 ? total->traffic : (struct traffic){ 0 };
+		edges[i]->errors = i == 0 ? view_errors(view, &total->errors) : NULL;
 		edges[i]->load_is_share = edges[i] != self;
 		if (!edges[i]->load_is_share)
 			continue;

@@ -4,7 +4,7 @@
  *
  *     note    regions: names, services: names, u16 n, n rows; what follows is a later version's
  *     names   u16 n, n times a name and a NUL
- *     row     u16 service, u8 region, u8 DRAINED | n, n targets
+ *     row     u16 service, u8 region, u8 DRAINED | forward << 2 | n, n targets
  *     target  u8 region, u16 room: 4 bits that say how far the other 12 are shifted
  */
 #include "cluster/notes/rescue.h"
@@ -17,7 +17,7 @@
 #include <stdlib.h>
 
 enum { MAX_REGIONS = 255, DRAINED = 0x80, COUNT = 0x03, ROOM_BITS = 12, ANY_ROOM = 0xffff };
-enum { MIN_ROW_BYTES = 4 };
+enum { MIN_ROW_BYTES = 4, FORWARD_SHIFT = 2 };
 _Static_assert((int)RESCUE_MAX_TARGETS == (int)COUNT, "a row has room for any count");
 
 struct names {
@@ -57,10 +57,11 @@ static void put_room(struct buf *out, uint32_t rps)
 static void put_row(struct buf *out, const struct rescue_row *row, struct names *regions,
 		    struct names *services)
 {
-	MUST(row->n_targets <= RESCUE_MAX_TARGETS);
+	MUST(row->n_targets <= RESCUE_MAX_TARGETS && row->forward <= RESCUE_FORWARD_ALL);
 	buf_add_u16(out, number_of(services, row->service));
 	buf_add_byte(out, (uint8_t)number_of(regions, row->region));
-	buf_add_byte(out, (uint8_t)((row->is_drained ? DRAINED : 0) | row->n_targets));
+	buf_add_byte(out, (uint8_t)((row->is_drained ? DRAINED : 0) |
+				    (unsigned)row->forward << FORWARD_SHIFT | row->n_targets));
 	for (size_t i = 0; i < row->n_targets; i++) {
 		buf_add_byte(out, (uint8_t)number_of(regions, row->targets[i].region));
 		put_room(out, row->targets[i].room_rps);
@@ -151,6 +152,7 @@ bool rescue_unpack(struct span note, const char *region, struct arena *arena,
 		row->region = read_name(&c, &regions, 1);
 		uint8_t flags = cursor_u8(&c);
 		row->is_drained = flags & DRAINED;
+		row->forward = flags >> FORWARD_SHIFT & RESCUE_FORWARD_ALL;
 		row->n_targets = flags & COUNT;
 		for (size_t i = 0; i < row->n_targets; i++) {
 			row->targets[i].region = read_name(&c, &regions, 1);

@@ -9,12 +9,14 @@
 #include "core/arena.h"
 #include "core/buf.h"
 
-enum { RESCUE_MAX_TARGETS = 3 };
+enum { RESCUE_MAX_TARGETS = 3, RESCUE_FORWARD_ALL = 31 };
 #define RESCUE_ANY_RPS UINT32_MAX
 
 struct rescue_row {
 	const char *service, *region;
 	bool is_drained; /* an operator has taken the region out: it is to serve none itself */
+	/* Its requests fail: forward this many of RESCUE_FORWARD_ALL without trying an origin. */
+	uint8_t forward;
 	struct rescue_target {
 		const char *region;
 		uint32_t room_rps;     /* for all edges of the asking region together */

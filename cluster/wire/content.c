@@ -7,6 +7,7 @@
 
 #include <math.h>
 
+#include "cluster/wire/errors_wire.h"
 #include "core/hash.h"
 #include "core/obj.h"
 #include "proto/cluster.pb-c.h"
@@ -203,6 +204,7 @@ void content_add_load(struct content_load *sum, const struct content_load *more)
 	add_up(&sum->requests_per_second, more->requests_per_second);
 	add_up(&sum->open_connections, more->open_connections);
 	traffic_add(&sum->traffic, &more->traffic);
+	error_report_add(&sum->errors, &more->errors);
 	for (size_t i = 0; i < more->n_services; i++)
 		add_service(sum, more->services[i], more->services_rps[i]);
 }
@@ -211,6 +213,7 @@ size_t content_pack_load(const struct content_load *load, uint8_t *at)
 {
 	Meridian__LoadFact fact = MERIDIAN__LOAD_FACT__INIT;
 	struct content_load lent = *load;
+	struct errors_wire errors;
 
 	fact.requests_per_second = load->requests_per_second;
 	fact.open_connections = load->open_connections;
@@ -223,6 +226,7 @@ size_t content_pack_load(const struct content_load *load, uint8_t *at)
 	fact.n_traffic = N_TRAFFIC_COUNTS;
 	while (fact.n_traffic > 0 && fact.traffic[fact.n_traffic - 1] == 0)
 		fact.n_traffic--;
+	fact.errors = errors_wire_write(&load->errors, &errors);
 	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
 }
 
@@ -244,7 +248,7 @@ bool content_unpack_load(struct door *door, struct span bytes, struct content_lo
 	}
 	for (size_t i = 0; i < fact->n_traffic && i < N_TRAFFIC_COUNTS; i++)
 		ret_load->traffic.counts[i] = fact->traffic[i];
-	return true;
+	return errors_wire_read(fact->errors, &ret_load->errors);
 }
 
 size_t content_pack_drain(bool draining, uint8_t *at)

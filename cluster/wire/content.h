@@ -6,7 +6,8 @@
  *
  *     node      what does not change while it runs: location, addresses, capacity, version
  *     services  its services' health, in pages
- *     load      requests a second, in all and of its busiest services; open connections
+ *     load      requests a second, in all and of its busiest services; open connections;
+ *               failed requests
  *     drain     that it wants no new clients
  *     keyring   the group's secrets as it has them: members are told nothing by it that they may
  *               not know, and it leaves the cluster's part nowhere but in sealed packets
@@ -17,6 +18,7 @@
  */
 #pragma once
 
+#include "cluster/error_report.h"
 #include "cluster/identity/keyring.h"
 #include "cluster/view.h"
 #include "cluster/wire/door.h"
@@ -76,6 +78,7 @@ struct content_load {
 	uint32_t n_services;
 	uint32_t services[CONTENT_LOAD_SERVICES], services_rps[CONTENT_LOAD_SERVICES];
 	struct traffic traffic;
+	struct error_report errors;
 };
 /* Where there is no room, the least busy service gives way. */
 void content_add_service_load(struct content_load *load, const char *service, uint32_t rps);

@@ -56,16 +56,6 @@ static const struct http_head *request_make(struct exchange *x)
 
 /* ---- may it go? ---- */
 
-/* Who looks at this region from outside is to see this region. */
-static bool is_probe(const struct http_head *request)
-{
-	for (size_t i = 0; i < request->n_fields; i++) {
-		if (span_ieq(request->fields[i].name, SPAN_LIT("Meridian-Probe")))
-			return true;
-	}
-	return false;
-}
-
 /* Guards take out what was for them alone. If the route was chosen by that, the other edge would
  * choose another. */
 static bool keeps_route(const struct exchange *x)
@@ -86,11 +76,11 @@ static bool fits_http2(const struct exchange *x)
 	       (!x->upgrade.len || x->request->method == HTTP_METHOD_GET);
 }
 
-/* False: it stays, whatever happens. */
+/* False: it stays, whatever happens. A probe must test this region. */
 static bool begin(struct exchange *x, enum carry_cause cause)
 {
 	if (!x->carry && !x->guest && x->service->conf->rescue && fits_http2(x) &&
-	    !is_probe(x->request) && keeps_route(x))
+	    !exchange_is_probe(x) && keeps_route(x))
 		x->carry = ARENA_NEW(x->arena, struct carry);
 	if (x->carry)
 		x->carry->cause = cause;
@@ -127,15 +117,27 @@ void carry_if_drained(struct exchange *x)
 		move_on(x);
 }
 
-/* Who sticks to an origin has something there that is nowhere else; and who does not yet would get
- * it in a region to which his next request does not go. */
+/* A client with a session at an origin cannot send some of its requests elsewhere. */
+static bool has_session(const struct exchange *x)
+{
+	return x->world->pools[x->pool].conf->sticky.set || exchange_has_connection_auth(x);
+}
+
+void carry_if_failing(struct exchange *x)
+{
+	uint32_t forward = havens_forward(x->world->havens, exchange_service_at(x));
+
+	if (forward && !x->carry && rng_below(&x->env->rng, RESCUE_FORWARD_ALL) < forward &&
+	    (forward == RESCUE_FORWARD_ALL || !has_session(x)) && begin(x, CARRY_ERRORS))
+		move_on(x);
+}
+
 void carry_if_excess(struct exchange *x)
 {
 	uint32_t excess = havens_excess(x->world->havens, exchange_service_at(x));
 
 	if (excess && !x->carry && rng_below(&x->env->rng, BUDGET_WHOLE) < excess &&
-	    !x->world->pools[x->pool].conf->sticky.set && !exchange_has_connection_auth(x) &&
-	    begin(x, CARRY_EXCESS))
+	    !has_session(x) && begin(x, CARRY_EXCESS))
 		move_on(x);
 }
 
@@ -183,6 +185,7 @@ void carry_facts(const struct exchange *x, struct facts *facts)
 		[CARRY_NO_ORIGIN] = "no-origin",
 		[CARRY_DRAINED] = "drained",
 		[CARRY_EXCESS] = "excess",
+		[CARRY_ERRORS] = "errors",
 	};
 
 	if (!x->carry->haven || !x->fetch)

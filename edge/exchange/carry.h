@@ -12,7 +12,7 @@
 #include "edge/rescue/havens.h"
 
 /* In the order of their counters. */
-enum carry_cause { CARRY_NO_ORIGIN, CARRY_DRAINED, CARRY_EXCESS };
+enum carry_cause { CARRY_NO_ORIGIN, CARRY_DRAINED, CARRY_EXCESS, CARRY_ERRORS };
 
 struct carry {
 	enum carry_cause cause;
@@ -31,6 +31,7 @@ static inline bool carry_is_away(const struct exchange *x)
 
 /* Before the fetch, each with its cause. carry_is_away() says whether it begins with the detour. */
 void carry_if_drained(struct exchange *x);
+void carry_if_failing(struct exchange *x);
 void carry_if_excess(struct exchange *x);
 /* The cache's fetch has failed. `untouched`: it was another request's. True: it is away. */
 bool carry_if_failed(struct exchange *x, enum close_reason reason, bool untouched);

@@ -18,6 +18,7 @@
 #include "edge/exchange/hold.h"
 #include "edge/exchange/lookup.h"
 #include "edge/exchange/mirror.h"
+#include "edge/exchange/outcome.h"
 #include "edge/exchange/pace.h"
 #include "edge/exchange/reply.h"
 #include "edge/exchange/send_coded.h"
@@ -98,6 +99,15 @@ bool exchange_has_connection_auth(const struct exchange *x)
 	return pins_exist(&client) || connection_auth_in_request(x->asked);
 }
 
+bool exchange_is_probe(const struct exchange *x)
+{
+	for (size_t i = 0; i < x->request->n_fields; i++) {
+		if (span_ieq(x->request->fields[i].name, SPAN_LIT("Meridian-Probe")))
+			return true;
+	}
+	return false;
+}
+
 enum exchange_step exchange_proxy(struct exchange *x)
 {
 	const struct route_proxy_conf *proxy = &x->route->conf->proxy;
@@ -112,8 +122,10 @@ enum exchange_step exchange_proxy(struct exchange *x)
 	}
 	if (x->route->conf->mirror.set && !x->guest)
 		mirror_begin(x);
-	if (x->world->havens)
+	if (x->world->havens) {
 		carry_if_drained(x);
+		carry_if_failing(x);
+	}
 	/* After a login on the connection, no header shows the cache that a response is personal.
 	 */
 	if (x->route->cache && lookup_applies(x->request) && !carry_is_away(x) &&
@@ -387,6 +399,7 @@ static enum exchange_step step_fetch(struct exchange *x)
 	}
 	if (x->world->havens)
 		carry_if_excess(x);
+	outcome_on_origin(x);
 	bool introduced = x->world->pools[x->pool].conf->proxy_protocol;
 	const struct fetch_setup setup = {
 		.env = x->env,
@@ -537,6 +550,7 @@ static enum exchange_step step_finish(struct exchange *x)
 		loop_timer_stop(x->stall);
 	exchange_pipe_drop(x);
 	send_coded_fini(x);
+	outcome_on_finish(x);
 	count(x, duration_us);
 	write_log(x, duration_us);
 	if (x->trace)
@@ -609,6 +623,8 @@ static void on_body(void *arg, struct chain *body, bool end)
 	else
 		chain_clear(body); /* the answer did not wait for it */
 	x->request_bytes += before - body->bytes;
+	if (end)
+		outcome_on_request_end(x);
 	exchange_stir(x);
 	if (r < 0)
 		exchange_fail(x, REASON_MEMORY);
@@ -660,8 +676,9 @@ static void on_sent(void *arg)
  * request would take the place of one that is waited for. */
 static bool on_finished(void *arg)
 {
-	const struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
+	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
+	outcome_on_client_close(x);
 	return x->own || !x->fetch || !fetch_is_queued(x->fetch);
 }
 

@@ -62,6 +62,8 @@ struct exchange {
 	struct loop_task task;            /* runs the machine at the end of the turn */
 	struct loop_timer total;          /* TUNNEL: when it has idled too long */
 	struct loop_timer *stall;         /* in the arena; NULL: no drill has made it wait */
+	struct outcome *outcome;          /* in the arena; NULL: it is not sampled */
+	bool needs_origin;                /* it has waited for an origin of this region */
 	mono_t began_at;
 	int64_t first_byte_us;
 	uint64_t request_bytes, response_bytes;
@@ -88,6 +90,8 @@ static inline struct pin_client exchange_pin_client(const struct exchange *x)
 }
 /* Does the request log in with NTLM, Negotiate or Kerberos, or may it rely on such a login? */
 bool exchange_has_connection_auth(const struct exchange *x);
+/* Does the request come from a GTM's `probe`, or claim to? */
+bool exchange_is_probe(const struct exchange *x);
 /* What routes are chosen by. */
 struct match_request exchange_match_request(const struct exchange *x);
 void exchange_goto(struct exchange *x, enum exchange_state next);

@@ -13,6 +13,7 @@
 #include "edge/exchange/alter.h"
 #include "edge/exchange/carry.h"
 #include "edge/exchange/choice.h"
+#include "edge/exchange/outcome.h"
 #include "edge/exchange/serve.h"
 #include "edge/exchange/slices.h"
 #include "edge/http/accept_encoding.h"
@@ -92,6 +93,8 @@ int lookup_wait(struct exchange *x, enum flight_state state, uint64_t filled)
 {
 	struct lookup *lookup = x->lookup;
 
+	if (state == FLIGHT_ASKED && lookup->outcome != LOOKUP_HIT && !x->begun)
+		outcome_on_origin(x);
 	if (!lookup->wake)
 		lookup->wake = wake_new(x->env->mailbox, on_wake, x);
 	if (!lookup->wake)

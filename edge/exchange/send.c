@@ -7,6 +7,7 @@
 #include "core/error.h"
 #include "core/obj.h"
 #include "edge/exchange/carry.h"
+#include "edge/exchange/outcome.h"
 #include "edge/exchange/pace.h"
 #include "edge/exchange/send_coded.h"
 
@@ -15,6 +16,7 @@ int exchange_send_head(struct exchange *x, struct http_head *head, bool end)
 	bool may_code = x->route && x->route->conf->compress.set && (x->own || !carry_is_away(x));
 
 	MUST(!x->begun);
+	outcome_on_head(x, head, end);
 	int r = may_code ? send_coded_head(x, head, end) : 0;
 	if (r < 0)
 		return err_pass(r);

@@ -54,6 +54,7 @@ struct exchange_world {
 	const struct service_conf *service_confs; /* in that order */
 	const struct brownout *brownouts;         /* likewise */
 	_Atomic uint32_t *demand;                 /* likewise: edge/report/demand.h */
+	struct outcome_rate *outcome_rates;       /* owned; likewise, for each outcome_class */
 	struct metric_block **service_metrics;    /* owned; of the first so many: */
 	size_t n_service_metrics;
 	const struct tracer *tracer; /* NULL: requests are not traced */
@@ -104,14 +105,15 @@ struct exchange_env {
 	uint32_t n_stocked_exchanges, n_stocked_fetches;
 	struct guard_site guard_site;
 	struct overload overload;
-	struct mailbox *mailbox;  /* the worker's: other threads wake what waits here */
-	struct errands *errands;  /* owned; what may wait for a disk */
-	struct errands *toil;     /* owned; what takes CPU */
-	struct errands *inspect;  /* owned; likewise, but never long */
-	struct file_shelf *shelf; /* owned; files that were sent lately */
-	struct cache_loads loads; /* responses on their way out of a disk */
-	struct fill_list fills;   /* responses on their way into a cache */
-	struct fetch_list alone;  /* tunnels whose last bytes are on their way to an origin */
+	struct outcome_recorder *outcomes; /* the worker's; NULL: the edge is in no cluster */
+	struct mailbox *mailbox;           /* the worker's: other threads wake what waits here */
+	struct errands *errands;           /* owned; what may wait for a disk */
+	struct errands *toil;              /* owned; what takes CPU */
+	struct errands *inspect;           /* owned; likewise, but never long */
+	struct file_shelf *shelf;          /* owned; files that were sent lately */
+	struct cache_loads loads;          /* responses on their way out of a disk */
+	struct fill_list fills;            /* responses on their way into a cache */
+	struct fetch_list alone; /* tunnels whose last bytes are on their way to an origin */
 	struct mirror_list mirrors;
 	uint32_t n_mirrors;
 };

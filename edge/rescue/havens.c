@@ -199,6 +199,11 @@ uint32_t havens_excess(const struct havens *havens, size_t service)
 	return budget_excess(havens->setup.budget, service);
 }
 
+uint32_t havens_forward(const struct havens *havens, size_t service)
+{
+	return havens->rows[service] ? havens->rows[service]->forward : 0;
+}
+
 static bool may_ask(const struct haven *haven, const struct havens_tried *tried, mono_t at)
 {
 	for (size_t i = 0; i < tried->n; i++) {
@@ -257,6 +262,6 @@ bool havens_believe(const struct havens *havens, const struct edge_peer *peer)
 
 bool havens_take(struct havens *havens, size_t service)
 {
-	return !havens_is_drained(havens, service) &&
+	return !havens_is_drained(havens, service) && !havens_forward(havens, service) &&
 	       budget_take(havens->setup.budget, service, loop_now(havens->setup.env->loop));
 }

@@ -43,8 +43,9 @@ int havens_set_chart(struct havens *havens, struct chart *chart);
 
 /* ---- who asks; `service` is its place in the configuration ---- */
 
-bool havens_is_drained(const struct havens *havens, size_t service); /* the edge, or its region */
-uint32_t havens_excess(const struct havens *havens, size_t service); /* as budget_excess() */
+bool havens_is_drained(const struct havens *havens, size_t service);  /* the edge, or its region */
+uint32_t havens_excess(const struct havens *havens, size_t service);  /* as budget_excess() */
+uint32_t havens_forward(const struct havens *havens, size_t service); /* as rescue_row.forward */
 
 /* Where one request has been. */
 struct havens_tried {

@@ -34,7 +34,9 @@ struct service_conf {
 	struct service_capacity {
 		uint32_t requests_per_second; /* 0: no limit but the edge's */
 	} capacity;
-	bool rescue; /* its requests go to other edges, and come from them */
+	bool rescue;              /* its requests go to other edges, and come from them */
+	bool error_steering;      /* its failed requests are reported to the cluster */
+	int64_t stall_timeout_ms; /* 0: waiting is no failure */
 	struct fields_conf request_headers, response_headers; /* before its routes' */
 	struct polish_conf polish;                            /* where a route does not say it */
 	struct error_page_conf *error_pages;

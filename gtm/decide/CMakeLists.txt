@@ -1,10 +1,14 @@
 target_sources(gtm-lib PRIVATE
 	contact.c
+	error_limit.c
+	error_rate.c
+	error_status.c
 	flow.c
 	forecast.c
 	orders.c
 	pilot.c
 	pilot_course.c
+	pilot_errors.c
 	pilot_gates.c
 	pilot_logbook.c
 	pilot_rescue.c

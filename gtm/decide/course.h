@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "gtm/decide/error_status.h"
 #include "gtm/decide/flow.h"
 #include "gtm/decide/verdict.h"
 
@@ -22,10 +23,27 @@ struct standing {
 	const char *why_fewer;               /* it admits fewer than all; NULL: it does not */
 	uint16_t n_live, n_works, share_pct; /* as in struct inside */
 	uint16_t n_eyes, n_failing;
+	struct error_status errors;
+	bool is_error_limited; /* `why_fewer`, or `why` if it is down, is about `errors` */
 	bool has_capacity;
 	uint32_t full_pct,
 		expected_pct; /* of its own capacity or the region's, whichever is more */
 };
+
+/* `why` or `why_fewer`, with the numbers if the reason is failed requests. */
+static inline const char *standing_why(const struct standing *standing, char text[ERROR_TEXT_MAX])
+{
+	return standing->is_error_limited && !standing->is_up
+		       ? error_status_text(&standing->errors, text)
+		       : standing->why;
+}
+static inline const char *standing_why_fewer(const struct standing *standing,
+					     char text[ERROR_TEXT_MAX])
+{
+	return standing->is_error_limited && standing->is_up
+		       ? error_status_text(&standing->errors, text)
+		       : standing->why_fewer;
+}
 
 struct course {
 	struct snapshot snapshot;

@@ -53,6 +53,8 @@ static void inherit(struct pilot *pilot, const struct pilot *before)
 
 	pilot->orders = before->orders;
 	pilot->kept_at = before->kept_at;
+	pilot->started_at = before->started_at;
+	pilot->errors_at = before->errors_at;
 	pilot->contact.is_cut_off = before->contact.is_cut_off;
 	pilot->contact.cut_off_at = before->contact.cut_off_at;
 	for (size_t i = 0; i < pilot->conf->n_regions; i++) {
@@ -98,6 +100,7 @@ int pilot_new(const struct steer_conf *conf, const struct pilot *before, struct 
 	if (!pilot)
 		return err_new(-ENOMEM);
 	pilot->conf = conf;
+	pilot->started_at = pilot->errors_at = moment.now;
 	for (size_t i = 0; i < N_NOTES; i++)
 		buf_init(&pilot->notes[i], NOTE_MAX_BYTES);
 	int r = make_services(pilot);
@@ -321,7 +324,7 @@ static int judge_all(struct pilot *pilot, const struct view *view, mono_t now)
 	find_needed(pilot);
 	EACH_SERVICE (pilot, service)
 		judge(pilot, service, now);
-	return 0;
+	return err_pass(pilot_limit_errors(pilot, view, now));
 }
 
 /* ---- room ----------------------------------------------------------------------------------- */
@@ -468,6 +471,7 @@ static void write_notes(struct pilot *pilot, mono_t now)
 					     "edges have no targets for rescue" };
 
 	pilot->orders_said = pilot->orders.revision;
+	pilot->has_new_forward = false;
 	for (size_t i = 0; i < ARRAY_LEN(results); i++) {
 		if (results[i] < 0)
 			LOG_WARN("steer.unsaid", kv_err(results[i]), kv_str("then", thens[i]));
@@ -520,7 +524,7 @@ int pilot_step(struct pilot *pilot, struct view *view, struct moment moment)
 		      pilot->orders_said != pilot->orders.revision;
 	if (is_due && !pilot->contact.is_cut_off)
 		make_room(pilot, moment.now);
-	if (is_due)
+	if (is_due || pilot->has_new_forward)
 		write_notes(pilot, moment.now);
 	return pilot_set_course(pilot);
 }

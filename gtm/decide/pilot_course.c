@@ -7,6 +7,7 @@
 #include <math.h>
 
 enum { MOST_PCT = 9999 };
+static const char requests_fail[] = "its requests fail";
 
 static void free_course(struct snapshot *snapshot)
 {
@@ -30,7 +31,8 @@ static const char *why_of(const struct pilot_site *site)
 		return "an operator says so";
 	if (finding_works(site->finding) && !site->verdict.is_up)
 		return "it works again, but not for long enough yet";
-	return finding_text(site->finding);
+	return site->error_status.shed_permille == ALL_PERMILLE ? requests_fail
+								: finding_text(site->finding);
 }
 
 static const char *why_fewer(const struct pilot_site *site, struct admits admits)
@@ -39,6 +41,8 @@ static const char *why_fewer(const struct pilot_site *site, struct admits admits
 		return NULL;
 	if (admits.own_permille < admits.rest || admits.rest == ALL_PERMILLE)
 		return "it is short of room, or was";
+	if (admits.rest == ALL_PERMILLE - site->error_status.shed_permille)
+		return requests_fail;
 	if (admits.rest == site->ordered.permille)
 		return "an operator's override";
 	return site->verdict.is_flapping ? "it has gone down too often" : "it is starting slowly";
@@ -67,6 +71,9 @@ static void describe(const struct pilot *pilot, const struct pilot_service *serv
 	standing->finding = site->finding;
 	standing->why = why_of(site);
 	standing->why_fewer = why_fewer(site, standing->admits);
+	memcpy(&standing->errors, &site->error_status, sizeof(standing->errors));
+	standing->is_error_limited =
+		standing->why == requests_fail || standing->why_fewer == requests_fail;
 	standing->n_eyes = site->signs.outside.n_eyes;
 	standing->n_failing = site->signs.outside.n_failing[0];
 	if (is_heard || standing->is_as_it_was) {

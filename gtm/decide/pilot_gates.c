@@ -12,7 +12,7 @@ enum { OTHERS_TTLS = 2 };
 
 struct said {
 	Meridian__ServiceGates row;
-	uint32_t closed[STEER_MAX_REGIONS];
+	uint32_t closed[STEER_MAX_REGIONS], shed[STEER_MAX_REGIONS];
 };
 
 /* Gates from the disk have no round. */
@@ -45,13 +45,20 @@ int pilot_pack_gates(const struct pilot *pilot, struct buf *out)
 	EACH_SERVICE (pilot, service) {
 		struct said *said = &all[note.n_services];
 
-		if (!is_worth_saying(&service->room))
+		bool any_shed = false;
+		for (size_t i = 0; i < conf->n_regions; i++) {
+			said->shed[i] = service->sites[i].errors.shed_permille;
+			any_shed |= said->shed[i] > 0;
+		}
+		if (!any_shed && !is_worth_saying(&service->room))
 			continue;
 		meridian__service_gates__init(&said->row);
 		said->row.service = door_lend(span_str(service->conf->name));
 		said->row.round = service->room.round;
 		said->row.closed = said->closed;
 		said->row.n_closed = conf->n_regions;
+		said->row.shed_for_errors = said->shed;
+		said->row.n_shed_for_errors = any_shed ? conf->n_regions : 0;
 		for (size_t i = 0; i < conf->n_regions; i++)
 			said->closed[i] = service->room.sites[i].closed;
 		rows[note.n_services++] = &said->row;
@@ -70,6 +77,11 @@ static void merge(struct pilot *pilot, const Meridian__ServiceGates *row, const 
 
 	if (index == pilot->conf->n_services || row->round > INT64_MAX)
 		return;
+	for (size_t i = 0; i < MIN(row->n_shed_for_errors, row->n_closed); i++) {
+		if (regions[i] != NO_REGION)
+			pilot_adopt_errors(pilot, &pilot->services[index].sites[regions[i]],
+					   row->shed_for_errors[i], now);
+	}
 	struct room *room = &pilot->services[index].room;
 	for (size_t i = 0; row->round >= room->round && i < row->n_closed; i++) {
 		if (regions[i] == NO_REGION || row->closed[i] > GATE_SHUT)

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * pilot_priv: what the pilot's files share: pilot.c (a step), pilot_course.c (its result),
- * pilot_gates.c (agreeing with other GTMs), pilot_rescue.c (advice to edges) and pilot_logbook.c.
+ * pilot_gates.c (agreeing with other GTMs), pilot_errors.c (failed requests), pilot_rescue.c
+ * (advice to edges) and pilot_logbook.c.
  */
 #pragma once
 
+#include "cluster/notes/rescue.h"
 #include "core/error.h"
 #include "gtm/decide/pilot.h"
 #include "gtm/decide/room.h"
@@ -18,6 +20,10 @@ struct pilot_site { /* one service in one region */
 	struct verdict verdict;
 	struct ordered ordered;
 	uint16_t kept_closed[N_KEPT];
+	struct error_rate error_rate;
+	struct error_limit errors;
+	struct error_status error_status;
+	uint8_t forward; /* as in struct rescue_row */
 };
 
 struct pilot_service {
@@ -41,6 +47,8 @@ struct pilot {
 	struct buf notes[N_NOTES];
 	mono_t period_at, clientele_at; /* the next */
 	mono_t kept_at;                 /* KEPT_NEXT */
+	mono_t started_at, errors_at;   /* the latter: of the last pilot_limit_errors() */
+	bool has_new_forward;           /* since the notes were written */
 	int64_t turn;                   /* of trials, at the last review */
 	uint64_t orders_said;           /* their revision */
 	struct clientele clientele;
@@ -61,6 +69,12 @@ int pilot_twin(const struct pilot *pilot, struct view *view, struct moment momen
 
 /* Returns enum pilot_outcome. Errors: -ENOMEM. */
 int pilot_set_course(struct pilot *pilot);
+
+/* Lowers the ceilings of regions whose requests fail. `view` may be NULL. Errors: -ENOMEM. */
+int pilot_limit_errors(struct pilot *pilot, const struct view *view, mono_t now);
+/* What a note says of a site. Only a GTM that has just started takes it over. */
+void pilot_adopt_errors(struct pilot *pilot, struct pilot_site *site, uint32_t shed_permille,
+			mono_t now);
 
 /* Errors of both: -ENOMEM, -EMSGSIZE. */
 int pilot_pack_rescue(struct pilot *pilot, struct buf *out);

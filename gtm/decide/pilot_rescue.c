@@ -8,8 +8,6 @@
 
 #include <math.h>
 
-#include "cluster/notes/rescue.h"
-
 enum { FULL_ROW_BYTES = 4 + 3 * RESCUE_MAX_TARGETS };
 
 struct asker {
@@ -34,6 +32,7 @@ static bool can_help(const struct pilot *pilot, const struct pilot_service *serv
 {
 	return service->sites[region].finding == FINDING_WORKS &&
 	       service->room.sites[region].ceiling_permille &&
+	       !service->sites[region].error_status.shed_permille &&
 	       free_rps(pilot, service, region) >= 1;
 }
 
@@ -46,8 +45,9 @@ static void choose(const struct pilot *pilot, struct span order, struct asker *a
 
 	asker->row = row;
 	asker->weight = site->usage.load_rps + 1;
-	asker->is_in_need = site->is_measured &&
-			    (!site->ceiling_permille || free_rps(pilot, service, order.at[0]) < 0);
+	row->forward = service->sites[order.at[0]].forward;
+	asker->is_in_need = site->is_measured && (!site->ceiling_permille || row->forward ||
+						  free_rps(pilot, service, order.at[0]) < 0);
 	row->service = service->conf->name;
 	row->region = pilot->conf->regions[order.at[0]].name;
 	row->is_drained = !service->sites[order.at[0]].ordered.permille;

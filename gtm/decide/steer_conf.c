@@ -42,6 +42,19 @@ static const struct conf_section room_section = {
 	.help = "How a region that fills hands clients to the next. It needs edges that say their capacity.",
 };
 
+static const struct conf_key errors_keys[] = {
+	{ .name = "threshold", .type = CONF_TYPE_COUNT, CONF_AT(struct errors_conf, threshold_pct), .has_range = true, .min = 1, .max = 99, .initial = "5",
+	  .help = "clients are moved when more than this percentage of a region's requests fail, and other regions do much better" },
+	PERCENT      (struct errors_conf, max_capacity, 0, "50", "failed requests never remove more than this percentage of a service's capacity; 0 turns steering by error rate off"),
+	CONF_DURATION(struct errors_conf, "hold", hold_ms, S, HOUR, "1m", "the wait before the first clients return; up to four times as long after a return has failed"),
+	CONF_DURATION(struct errors_conf, "step", step_ms, S, HOUR, "10s", "the shortest time between the steps of the return"),
+	CONF_END
+};
+static const struct conf_section errors_section = {
+	.name = "steering.errors", .struct_size = sizeof(struct errors_conf), .keys = errors_keys,
+	.help = "Steering by error rate: 5xx responses, timeouts and stalled requests. See docs/error-steering.md.",
+};
+
 static const struct conf_key latency_keys[] = {
 	CONF_COUNT   (struct near_conf, min_samples, 1, DIGEST_MOST_SAMPLES, "8", "connections of a network to a region before that counts as measured; edges count in powers of two"),
 	PERCENT      (struct near_conf, margin, 0, "10", "a region overtakes another if it is faster by so many percent, beyond the errors of both"),
@@ -72,6 +85,7 @@ static const struct conf_section pin_section = {
 static const struct conf_key rules_keys[] = {
 	CONF_SECTION(struct steer_rules, health,  &health_section,  CONF_OPTIONAL, "when a region is down"),
 	CONF_SECTION(struct steer_rules, room,    &room_section,    CONF_OPTIONAL, "when it is full"),
+	CONF_SECTION(struct steer_rules, errors,  &errors_section,  CONF_OPTIONAL, "when its requests fail"),
 	CONF_SECTION(struct steer_rules, latency, &latency_section, CONF_OPTIONAL, "when it is nearer"),
 	CONF_LIST   (struct steer_rules, pins, n_pins, &pin_section, CONF_OPTIONAL, "networks of which you know better"),
 	CONF_END

@@ -89,6 +89,10 @@ struct steer_rules {
 		uint32_t high_pct, target_pct, low_pct, step_pct;
 		double lag;
 	} room;
+	struct errors_conf {
+		uint32_t threshold_pct, max_capacity_pct;
+		int64_t hold_ms, step_ms;
+	} errors;
 	struct near_conf latency;
 	struct steer_pin_conf {
 		struct prefix *clients;

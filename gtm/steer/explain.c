@@ -127,6 +127,8 @@ static void explain_order(json_t *steps, const struct steer_table *table, const 
 static void explain_standing(json_t *steps, const struct steer_region_conf *region,
 			     const struct standing *standing, const struct client_net *client)
 {
+	char text[ERROR_TEXT_MAX];
+
 	if (standing->why == finding_text(FINDING_WORKS))
 		add_step(steps, "health",
 			 "%s is up: it works for %u of %u live edges, %u%% of their capacity",
@@ -134,6 +136,9 @@ static void explain_standing(json_t *steps, const struct steer_region_conf *regi
 	else
 		add_step(steps, "health", "%s is %s: %s", region->name,
 			 standing->is_up ? "up" : "down", standing->why);
+	if (standing->errors.state != ERRORS_NONE)
+		add_step(steps, "errors", "%s: %s", region->name,
+			 error_status_text(&standing->errors, text));
 	if (standing->n_eyes)
 		add_step(steps, "outside", "%s answers %d of %u vantage points", region->name,
 			 standing->n_eyes - standing->n_failing, standing->n_eyes);

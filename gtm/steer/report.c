@@ -9,15 +9,19 @@ static json_t *site_to_json(const struct steer_table *table, const struct steer_
 			    uint8_t region)
 {
 	const struct standing *standing = &row->standings[region];
+	char why[ERROR_TEXT_MAX], why_fewer[ERROR_TEXT_MAX];
 	json_t *site = json_pack(
 		"{s:s, s:b, s:s, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:s?}", "region",
-		table->conf->regions[region].name, "up", standing->is_up, "why", standing->why,
-		"live_edges", standing->n_live, "working_edges", standing->n_works, "share_pct",
-		standing->share_pct, "refused_addresses", row->sites[region].n_refused, "eyes",
-		standing->n_eyes, "eyes_failing", standing->n_failing, "admits_own_pct",
-		standing->admits.own_permille / 10, "admits_guests_pct",
-		standing->admits.guests_permille / 10, "why_fewer", standing->why_fewer);
+		table->conf->regions[region].name, "up", standing->is_up, "why",
+		standing_why(standing, why), "live_edges", standing->n_live, "working_edges",
+		standing->n_works, "share_pct", standing->share_pct, "refused_addresses",
+		row->sites[region].n_refused, "eyes", standing->n_eyes, "eyes_failing",
+		standing->n_failing, "admits_own_pct", standing->admits.own_permille / 10,
+		"admits_guests_pct", standing->admits.guests_permille / 10, "why_fewer",
+		standing_why_fewer(standing, why_fewer));
 
+	if (standing->errors.state != ERRORS_NONE)
+		json_object_set_new(site, "errors", error_status_to_json(&standing->errors));
 	if (standing->has_capacity) {
 		json_object_set_new(site, "full_pct", json_integer(standing->full_pct));
 		json_object_set_new(site, "expected_pct", json_integer(standing->expected_pct));
@@ -50,21 +54,24 @@ json_t *steer_to_json(const struct steer_table *table)
 static void log_standing(const char *name, const char *region, const struct standing *old,
 			 const struct standing *now)
 {
+	char text[ERROR_TEXT_MAX];
+
 	if (now->is_up && (!old->is_up || old->why != now->why))
 		LOG_INFO("steer.region_up", kv_str("name", name), kv_str("region", region),
 			 kv_str("reason", now->why), kv_uint("edges", now->n_works),
 			 kv_uint("share_pct", now->share_pct));
 	if (!now->is_up && old->is_up)
 		LOG_WARN("steer.region_down", kv_str("name", name), kv_str("region", region),
-			 kv_str("reason", now->why), kv_uint("live_edges", now->n_live),
-			 kv_uint("share_pct", now->share_pct), kv_uint("eyes", now->n_eyes),
-			 kv_uint("eyes_failing", now->n_failing));
+			 kv_str("reason", standing_why(now, text)),
+			 kv_uint("live_edges", now->n_live), kv_uint("share_pct", now->share_pct),
+			 kv_uint("eyes", now->n_eyes), kv_uint("eyes_failing", now->n_failing));
 	if (now->is_up && (now->why_fewer || old->why_fewer) &&
 	    memcmp(&old->admits, &now->admits, sizeof(now->admits)) != 0)
 		LOG_INFO("steer.admits", kv_str("name", name), kv_str("region", region),
 			 kv_uint("own_pct", now->admits.own_permille / 10),
 			 kv_uint("guests_pct", now->admits.guests_permille / 10),
-			 kv_str("reason", now->why_fewer ? now->why_fewer : "all is well"),
+			 kv_str("reason",
+				now->why_fewer ? standing_why_fewer(now, text) : "all is well"),
 			 kv_uint("full_pct", now->full_pct));
 }
 

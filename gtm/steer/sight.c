@@ -10,6 +10,7 @@ static json_t *region_json(const struct steer_table *table, size_t name, uint8_t
 {
 	const struct standing *standing = &table->rows[name].standings[region];
 	uint32_t n_down = 0, full_pct = 0;
+	char text[ERROR_TEXT_MAX];
 
 	for (size_t i = 0; i < table->conf->n_names; i++) {
 		if (!(table->rows[i].known & region_bit(region)))
@@ -19,7 +20,8 @@ static json_t *region_json(const struct steer_table *table, size_t name, uint8_t
 	}
 	return json_pack(
 		"{s:b, s:s?, s:i, s:i, s:i, s:i, s:i, s:I, s:I}", "up", standing->is_up, "why",
-		standing->is_up && standing->why_fewer ? standing->why_fewer : standing->why,
+		standing->is_up && standing->why_fewer ? standing_why_fewer(standing, text)
+						       : standing_why(standing, text),
 		"admits_pct", standing->is_up ? standing->admits.own_permille / 10 : 0, "edges",
 		standing->n_works, "eyes", standing->n_eyes, "eyes_failing", standing->n_failing,
 		"load_rps", 0, "names_down", (json_int_t)n_down, "full_pct", (json_int_t)full_pct);

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * windows: the sampled requests of the last ERROR_WINDOW_S seconds, for each service that had any.
+ * Services are known by name, so a reload loses nothing. The control thread.
+ */
+#pragma once
+
+#include "cluster/error_report.h"
+
+/* The two are sampled separately, so that cache hits do not hide failing origins. */
+enum outcome_class {
+	OUTCOME_ORIGIN, /* requests that needed an origin, and their failures */
+	OUTCOME_EDGE,   /* all requests, and the 5xx responses that involved no origin */
+	N_OUTCOME_CLASSES,
+};
+
+struct outcome_sample {
+	uint32_t service; /* error_service_key() */
+	enum outcome_class class;
+	struct error_sample request;
+};
+
+struct outcome_windows { /* begins as zeros */
+	struct outcome_window *table;
+	uint32_t second;
+};
+
+/* Without memory, samples are dropped. */
+void outcome_windows_add(struct outcome_windows *windows, const struct outcome_sample *samples,
+			 size_t n);
+/* False: the service had no failure. */
+bool outcome_windows_count(struct outcome_windows *windows, const char *service,
+			   struct error_counts *ret_counts);
+/* Once a second, after counting. */
+void outcome_windows_advance(struct outcome_windows *windows);
+void outcome_windows_fini(struct outcome_windows *windows);
