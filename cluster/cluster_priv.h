@@ -127,7 +127,8 @@ struct cluster {
 	bool view_due;
 	unsigned n_service_pages;
 
-	mono_t started_at, refused_at, alone_at, heard_at;
+	mono_t started_at, refused_at, alone_at;
+	int64_t deaf_in_ms; /* running time left until silence counts as isolation */
 	struct rejections {
 		mono_t until; /* from then on they are counted anew */
 		unsigned n;

@@ -192,20 +192,30 @@ static void on_act(void *arg, const struct swim_actions *actions)
 		drive_view_changed(cluster);
 }
 
+/* A message is overdue three probe periods after our next probe. on_tick() counts the time down,
+ * so that a stall of this process does not look like silence of the other members. */
+static void reset_deaf_timer(struct cluster *cluster)
+{
+	enum { OVERDUE_PERIODS = 3 };
+	const struct swim *wan = groups_swim(cluster->groups, LEVEL_WAN);
+	int64_t period_ms = cluster->groups_conf.numbers[LEVEL_WAN].probe_period_ms;
+	int64_t probe_in_ms =
+		wan ? mono_diff_ms(swim_next_probe_at(wan), loop_now(cluster->thread.loop)) : 0;
+
+	cluster->deaf_in_ms = MAX(probe_in_ms, period_ms) + OVERDUE_PERIODS * period_ms;
+}
+
 void drive_step(struct cluster *cluster, const struct swim_event *event)
 {
-	if (event->kind == SWIM_RECEIVED)
-		cluster->heard_at = loop_now(cluster->thread.loop);
 	loop_timer_set(&cluster->swim_timer,
 		       groups_step(cluster->groups, loop_now(cluster->thread.loop), event));
+	if (event->kind == SWIM_RECEIVED)
+		reset_deaf_timer(cluster);
 }
 
 bool drive_is_deaf(const struct cluster *cluster)
 {
-	enum { DEAF_PROBES = 4 };
-
-	return mono_diff_ms(loop_now(cluster->thread.loop), cluster->heard_at) >
-	       (int64_t)DEAF_PROBES * cluster->groups_conf.numbers[LEVEL_WAN].probe_period_ms;
+	return cluster->deaf_in_ms <= 0;
 }
 
 void drive_publish(struct cluster *cluster, uint32_t key, struct span bytes)
@@ -491,6 +501,7 @@ static void on_tick(void *arg)
 	mono_t now = loop_now(cluster->thread.loop);
 
 	loop_timer_set(&cluster->tick_timer, mono_add_ms(now, LINKS_TICK_MS));
+	cluster->deaf_in_ms -= LINKS_TICK_MS;
 	links_tick(cluster->links, now);
 	tcp_tick(cluster->tcp);
 }

@@ -17,6 +17,7 @@ target_sources(core PRIVATE
 	conf_scalar.c
 	conf_text.c
 	conf_tree.c
+	conf_yaml.c
 	errands.c
 	error.c
 	file_watch.c

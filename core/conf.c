@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf: from a file to a bound struct. libyaml makes the tree, conf_bind.c binds it, conf_scalar.c
- * reads single values, conf_errors.c keeps what was wrong, conf_help.c prints the reference.
+ * conf: from a file to a bound struct. conf_yaml.c makes the tree, conf_bind.c binds it,
+ * conf_scalar.c reads single values, conf_errors.c keeps what was wrong, conf_help.c prints the
+ * reference.
  */
 #include "core/conf_priv.h"
 
@@ -96,86 +97,27 @@ void *conf_alloc(struct conf *conf, size_t len)
 	return at;
 }
 
-/* The reader knows only how many bytes it had seen. */
-static void fault_reader(struct conf *conf, const yaml_parser_t *parser, struct span text)
-{
-	struct span before = span_first(text, parser->problem_offset);
-	unsigned line = 1;
-	size_t start = 0;
-
-	for (size_t i = 0; i < before.len; i++) {
-		if (before.at[i] == '\n') {
-			line++;
-			start = i + 1;
-		}
-	}
-	conf_error_add(conf, line, (unsigned)(before.len - start) + 1, "%s",
-		       parser->problem ? parser->problem : "cannot be read");
-}
-
-static void fault_parser(struct conf *conf, const yaml_parser_t *parser, struct span text)
-{
-	if (parser->error == YAML_MEMORY_ERROR) {
-		conf->no_memory = true;
-		return;
-	}
-	if (parser->error == YAML_READER_ERROR) {
-		fault_reader(conf, parser, text);
-		return;
-	}
-	const char *problem = parser->problem ? parser->problem : "no YAML";
-	unsigned line = (unsigned)parser->problem_mark.line + 1;
-	unsigned column = (unsigned)parser->problem_mark.column + 1;
-	if (parser->context)
-		conf_error_add(conf, line, column, "%s, %s that began on line %zu", problem,
-			       parser->context, parser->context_mark.line + 1);
-	else
-		conf_error_add(conf, line, column, "%s", problem);
-}
-
-/* Behind the first document nothing may come: it would be ignored in silence. */
-static void check_end(struct conf *conf, yaml_parser_t *parser, struct span text)
-{
-	yaml_document_t document;
-
-	if (!yaml_parser_load(parser, &document)) {
-		fault_parser(conf, parser, text);
-		return;
-	}
-	const yaml_node_t *root = yaml_document_get_root_node(&document);
-	if (root)
-		conf_error_add(conf, (unsigned)root->start_mark.line + 1,
-			       (unsigned)root->start_mark.column + 1,
-			       "a second document begins here: only one is read");
-	yaml_document_delete(&document);
-}
-
 static void conf_parse(struct conf *conf, struct span text, const struct conf_section *section,
 		       void *root)
 {
-	yaml_parser_t parser;
-	yaml_document_t document;
-
 	if (text.len > CONF_MAX_BYTES) {
 		conf_error_add(conf, 0, 0, "larger than 8MiB");
+		conf->is_unread = true;
 		return;
 	}
 	conf->text = span_of(arena_copy_str(&conf->arena, text), text.len);
-	if (!conf->text.at || !yaml_parser_initialize(&parser)) {
+	if (!conf->text.at) {
 		conf->no_memory = true;
 		return;
 	}
-	yaml_parser_set_input_string(&parser, conf->text.at, text.len);
-	if (yaml_parser_load(&parser, &document)) {
-		bool empty = !yaml_document_get_root_node(&document);
-		conf_bind_document(conf, &document, section, root);
-		yaml_document_delete(&document);
-		if (!empty)
-			check_end(conf, &parser, text);
-	} else {
-		fault_parser(conf, &parser, text);
-	}
-	yaml_parser_delete(&parser);
+	CLEANUP(conf_yaml_fini) struct conf_yaml yaml;
+
+	conf->is_unread = !conf_yaml_load(&yaml, conf->text);
+	if (!conf->is_unread)
+		conf_bind_document(conf, &yaml.document, section, root);
+	conf->no_memory |= yaml.error.no_memory;
+	if (yaml.error.text[0])
+		conf_error_add(conf, yaml.error.line, yaml.error.column, "%s", yaml.error.text);
 }
 
 static int read_text(struct span text, const char *name, const struct conf_section *section,

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * conf_bind: walks YAML's tree along the tables and fills the structs. The walk's depth is that of
- * the tables, not of the input; what aliases can multiply is counted. A value that is wrong leaves
- * the default in its place, and the walk goes on.
+ * the tables, not of the input; conf_yaml.c has bounded what aliases multiply. A value that is
+ * wrong leaves the default in its place, and the walk goes on.
  */
 #include "core/conf_priv.h"
 
@@ -64,15 +64,18 @@ static void fault_kind(struct conf *conf, struct spot spot, enum conf_type expec
 		 node_found(spot.node, quote));
 }
 
-/* One more value is bound. False when there are too many, which is said once. */
-static bool node_count(struct conf *conf, struct spot spot)
+/* False if binding must stop: the list of errors is full, or `more_bytes` would exceed the memory
+ * limit, which is reported once. */
+static bool may_bind(struct conf *conf, struct spot spot, size_t more_bytes)
 {
-	if (conf->n_nodes > CONF_MAX_NODES)
-		return false;
-	if (++conf->n_nodes <= CONF_MAX_NODES)
-		return true;
-	fault_at(conf, spot.mark, "more than %d values: the rest is not read", CONF_MAX_NODES);
-	return false;
+	if (!conf->is_too_large && conf->arena.used_bytes + more_bytes > CONF_MAX_BOUND_BYTES) {
+		conf->is_too_large = true;
+		fault_at(conf, spot.mark,
+			 "the configuration needs more than %d MiB of memory, the limit for one "
+			 "file; use fewer list items or aliases",
+			 CONF_MAX_BOUND_BYTES >> 20);
+	}
+	return !conf->is_too_large && !conf->errors.more && !conf->no_memory;
 }
 
 static yaml_node_t *node_at(struct conf *conf, int index)
@@ -261,7 +264,7 @@ static void bind_pair(struct conf *conf, struct binding *binding, const yaml_nod
 	struct spot spot = { .node = node_at(conf, pair->value), .mark = key_node->start_mark };
 	struct span name;
 
-	if (!pair_name(conf, key_node, &name))
+	if (!may_bind(conf, spot, 0) || !pair_name(conf, key_node, &name))
 		return;
 	const struct conf_key *key = key_find(section, name);
 	if (!key) {
@@ -317,7 +320,7 @@ static void bind_mapping(struct conf *conf, const struct conf_section *section, 
 	const yaml_node_pair_t *merge = bind_pairs(conf, &binding, spot.node);
 
 	binding.merging = true;
-	for (unsigned n = 0; merge && n < CONF_MAX_DEPTH; n++) { /* a circle ends, too */
+	while (merge) {
 		const yaml_node_t *other = node_at(conf, merge->value);
 		if (other->type != YAML_MAPPING_NODE) {
 			fault_at(conf, node_at(conf, merge->key)->start_mark,
@@ -327,6 +330,8 @@ static void bind_mapping(struct conf *conf, const struct conf_section *section, 
 		}
 		merge = bind_pairs(conf, &binding, other);
 	}
+	if (conf->is_too_large)
+		return;
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
 		if (key->required && key->name[0] && !binding.given_at[key - section->keys])
 			fault_at(conf, spot.mark, "\"%s\" is missing: %s", key->name,
@@ -377,7 +382,7 @@ static uint8_t *items_new(struct conf *conf, const struct conf_key *key, struct 
 		fault_at(conf, spot.mark, "expected at most %u items, found %zu", max, n_items);
 		return NULL;
 	}
-	if (n_items == 0)
+	if (n_items == 0 || !may_bind(conf, spot, n_items * size))
 		return NULL;
 	uint8_t *items = bind_alloc(conf, n_items, size);
 	if (items)
@@ -414,7 +419,7 @@ static void bind_list(struct conf *conf, const struct conf_key *key, struct spot
 	for (size_t i = 0; at && i < n_items; i++) {
 		yaml_node_t *node = node_at(conf, node_items[i]);
 		struct spot item = { .node = node, .mark = node->start_mark };
-		if (!node_count(conf, item))
+		if (!may_bind(conf, item, 0))
 			return;
 		if (key->item == CONF_TYPE_SECTION) {
 			conf_bind_defaults(conf, key->section, at);
@@ -495,7 +500,7 @@ static void bind_map(struct conf *conf, const struct conf_key *key, struct spot 
 		return;
 	struct map_name *names = bind_alloc(conf, n_pairs, sizeof(*names));
 	for (size_t i = 0; names && i < n_pairs; i++) {
-		if (!node_count(conf, spot))
+		if (!may_bind(conf, spot, 0))
 			break;
 		if (!bind_map_item(conf, key->section, &pairs[i], at, &names[*n]))
 			continue;
@@ -510,7 +515,7 @@ static void bind_value(struct conf *conf, const struct conf_key *key, struct spo
 {
 	void *at = (uint8_t *)base + key->offset;
 
-	if (conf->no_memory || !node_count(conf, spot))
+	if (!may_bind(conf, spot, 0))
 		return;
 	if (key->type == CONF_TYPE_SECTION)
 		bind_struct(conf, key->section, spot, at);
@@ -534,4 +539,9 @@ void conf_bind_document(struct conf *conf, yaml_document_t *document,
 	struct spot spot = { .node = node, .mark = node->start_mark };
 	bind_struct(conf, section, spot, root);
 	conf->document = NULL;
+	if (conf->is_too_large || conf->errors.more) { /* later checks must not walk half of it */
+		conf->is_unread = true;
+		memset(root, 0, section->struct_size);
+		conf_bind_defaults(conf, section, root);
+	}
 }

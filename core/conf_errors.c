@@ -98,6 +98,8 @@ void conf_fault(struct conf *conf, const void *value, const char *fmt, ...)
 	va_list args;
 
 	MUST(conf->kind == CONF_KIND);
+	if (conf->is_unread)
+		return;
 	va_start(args, fmt);
 	error_insert(conf, &conf->errors, error_place(conf, &conf->errors, value), fmt, args);
 	va_end(args);
@@ -108,6 +110,8 @@ void conf_warn(struct conf *conf, const void *value, const char *fmt, ...)
 	va_list args;
 
 	MUST(conf->kind == CONF_KIND);
+	if (conf->is_unread)
+		return;
 	va_start(args, fmt);
 	error_insert(conf, &conf->warnings, error_place(conf, &conf->warnings, value), fmt, args);
 	va_end(args);

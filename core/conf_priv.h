@@ -5,10 +5,8 @@
  */
 #pragma once
 
-#include <yaml.h>
-
-#include "core/arena.h"
 #include "core/conf.h"
+#include "core/conf_yaml.h"
 
 #define CONF_KIND OBJ_KIND('c', 'o', 'n', 'f')
 
@@ -17,7 +15,7 @@
 
 enum {
 	CONF_MAX_BYTES = 8 << 20,
-	CONF_MAX_NODES = 200000, /* bound values: aliases can multiply what a small file says */
+	CONF_MAX_BOUND_BYTES = 96 << 20, /* of the text and the structs that it is bound to */
 	CONF_MAX_DEPTH = 32,
 	CONF_MAX_KEYS = 256, /* of one section's table */
 	CONF_QUOTE_BYTES = 64,
@@ -55,9 +53,11 @@ struct conf {
 	struct conf_path *paths; /* all that are bound */
 	bool no_memory;          /* sticks: the reading ends in -ENOMEM */
 	bool skips_unknown_keys;
+	bool is_unread; /* nothing is bound: what later checks find would mislead */
 	/* While binding: */
 	yaml_document_t *document;
-	unsigned n_nodes, depth;
+	unsigned depth;
+	bool is_too_large;
 };
 
 /* conf.c */

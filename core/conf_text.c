@@ -4,7 +4,7 @@
  */
 #include "core/conf_text.h"
 
-#include <yaml.h>
+#include "core/conf_yaml.h"
 
 /* These return the node's number; 0: no memory. */
 static int node_add(yaml_document_t *document, json_t *json, bool in_one_line);
@@ -99,21 +99,14 @@ void conf_text_print(struct buf *out, json_t *json, bool in_one_line)
 
 bool conf_text_has_key(struct span text, const char *key)
 {
-	yaml_parser_t parser;
-	yaml_event_t event;
-	bool found = false;
-	int depth = 0;
+	CLEANUP(conf_yaml_reader_fini) struct conf_yaml_reader reader;
+	const yaml_event_t *event = &reader.event;
 
-	if (!text.len || !yaml_parser_initialize(&parser))
-		return false;
-	yaml_parser_set_input_string(&parser, text.at, text.len);
-	while (!found && yaml_parser_parse(&parser, &event) && event.type != YAML_NO_EVENT) {
-		depth += (event.type == YAML_MAPPING_START_EVENT) -
-			 (event.type == YAML_MAPPING_END_EVENT);
-		found = depth == 1 && event.type == YAML_SCALAR_EVENT &&
-			strcmp((const char *)event.data.scalar.value, key) == 0;
-		yaml_event_delete(&event);
+	conf_yaml_reader_init(&reader, text);
+	while (conf_yaml_next(&reader)) {
+		if (reader.depth == 1 && event->type == YAML_SCALAR_EVENT &&
+		    strcmp((const char *)event->data.scalar.value, key) == 0)
+			return true;
 	}
-	yaml_parser_delete(&parser);
-	return found;
+	return false;
 }

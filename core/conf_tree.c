@@ -70,8 +70,7 @@ static const yaml_node_t *node_at(struct walk walk, int index)
 /* In this mapping, or in what it merges. NULL: not given. */
 static const yaml_node_t *value_of(struct walk walk, const yaml_node_t *mapping, const char *name)
 {
-	for (unsigned n = 0; mapping && mapping->type == YAML_MAPPING_NODE && n <= CONF_MAX_DEPTH;
-	     n++) {
+	while (mapping && mapping->type == YAML_MAPPING_NODE) {
 		const yaml_node_t *merged = NULL;
 		for (const yaml_node_pair_t *pair = mapping->data.mapping.pairs.start;
 		     pair < mapping->data.mapping.pairs.top; pair++) {
@@ -149,20 +148,13 @@ static json_t *value_tree(struct walk walk, const struct conf_key *key, const ya
 
 json_t *conf_tree(const struct conf *conf, const uint8_t salt[SIPHASH_KEY_BYTES])
 {
-	yaml_parser_t parser;
-	yaml_document_t document;
-	const struct walk walk = { .document = &document, .salt = salt };
-	json_t *tree = NULL;
+	CLEANUP(conf_yaml_fini) struct conf_yaml yaml;
+	const struct walk walk = { .document = &yaml.document, .salt = salt };
 
 	MUST(conf_n_errors(conf) == 0);
-	if (!yaml_parser_initialize(&parser))
+	if (!conf_yaml_load(&yaml, conf->text))
 		return NULL;
-	yaml_parser_set_input_string(&parser, conf->text.at, conf->text.len);
-	if (yaml_parser_load(&parser, &document)) {
-		const yaml_node_t *root = yaml_document_get_root_node(&document);
-		tree = root ? section_tree(walk, conf->section, root) : json_object();
-		yaml_document_delete(&document);
-	}
-	yaml_parser_delete(&parser);
-	return tree;
+	const yaml_node_t *root = yaml_document_get_root_node(&yaml.document);
+
+	return root ? section_tree(walk, conf->section, root) : json_object();
 }

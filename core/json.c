@@ -8,7 +8,7 @@
 
 #include "core/error.h"
 
-enum { MAX_LEVELS = 64 };
+enum { MAX_LEVELS = 64, MIN_MEMORY_BYTES = 64 << 20, MEMORY_PER_BYTE = 20 };
 
 /* Length of the UTF-8 character at the start, 0 when it is none (RFC 3629: nothing overlong, no
  * surrogates, nothing past U+10FFFF). */
@@ -74,26 +74,40 @@ void json_into(struct buf *out, const json_t *json)
 		out->failed = true;
 }
 
-/* How deep brackets go outside of strings. jansson's own limit is 2048 levels, each a frame on the
- * stack. */
-static unsigned depth_of(struct span text)
+struct shape {
+	unsigned depth;
+	size_t memory_bytes; /* an estimate of what jansson would allocate, without the text */
+};
+
+/* From the punctuation outside of strings. jansson's own limit is 2048 levels, each a frame on the
+ * stack, and it has none on memory. */
+static struct shape shape_of(struct span text)
 {
+	enum { OBJECT_BYTES = 224, ARRAY_BYTES = 128, VALUE_BYTES = 64, KEY_BYTES = 64 };
+	struct shape shape = { 0 };
 	unsigned depth = 0;
-	unsigned deepest = 0;
 	bool in_string = false;
 
 	for (size_t i = 0; i < text.len; i++) {
 		uint8_t byte = text.at[i];
-		if (in_string && byte == '\\')
+
+		if (in_string && byte == '\\') {
 			i++; /* what is escaped ends no string */
-		else if (byte == '"')
+		} else if (byte == '"') {
 			in_string = !in_string;
-		else if (!in_string && (byte == '[' || byte == '{'))
-			deepest = ++depth > deepest ? depth : deepest;
-		else if (!in_string && (byte == ']' || byte == '}') && depth > 0)
+		} else if (in_string) {
+			continue;
+		} else if (byte == '[' || byte == '{') {
+			depth++;
+			shape.depth = MAX(shape.depth, depth);
+			shape.memory_bytes += byte == '{' ? OBJECT_BYTES : ARRAY_BYTES;
+		} else if ((byte == ']' || byte == '}') && depth > 0) {
 			depth--;
+		} else if (byte == ',' || byte == ':') {
+			shape.memory_bytes += byte == ',' ? VALUE_BYTES : KEY_BYTES;
+		}
 	}
-	return deepest;
+	return shape;
 }
 
 json_t *json_from(struct span text, size_t max_bytes, char *reterr, size_t reterr_len)
@@ -104,7 +118,16 @@ json_t *json_from(struct span text, size_t max_bytes, char *reterr, size_t reter
 		snprintf(reterr, reterr_len, "longer than %zu bytes", max_bytes);
 		return NULL;
 	}
-	if (depth_of(text) > MAX_LEVELS) {
+	const struct shape shape = shape_of(text);
+	size_t max_memory = MAX((size_t)MIN_MEMORY_BYTES, MEMORY_PER_BYTE * text.len);
+
+	if (shape.memory_bytes > max_memory) {
+		snprintf(reterr, reterr_len,
+			 "too many values: they need more than the limit of %zu MiB of memory",
+			 max_memory >> 20);
+		return NULL;
+	}
+	if (shape.depth > MAX_LEVELS) {
 		snprintf(reterr, reterr_len, "nested deeper than %d levels", MAX_LEVELS);
 		return NULL;
 	}

@@ -12,6 +12,7 @@ target_sources(gtm-lib PRIVATE
 	control_reload.c
 	control_sockets.c
 	control_steer.c
+	control_warnings.c
 	control_zones.c
 	dnssec_page.c
 	follower.c

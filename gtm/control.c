@@ -355,6 +355,7 @@ void control_free(struct control *control)
 	loop_undefer(control->loop, &control->steer_task);
 	loop_timer_stop(&control->steer_timer);
 	pilot_free(control->pilot);
+	json_decref(control->warnings);
 	view_unref(control->view);
 	gtm_world_unref(control->world);
 	gtm_plan_unref(control->plan);

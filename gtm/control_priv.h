@@ -63,6 +63,8 @@ struct control {
 	struct loop_task steer_task;   /* steps it after a view */
 	struct loop_timer steer_timer; /* and each second */
 	bool lacks_table;              /* of its course */
+	json_t *warnings;              /* owned; of the last check: message -> is logged */
+	mono_t warnings_at;            /* the next check */
 	uint64_t orders_saved;         /* their revision */
 	uint64_t gates_saved;          /* their hash */
 	mono_t gates_at;               /* when that is compared next */
@@ -103,6 +105,8 @@ void control_watch_zones(struct control *control);
 /* A pilot for the present plan, who goes on from the last one or from the disk, and a world.
  * Errors: -ENOMEM, -EIO; the last ones stay. */
 int control_renew_pilot(struct control *control);
+/* control_warnings.c. Call at least once a second. */
+void control_log_warnings(struct control *control);
 void control_on_view(struct view *view, void *arg);
 void control_on_digest(const char *region, const struct member_id *from,
 		       const struct digest_row *rows, size_t n, void *arg);

@@ -69,6 +69,7 @@ static void on_steer(void *arg)
 	loop_timer_set(&control->steer_timer, mono_add_ms(loop_now(control->loop), MS_PER_S));
 	control_steer(control);
 	control_review_drills(control);
+	control_log_warnings(control);
 }
 
 /* Of views that have come while a large table was made, the last one counts. */

@@ -10,6 +10,7 @@
 #include "gtm/dnssec_page.h"
 #include "gtm/override_page.h"
 #include "gtm/steer/sight.h"
+#include "gtm/steer/warnings.h"
 
 static json_t *zones_json(const struct zone_set *zones)
 {
@@ -45,6 +46,9 @@ static void on_status(struct admin_request *request, void *arg)
 		orders_to_json(pilot_orders(control_pilot(control)), control_moment(control).now));
 	json_object_set_new(root, "probes", control_probes_json(control));
 	json_object_set_new(root, "drill_fault", control_fault_json(control));
+	json_object_set_new(
+		root, "warnings",
+		steer_warnings(&control_plan(control)->steering.conf, control_view(control)));
 	if (control_view(control))
 		json_object_set_new(root, "view", view_to_json(control_view(control)));
 	admin_say(request, TAKE(root));

@@ -7,6 +7,7 @@
 #include <math.h>
 
 #include "cluster/dashboard/overview.h"
+#include "gtm/steer/warnings.h"
 
 enum { MAX_NAMES = 4 /* that are shown of a service */ };
 
@@ -26,6 +27,15 @@ static json_t *site_json(const struct standing *standing)
 	return condition_to_json(standing->finding == FINDING_STATIC ? CONDITION_UP
 								     : CONDITION_DEGRADED,
 				 standing->why);
+}
+
+static bool has_excluded_edge(const struct crew *crew, const char *service)
+{
+	for (size_t i = crew->n; i < crew->n + crew->n_excluded; i++) {
+		if (view_service_by_name(crew->edges[i], service))
+			return true;
+	}
+	return false;
 }
 
 /* Regions that have clients of their own. */
@@ -71,9 +81,12 @@ static json_t *service_json(struct pilot *pilot, size_t index)
 	bool is_any_up = false;
 
 	for (size_t i = 0; i < course->conf->n_regions; i++) {
-		if (!(service->regions & region_bit(i)) || standings[i].finding == FINDING_UNKNOWN)
+		bool is_known = standings[i].finding != FINDING_UNKNOWN;
+
+		if (!(service->regions & region_bit(i)) ||
+		    (!is_known && !has_excluded_edge(course->crews[i].now, service->name)))
 			continue;
-		known |= region_bit(i);
+		known |= is_known ? region_bit(i) : 0;
 		is_any_up |= standings[i].is_up;
 		json_object_set_new(sites, course->conf->regions[i].name, site_json(&standings[i]));
 	}
@@ -103,8 +116,19 @@ static json_t *services_json(struct pilot *pilot)
 	return services;
 }
 
-static json_t *regions_json(const struct ground *ground)
+/* NULL if no edge is excluded: the overview's own sum over all live edges is then correct. */
+static json_t *capacity_json(const struct crew *crew)
 {
+	json_int_t rps = 0;
+
+	for (size_t i = 0; i < crew->n; i++)
+		rps += member_is_live(crew->edges[i]->state) ? crew->edges[i]->capacity_rps : 0;
+	return crew->n_excluded ? json_integer(rps) : NULL;
+}
+
+static json_t *regions_json(const struct course *course)
+{
+	const struct ground *ground = course->conf->ground;
 	json_t *regions = json_object();
 
 	for (size_t i = 0; i < ground->n_regions; i++) {
@@ -115,7 +139,8 @@ static json_t *regions_json(const struct ground *ground)
 					   : NULL;
 
 		json_object_set_new(regions, ground->names[i],
-				    json_pack("{s:o*}", "location", location));
+				    json_pack("{s:o*, s:o*}", "location", location, "capacity_rps",
+					      capacity_json(course->crews[i].now)));
 	}
 	return regions;
 }
@@ -125,10 +150,10 @@ json_t *gtm_overview(void *control)
 	struct pilot *pilot = control_pilot(control);
 	const struct course *course = pilot_course(pilot);
 	json_t *decided = json_pack(
-		"{s:s, s:o, s:o, s:o, s:[]}", "steered_by", control_plan(control)->gtm->node.name,
-		"regions", regions_json(course->conf->ground), "services", services_json(pilot),
-		"overrides", orders_to_json(pilot_orders(pilot), control_moment(control).now),
-		"warnings");
+		"{s:s, s:o, s:o, s:o, s:o}", "steered_by", control_plan(control)->gtm->node.name,
+		"regions", regions_json(course), "services", services_json(pilot), "overrides",
+		orders_to_json(pilot_orders(pilot), control_moment(control).now), "warnings",
+		steer_warnings(course->conf, control_view(control)));
 
 	json_object_set_new(decided, "drills", control_drills_json(control));
 	if (course->is_cut_off)

@@ -333,3 +333,8 @@ uint32_t swim_awareness(const struct swim *swim)
 {
 	return swim->awareness;
 }
+
+mono_t swim_next_probe_at(const struct swim *swim)
+{
+	return swim->probe_at;
+}

@@ -168,3 +168,5 @@ const char *swim_counter_word(enum swim_counter counter);
 const char *swim_counter_help(enum swim_counter counter);
 /* 0: in good health; how much our own periods are stretched. */
 uint32_t swim_awareness(const struct swim *swim);
+/* When the next periodic probe is sent. Probes are less frequent after a stall or failed probes. */
+mono_t swim_next_probe_at(const struct swim *swim);

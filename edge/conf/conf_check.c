@@ -54,11 +54,32 @@ static void tracing_check(struct conf *conf, const struct trace_conf *tracing)
 	secret_file_check(conf, &tracing->authorization_file);
 }
 
+static void addresses_check(struct conf *conf, const struct node_conf *node)
+{
+	char text[IP_TEXT_MAX];
+
+	if (node->name && !node->n_addresses)
+		conf_warn(conf, node,
+			  "edge %s has no `node.addresses`, so DNS never answers with it and it "
+			  "does not count as capacity; set them, unless the GTMs list "
+			  "`static_addresses` for its region",
+			  node->name);
+	for (size_t i = 0; node->name && i < node->n_addresses; i++) {
+		if (addr_is_any(&node->addresses[i]))
+			conf_warn(conf, &node->addresses[i],
+				  "edge %s publishes %s, which no client can connect to; set the "
+				  "address that DNS should answer with",
+				  node->name, addr_ip_text(&node->addresses[i], text));
+	}
+}
+
 void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 {
 	node_section_check(conf, &edge->node);
-	if (edge->cluster.set)
+	if (edge->cluster.set) {
 		cluster_section_check(conf, &edge->cluster.conf);
+		addresses_check(conf, &edge->node);
+	}
 	admin_section_check(conf, &edge->admin);
 	log_section_check(conf, &edge->log);
 	process_section_check(conf, &edge->process);

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * contact: see the header. Who is cut off does not see all die at once: he finds them dead one by
- * one, as he probes. So losses within some minutes count together; and who hears nobody at all does
- * not believe even the first.
+ * contact: see the header. An isolated GTM declares the other members dead one by one, so losses
+ * within some minutes count together, and a GTM that hears nobody does not believe even the first.
+ * The loss of most regions is taken for a partition unless a witness shows that this GTM is still
+ * connected.
  */
 #include "gtm/decide/contact.h"
 
@@ -34,7 +35,23 @@ void crew_unref(struct crew *crew)
 		snapshot_unref(&crew->snapshot);
 }
 
-static struct crew *crew_new(struct view *view, const char *region)
+bool edge_is_excluded(const struct view_member *edge, const struct steer_region_conf *region)
+{
+	if (region->n_static_addresses)
+		return false;
+	for (size_t i = 0; i < edge->n_addresses; i++) {
+		if (prefixes_have(region->addresses, region->n_addresses, &edge->addresses[i]))
+			return false;
+	}
+	return edge->n_addresses || edge_has_node_fact(edge);
+}
+
+static bool is_edge_of(const struct view_member *member, const struct steer_region_conf *region)
+{
+	return (member->roles & ROLE_EDGE) && strcmp(member->region, region->name) == 0;
+}
+
+static struct crew *crew_new(struct view *view, const struct steer_region_conf *region)
 {
 	size_t n_members = view ? view->n_members : 0;
 	struct crew *crew = malloc(sizeof(*crew) + n_members * sizeof(struct view_member *));
@@ -43,12 +60,20 @@ static struct crew *crew_new(struct view *view, const char *region)
 		return NULL;
 	snapshot_init(&crew->snapshot, free_crew);
 	crew->view = view ? view_ref(view) : NULL;
-	crew->n = 0;
+	crew->n = crew->n_excluded = 0;
 	for (size_t i = 0; i < n_members; i++) {
 		const struct view_member *member = &view->members[i];
+		size_t end = crew->n + crew->n_excluded;
 
-		if ((member->roles & ROLE_EDGE) && strcmp(member->region, region) == 0)
-			crew->edges[crew->n++] = member;
+		if (!is_edge_of(member, region))
+			continue;
+		crew->edges[end] = member;
+		if (edge_is_excluded(member, region)) {
+			crew->n_excluded++;
+			continue;
+		}
+		crew->edges[end] = crew->edges[crew->n];
+		crew->edges[crew->n++] = member;
 	}
 	return crew;
 }
@@ -60,17 +85,18 @@ static void set_crew(struct crew **place, struct crew *crew)
 	*place = crew;
 }
 
-static int muster(struct contact *contact, const struct ground *ground, struct view *view)
+static int muster(struct contact *contact, const struct steer_conf *conf, struct view *view)
 {
 	struct crew *crews[NEAR_MAX_REGIONS];
-	size_t n = ground->n_regions;
+	size_t n = conf->n_regions;
 	bool has_all = true;
 
 	for (size_t i = 0; i < n; i++) {
 		struct crew *had = contact->regions[i].now;
 
-		crews[i] =
-			had && had->view == view ? crew_ref(had) : crew_new(view, ground->names[i]);
+		crews[i] = contact->has_crews && had->view == view
+				   ? crew_ref(had)
+				   : crew_new(view, &conf->regions[i]);
 		has_all &= crews[i] != NULL;
 	}
 	for (size_t i = 0; i < n; i++) {
@@ -78,6 +104,7 @@ static int muster(struct contact *contact, const struct ground *ground, struct v
 			set_crew(&contact->regions[i].now, crews[i]);
 		crew_unref(crews[i]);
 	}
+	contact->has_crews |= has_all;
 	return has_all ? 0 : err_new(-ENOMEM);
 }
 
@@ -120,7 +147,8 @@ static enum hearing hearing_of(const struct contact_with *region, const struct r
 	return region->whole ? HEARING_GONE : HEARING_NEVER;
 }
 
-static void listen_to(struct contact_with *region, bool is_deaf, mono_t now)
+/* Returns true if the view lists a live edge in the region. */
+static bool listen_to(struct contact_with *region, bool is_deaf, mono_t now)
 {
 	const struct roll_call roll = call_roll(region);
 	enum hearing hearing = hearing_of(region, &roll);
@@ -137,6 +165,7 @@ static void listen_to(struct contact_with *region, bool is_deaf, mono_t now)
 			  mono_diff_ms(now, region->shaken_at) > CONTACT_AT_ONCE_MS;
 	if (roll.n_heard + roll.n_remembered > 0 && (!roll.n_silent || is_over_it))
 		set_crew(&region->whole, region->now);
+	return roll.n_heard > 0;
 }
 
 /* ---- all of them ---------------------------------------------------------------------------- */
@@ -147,36 +176,104 @@ static bool is_lost(const struct contact_with *region, mono_t now)
 				   mono_diff_ms(now, region->since) <= CONTACT_AT_ONCE_MS);
 }
 
-int contact_look(struct contact *contact, const struct ground *ground, struct view *view,
-		 mono_t now)
+static bool is_in_silent_region(const struct contact *contact, const struct steer_conf *conf,
+				const struct view_member *member)
 {
-	size_t n_lost = 0, n_heard = 0;
-	bool is_deaf = view && view->is_deaf, may_be_us = is_deaf || contact->is_cut_off;
-	int r = muster(contact, ground, view);
+	uint8_t region = ground_region(conf->ground, span_str(member->region));
 
-	if (r < 0)
-		return err_pass(r);
-	for (size_t i = 0; i < ground->n_regions; i++) {
-		bool was_silent = contact->regions[i].hearing == HEARING_SILENT;
+	return region != NO_REGION && contact->regions[region].hearing == HEARING_SILENT;
+}
 
-		listen_to(&contact->regions[i], is_deaf, now);
-		may_be_us |= !was_silent && contact->regions[i].hearing == HEARING_SILENT;
-		n_lost += is_lost(&contact->regions[i], now);
-		n_heard += contact->regions[i].hearing == HEARING_WELL;
+/* The other GTMs. One that has left or whose host refuses connections is not silent. */
+struct peers {
+	size_t n_heard, n_silent;
+	size_t n_unexplained; /* silent, and not located in a silent region */
+};
+
+static struct peers count_peers(const struct contact *contact, const struct steer_conf *conf,
+				const struct view *view)
+{
+	struct peers peers = { 0 };
+
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		const struct view_member *gtm = &view->members[i];
+
+		if (!(gtm->roles & ROLE_GTM) || member_id_equal(&gtm->id, &view->self) ||
+		    gtm->state == MEMBER_LEFT || gtm->was_refused)
+			continue;
+		if (member_is_known_live(gtm)) {
+			peers.n_heard++;
+			continue;
+		}
+		peers.n_silent++;
+		peers.n_unexplained += !is_in_silent_region(contact, conf, gtm);
 	}
-	/* It begins with a silence: not with a goodbye, which we have heard. */
-	contact->is_cut_off = may_be_us && n_lost > n_heard;
-	if (contact->is_cut_off)
-		contact->cut_off_at = now;
-	for (size_t i = 0; i < ground->n_regions; i++) {
+	return peers;
+}
+
+/* True if this GTM hears a region and has evidence that it is not isolated with that region. Either
+ * it hears another GTM, or it hears a region other than its own and has lost no GTM outside the
+ * silent regions. */
+static bool has_witness(const struct contact *contact, const struct steer_conf *conf,
+			const struct view *view, const struct peers *peers)
+{
+	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
+
+	for (size_t i = 0; self && i < conf->n_regions; i++) {
+		bool is_remote = strcmp(conf->regions[i].name, self->region) != 0;
+
+		if (contact->regions[i].hearing == HEARING_WELL &&
+		    (peers->n_heard || (is_remote && !peers->n_unexplained)))
+			return true;
+	}
+	return false;
+}
+
+/* While the GTM is deaf but has not declared every region dead, regions that it had lost earlier
+ * stay out: a short gap in gossip must not bring a failed region back. */
+static void hold_regions(struct contact *contact, size_t n_regions, bool holds_earlier, mono_t now)
+{
+	for (size_t i = 0; i < n_regions; i++) {
 		struct contact_with *region = &contact->regions[i];
 		mono_t doubted_at = mono_max(contact->cut_off_at, region->since);
 
 		if (contact->is_cut_off)
-			region->is_held |= is_lost(region, now);
+			region->is_held |= is_lost(region, now) &&
+					   (holds_earlier || !mono_before(region->since, now));
 		else if (mono_diff_ms(now, doubted_at) > HEAL_MS)
 			region->is_held = false;
 	}
+}
+
+int contact_look(struct contact *contact, const struct steer_conf *conf, struct view *view,
+		 mono_t now)
+{
+	size_t n_lost = 0, n_heard = 0;
+	bool is_deaf = view && view->is_deaf, may_be_us = is_deaf || contact->is_cut_off;
+	bool any_live = false;
+	int r = muster(contact, conf, view);
+
+	if (r < 0)
+		return err_pass(r);
+	for (size_t i = 0; i < conf->n_regions; i++) {
+		bool was_silent = contact->regions[i].hearing == HEARING_SILENT;
+
+		any_live |= listen_to(&contact->regions[i], is_deaf, now);
+		may_be_us |= !was_silent && contact->regions[i].hearing == HEARING_SILENT;
+		n_lost += is_lost(&contact->regions[i], now);
+		n_heard += contact->regions[i].hearing == HEARING_WELL;
+	}
+	const struct peers peers = count_peers(contact, conf, view);
+	bool is_witnessed = has_witness(contact, conf, view, &peers);
+
+	/* A partition begins with silence, of a region or of the last witness; not with a leave. */
+	may_be_us |= contact->had_witness && contact->n_silent_gtms < peers.n_silent;
+	contact->had_witness = is_witnessed;
+	contact->n_silent_gtms = peers.n_silent;
+	contact->is_cut_off = may_be_us && n_lost > n_heard && !is_witnessed;
+	if (contact->is_cut_off)
+		contact->cut_off_at = now;
+	hold_regions(contact, conf->n_regions, !is_deaf || !any_live, now);
 	return 0;
 }
 

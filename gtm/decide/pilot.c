@@ -485,7 +485,7 @@ int pilot_twin(const struct pilot *pilot, struct view *view, struct moment momen
 	struct pilot *twin = *ret_twin;
 
 	if (r == 0)
-		r = contact_look(&twin->contact, twin->conf->ground, view, moment.now);
+		r = contact_look(&twin->contact, twin->conf, view, moment.now);
 	if (r == 0)
 		r = judge_all(twin, view, moment.now);
 	if (r != 0)
@@ -503,7 +503,7 @@ int pilot_step(struct pilot *pilot, struct view *view, struct moment moment)
 	bool was_cut_off = pilot->contact.is_cut_off,
 	     is_period = !mono_before(moment.now, pilot->period_at);
 	int64_t turn = moment.wall_ms / rules->latency.trial_ms;
-	int r = contact_look(&pilot->contact, pilot->conf->ground, view, moment.now);
+	int r = contact_look(&pilot->contact, pilot->conf, view, moment.now);
 
 	if (r < 0)
 		return err_pass(r);

@@ -23,6 +23,10 @@ static void free_course(struct snapshot *snapshot)
 
 static const char *why_of(const struct pilot_site *site)
 {
+	const struct crew *crew = site->signs.contact->now;
+
+	if (!crew->n && crew->n_excluded && !finding_works(site->finding))
+		return "no edge has an address that DNS may answer with";
 	if (site->finding == FINDING_UNKNOWN)
 		return finding_text(site->finding);
 	if (!site->ordered.permille)

@@ -8,4 +8,5 @@ target_sources(gtm-lib PRIVATE
 	sight.c
 	steer.c
 	table.c
+	warnings.c
 )

@@ -267,6 +267,15 @@ static bool is_empty(const struct steer_table *table, const struct steer_row *ro
 	return !steer_has_family(table, row, STEER_A) && !steer_has_family(table, row, STEER_AAAA);
 }
 
+/* Adds the addresses of excluded edges, which fill() does not see. */
+static void count_excluded(struct steer_site *site, const struct crew *crew, const char *service)
+{
+	for (size_t i = crew->n; i < crew->n + crew->n_excluded; i++) {
+		if (fitness_of(crew->edges[i], service, MUSTER_SERVING) >= FIT_LIVES)
+			site->n_refused += (uint16_t)crew->edges[i]->n_addresses;
+	}
+}
+
 /* Each region has a site of its own, but where all answer together. */
 static int fill_sites(struct steer_table *table, size_t name, const struct steer_row *before)
 {
@@ -280,6 +289,9 @@ static int fill_sites(struct steer_table *table, size_t name, const struct steer
 		for (size_t i = 0; r == 0 && i < conf->n_regions; i++)
 			r = fill(table, name, conf->regions[i], muster);
 	}
+	for (size_t i = 0; i < conf->n_regions; i++)
+		count_excluded(&row->sites[conf->regions[i]],
+			       table->course->crews[conf->regions[i]].now, conf->service);
 	if (is_empty(table, row)) { /* resolvers would keep "it has no address" for long */
 		row->known = 0;
 		row->fail_open = false;

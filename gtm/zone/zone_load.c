@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * zone_load: entries into records, directives into what they change. After a fault it goes on to
- * find the rest, up to a limit.
+ * find the rest, up to a limit. $GENERATE and $INCLUDE can multiply a small file, so a dry run
+ * first follows only the directives and refuses an oversized zone before any record is built.
  */
 #include "gtm/zone/zone_load.h"
 
 #include <malloc.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "core/error.h"
 #include "core/format.h"
@@ -22,6 +24,10 @@ enum {
 	MAX_DEPTH = 8,
 	MAX_FILES = 10000,
 	MAX_GENERATED = 65536 + 512,
+	MAX_GENERATED_RECORDS = 64 * 65536, /* this and the next two: per zone */
+	MAX_GENERATED_MIB = 256,
+	MAX_REPEATED_MIB = 32, /* of files that are included more than once */
+	MAX_FILE_MIB = 4096,
 	KEPT_HEAP_BYTES = 8 << 20,
 };
 
@@ -36,9 +42,17 @@ struct loader {
 	struct buf *errors;
 	const _Atomic bool *stop;
 	unsigned n_faults;
-	char **files; /* owned; what zone_place.file counts */
+	bool is_dry_run;   /* records are skipped, and only exceeded limits are reported */
+	bool is_oversized; /* a limit is exceeded: reading stops */
+	uint64_t n_generated, generated_bytes, repeated_bytes;
+	struct file {
+		char *path;
+		dev_t device;
+		ino_t inode;
+	} * files; /* owned; what zone_place.file counts */
 	size_t n_files;
-	unsigned depth; /* of $INCLUDE */
+	unsigned depth;                   /* of $INCLUDE */
+	size_t open_files[MAX_DEPTH + 1]; /* in `files`, by depth */
 	struct zone_place place;
 	struct name origin, owner;
 	uint32_t ttl_s, last_ttl_s; /* of $TTL; of the record before */
@@ -49,13 +63,13 @@ static void fault_at(struct zone_place place, const char *why, void *arg)
 {
 	struct loader *loader = arg;
 
-	if (loader->n_faults++ >= MAX_FAULTS)
+	if (loader->n_faults++ >= MAX_FAULTS || (loader->is_dry_run && !loader->is_oversized))
 		return;
 	if (place.line)
-		buf_printf(loader->errors, "%s:%u: %s\n", loader->files[place.file], place.line,
-			   why);
+		buf_printf(loader->errors, "%s:%u: %s\n", loader->files[place.file].path,
+			   place.line, why);
 	else
-		buf_printf(loader->errors, "%s: %s\n", loader->files[place.file], why);
+		buf_printf(loader->errors, "%s: %s\n", loader->files[place.file].path, why);
 }
 
 __attribute__((format(printf, 2, 3))) static void fault(struct loader *loader, const char *fmt, ...)
@@ -68,6 +82,23 @@ __attribute__((format(printf, 2, 3))) static void fault(struct loader *loader, c
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
 	fault_at(loader->place, text, loader);
+}
+
+/* Returns true if `value` is over `max`, and reports that as "WHAT more than MAX UNIT". */
+static bool exceeds(struct loader *loader, uint64_t value, unsigned max, const char *what,
+		    const char *unit)
+{
+	if (value <= max)
+		return false;
+	loader->is_oversized = true;
+	fault(loader, "%s more than %u %s, the limit for one zone; split the zone", what, max,
+	      unit);
+	return true;
+}
+
+static uint64_t mib_of(uint64_t bytes)
+{
+	return (bytes + (1 << 20) - 1) >> 20;
 }
 
 static struct span name_span(const struct name *name)
@@ -182,7 +213,7 @@ static int read_file(struct loader *loader, const char *path);
 /* A relative path is one beside the file that names it. */
 static int include_path(const struct loader *loader, struct span word, char *path, size_t room)
 {
-	const char *from = loader->files[loader->place.file];
+	const char *from = loader->files[loader->place.file].path;
 	const char *slash = strrchr(from, '/');
 	int folder = slash && !span_starts(word, SPAN_LIT("/")) ? (int)(slash - from) + 1 : 0;
 
@@ -190,6 +221,24 @@ static int include_path(const struct loader *loader, struct span word, char *pat
 		return include_path(loader, span_of(word.at + 1, word.len - 2), path, room);
 	int n = snprintf(path, room, "%.*s%.*s", folder, from, SPAN_FMT(word));
 	return n > 0 && (size_t)n < room ? 0 : -ENAMETOOLONG;
+}
+
+static bool is_same_file(const struct file *file, const struct stat *st)
+{
+	return file->inode == st->st_ino && file->device == st->st_dev;
+}
+
+static bool is_being_read(const struct loader *loader, const char *path)
+{
+	struct stat st;
+
+	if (stat(path, &st) < 0)
+		return false;
+	for (unsigned i = 0; i <= loader->depth; i++) {
+		if (is_same_file(&loader->files[loader->open_files[i]], &st))
+			return true;
+	}
+	return false;
 }
 
 /* Origin and owner are what they were once the file has ended (RFC 1035 5.1). */
@@ -204,10 +253,16 @@ static int include(struct loader *loader, struct span rest)
 		fault(loader, "$INCLUDE: expected a file");
 		return 0;
 	}
-	if (loader->depth == MAX_DEPTH || loader->n_files == MAX_FILES) {
-		fault(loader, "$INCLUDE: files include each other too often");
+	if (loader->depth == MAX_DEPTH) {
+		fault(loader, "$INCLUDE: nested deeper than the limit of %d levels", MAX_DEPTH);
 		return 0;
 	}
+	if (is_being_read(loader, path)) {
+		fault(loader, "$INCLUDE: files include each other: %s is already being read", path);
+		return 0;
+	}
+	if (exceeds(loader, loader->n_files + 1, MAX_FILES, "$INCLUDE: reads", "files"))
+		return 0;
 	if (zone_text_word(&rest, &word) && !read_name(loader, word, &loader->origin))
 		return 0;
 	loader->depth++;
@@ -223,21 +278,38 @@ static int include(struct loader *loader, struct span rest)
 	return 0;
 }
 
+/* Adds a range to the zone's totals. False: a limit is exceeded. `line` is scratch space. */
+static bool count_generated(struct loader *loader, struct zone_range range, struct span template,
+			    struct buf *line)
+{
+	uint64_t n = (range.last - range.first) / range.step + 1;
+
+	(void)zone_generate(template, range.last, line); /* the longest record */
+	loader->n_generated += n;
+	loader->generated_bytes += n * MAX(template.len, line->len);
+	return !exceeds(loader, loader->n_generated, MAX_GENERATED_RECORDS, "$GENERATE: expands to",
+			"records") &&
+	       !exceeds(loader, mib_of(loader->generated_bytes), MAX_GENERATED_MIB,
+			"$GENERATE: expands to", "MiB of text");
+}
+
 static int generate(struct loader *loader, struct span rest)
 {
 	struct zone_range range;
 	struct span word;
 	const char *why = "expected a range";
-	struct buf line;
+	CLEANUP(buf_fini) struct buf line;
 	int r = 0;
 
+	buf_init(&line, MAX_GENERATED);
 	if (!zone_text_word(&rest, &word) || !zone_range_read(word, &range, &why)) {
 		fault(loader, "$GENERATE: %s", why);
 		return 0;
 	}
 	rest = span_trim(rest);
 	unsigned n_before = loader->n_faults;
-	buf_init(&line, MAX_GENERATED);
+	if (!count_generated(loader, range, rest, &line) || loader->is_dry_run)
+		return 0;
 	for (uint64_t i = range.first; r == 0 && i <= range.last && loader->n_faults == n_before;
 	     i += range.step) {
 		buf_empty(&line);
@@ -246,7 +318,6 @@ static int generate(struct loader *loader, struct span rest)
 		else
 			r = read_record(loader, buf_span(&line), true);
 	}
-	buf_fini(&line);
 	return err_pass(r);
 }
 
@@ -283,7 +354,7 @@ static int read_entries(struct loader *loader, struct span file)
 	int r = 0;
 
 	zone_text_init(&text, file);
-	while (r == 0 && loader->n_faults < MAX_FAULTS) {
+	while (r == 0 && loader->n_faults < MAX_FAULTS && !loader->is_oversized) {
 		int outcome = zone_text_next(&text, &entry, &why);
 		if (outcome == ZONE_TEXT_END)
 			break;
@@ -294,40 +365,68 @@ static int read_entries(struct loader *loader, struct span file)
 			fault(loader, "%s", why);
 		else if (entry.has_owner && entry.text.at[0] == '$')
 			r = read_directive(loader, entry.text);
-		else
+		else if (!loader->is_dry_run)
 			r = read_record(loader, entry.text, entry.has_owner);
 	}
 	zone_text_fini(&text);
 	return err_pass(r);
 }
 
-static int remember_file(struct loader *loader, const char *path)
+static int remember_file(struct loader *loader, const char *path, const struct stat *st)
 {
-	char **files = reallocarray(loader->files, loader->n_files + 1, sizeof(char *));
+	struct file *files = reallocarray(loader->files, loader->n_files + 1, sizeof(*files));
 
 	if (!files)
 		return err_new(-ENOMEM);
 	loader->files = files;
-	files[loader->n_files] = strdup(path);
-	if (!files[loader->n_files])
+	files[loader->n_files] = (struct file){ strdup(path), st->st_dev, st->st_ino };
+	if (!files[loader->n_files].path)
 		return err_new(-ENOMEM);
+	loader->open_files[loader->depth] = loader->n_files;
 	loader->place = (struct zone_place){ .file = (uint16_t)loader->n_files++ };
 	return 0;
 }
 
+/* For the file that was remembered last. False: a limit is exceeded. */
+static bool count_file(struct loader *loader, const struct stat *st)
+{
+	for (size_t i = 0; i + 1 < loader->n_files; i++) {
+		if (is_same_file(&loader->files[i], st)) {
+			loader->repeated_bytes += (uint64_t)st->st_size;
+			break;
+		}
+	}
+	return !exceeds(loader, mib_of((uint64_t)st->st_size), MAX_FILE_MIB, "the file has",
+			"MiB") &&
+	       !exceeds(loader, mib_of(loader->repeated_bytes), MAX_REPEATED_MIB,
+			"$INCLUDE: files that are included repeatedly add up to", "MiB");
+}
+
+/* False if the text has neither $GENERATE nor $INCLUDE. */
+static bool may_expand(struct span text)
+{
+	for (size_t at; (at = span_find(text, '$')) + 1 < text.len;
+	     text = span_from(text, at + 1)) {
+		if (span_find(SPAN_LIT("GgIi"), text.at[at + 1]) < 4)
+			return true;
+	}
+	return false;
+}
+
 static int read_file(struct loader *loader, const char *path)
 {
-	struct buf file;
+	CLEANUP(buf_fini) struct buf file;
+	struct stat st;
 
 	buf_init(&file, SIZE_MAX);
-	int r = small_file_check_plain(path);
+	int r = stat(path, &st) < 0 ? err_new(-errno) : small_file_check_plain(path);
 	if (r == 0)
-		r = format_read(&format_plain, path, &file);
-	if (r == 0)
-		r = remember_file(loader, path);
-	if (r == 0)
+		r = remember_file(loader, path, &st);
+	if (r < 0 || !count_file(loader, &st))
+		return err_pass(r);
+	r = format_read(&format_plain, path, &file);
+	if (r == 0 && (!loader->is_dry_run || may_expand(buf_span(&file))))
 		r = read_entries(loader, buf_span(&file));
-	buf_fini(&file);
 	return err_pass(r);
 }
 
@@ -366,25 +465,46 @@ static int load(struct loader *loader, const struct zone_source *source, struct 
 	return err_pass(zone_builder_finish(TAKE(loader->builder), fault_at, loader, ret_zone));
 }
 
-int zone_load(const struct zone_source *source, struct buf *errors, struct zone **ret_zone)
+static struct loader *loader_new(const struct zone_source *source, struct buf *errors)
 {
 	struct loader *loader = calloc(1, sizeof(*loader));
 
-	/* ldns takes and frees 64 KiB for each record: glibc shall not give the top of the heap
-	 * back to the kernel each time (seven eighths of the time that a large zone took). */
-	mallopt(M_TRIM_THRESHOLD, KEPT_HEAP_BYTES);
 	if (!loader)
-		return err_new(-ENOMEM);
+		return NULL;
 	loader->errors = errors;
 	loader->stop = source->stop;
 	loader->origin.len = zone_name_from_text(source->origin, loader->origin.at);
 	MUST(loader->origin.len > 0);
-	int r = load(loader, source, ret_zone);
+	return loader;
+}
+
+static void loader_drop(struct loader **place)
+{
+	struct loader *loader = *place;
+
+	if (!loader)
+		return;
 	for (size_t i = 0; i < loader->n_files; i++)
-		free(loader->files[i]);
+		free(loader->files[i].path);
 	free(loader->files);
 	zone_builder_free(loader->builder);
 	zone_rdata_free(loader->rdata);
 	free(loader);
-	return err_pass(r);
+}
+
+int zone_load(const struct zone_source *source, struct buf *errors, struct zone **ret_zone)
+{
+	CLEANUP(loader_drop) struct loader *dry_run = loader_new(source, errors);
+	CLEANUP(loader_drop) struct loader *loader = loader_new(source, errors);
+
+	/* ldns takes and frees 64 KiB for each record: glibc shall not give the top of the heap
+	 * back to the kernel each time (seven eighths of the time that a large zone took). */
+	mallopt(M_TRIM_THRESHOLD, KEPT_HEAP_BYTES);
+	if (!dry_run || !loader)
+		return err_new(-ENOMEM);
+	dry_run->is_dry_run = true;
+	(void)read_file(dry_run, source->path); /* load() meets any other error again */
+	if (dry_run->is_oversized)
+		return err_new(-EINVAL);
+	return err_pass(load(loader, source, ret_zone));
 }

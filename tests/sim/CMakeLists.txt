@@ -32,6 +32,7 @@ meridian_sim_test(pauses pauses --members 100 --seeds 1)
 meridian_sim_test(pair chaos --members 2 --seeds 20)
 meridian_sim_test(three chaos --members 3 --seeds 40)
 meridian_sim_test(news news --members 32 --seeds 1 --net world)
+meridian_sim_test(outage outage --members 8 --silent 4 --seeds 20 --net world --lasts 1)
 meridian_sim_test(silent_many silent --members 16 --silent 3 --seeds 3)
 
 # As many are suspected wrongly as on real sockets (docs/cluster-sockets.md).

@@ -14,8 +14,10 @@ enum {
 	FAR_BOUND_MS = 1500,    /* … over the world */
 	SILENT_BOUND_MS = 7000, /* from a pulled plug */
 	LOSSY_BOUND_MS = 20000, /* … on a net that loses more than a twentieth */
-	HEAL_BOUND_MS = 75000,  /* after a split has ended: all meet */
-	NEWS_BOUND_MS = 12000,  /* a fact without faults */
+	OUTAGE_BOUND_MS = 9000, /* from a pulled plug of half of the members at once */
+	OUTAGE_STEP_MS = 50,
+	HEAL_BOUND_MS = 75000, /* after a split has ended: all meet */
+	NEWS_BOUND_MS = 12000, /* a fact without faults */
 };
 
 /* What is lost is found by comparing, which takes its time. */
@@ -121,6 +123,32 @@ static void run_silent(struct world *world, struct samples *samples)
 	world_run(world, 10000);
 	world_replug(world, gone);
 	check_until_agreed(world, AGREE_BOUND_MS, NOT_HEALED);
+}
+
+/* The last `--silent` members lose power at the same moment, as when several regions fail. */
+static void run_outage(struct world *world, struct samples *samples)
+{
+	size_t first = world->n_hosts - world->n_silent;
+	int64_t ms = 0;
+
+	scenario_form(world);
+	grow_old(world, 40000);
+	for (size_t i = first; i < world->n_hosts; i++)
+		world_unplug(world, i);
+	for (size_t i = first; i < world->n_hosts && world->violated == KEPT; i++) {
+		for (size_t observer = 0; observer < MIN(first, (size_t)N_GTMS); observer++) {
+			while (world->violated == KEPT &&
+			       member_is_live(sight_of(world, observer, i).state)) {
+				world_run(world, OUTAGE_STEP_MS);
+				ms += OUTAGE_STEP_MS;
+				if (ms > OUTAGE_BOUND_MS)
+					violate(world, LATE_DETECTION,
+						"host %zu considers host %zu live after %lld ms",
+						observer, i, (long long)ms);
+			}
+		}
+	}
+	series_add(&samples->ms, ms);
 }
 
 static void run_leave(struct world *world, struct samples *samples)
@@ -505,5 +533,7 @@ const struct scenario scenarios[] = {
 	{ "strays", "some are cut off, each alone, and return at once; ms until all agree",
 	  run_strays, FITS_BY_NAME },
 	{ "island", "the same, and they hear each other meanwhile", run_island, FITS_BY_NAME },
+	{ "outage", "--silent N members go silent at once; ms until two others know of all",
+	  run_outage, FITS_BY_NAME },
 };
 const size_t n_scenarios = ARRAY_LEN(scenarios);

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * warnings: mismatches between a GTM's configuration and what the edges report, each of which keeps
+ * an edge or a service out of DNS. Pure; any thread.
+ */
+#pragma once
+
+#include "cluster/view.h"
+#include "core/json.h"
+#include "gtm/decide/steer_conf.h"
+
+/* Of each kind. One more warning counts the rest. */
+enum { STEER_MAX_WARNINGS = 10 };
+
+/* An array of messages, owned by the caller. `view` may be NULL. NULL: out of memory. */
+json_t *steer_warnings(const struct steer_conf *conf, const struct view *view);
