@@ -11,12 +11,14 @@ target_sources(cluster PRIVATE
 	drive_secrets.c
 	drive_feed.c
 	drive_letters.c
+	drive_stale.c
 	edge_tls.c
 	error_report.c
 	journal.c
 	proof.c
 	remembered.c
 	seeds.c
+	stale.c
 	timing.c
 	traffic.c
 	view.c

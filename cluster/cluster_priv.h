@@ -16,6 +16,7 @@
 #include "cluster/proof.h"
 #include "cluster/secrets/secrets.h"
 #include "cluster/seeds.h"
+#include "cluster/stale.h"
 #include "cluster/wire/links.h"
 #include "cluster/wire/tcp.h"
 #include "cluster/wire/udp.h"
@@ -109,7 +110,10 @@ struct cluster {
 
 	enum member_role role;
 	struct addr rescue_addr;
-	bool begins_draining;
+	bool is_draining;
+	struct stale_watch stale;
+	struct heartbeat *heartbeat;         /* a reference; NULL: none was sent yet */
+	bool has_stale_members;              /* in `view` */
 	uint8_t authority[CRYPTO_KEY_BYTES]; /* the keyring's, for other threads */
 	struct secrets *secrets;             /* NULL: nothing is for us to keep */
 	struct cluster_keeper keeper;        /* fn NULL: likewise */
@@ -165,6 +169,12 @@ void drive_send_anyway(struct cluster *cluster, const struct member_id *to, cons
 
 /* Whom we do not know, or NULL, may be anywhere, and is. */
 bool drive_is_beyond_cut(const struct cluster *cluster, const struct member_id *id);
+
+/* --- drive_stale.c -------------------------------------------------------------------------- */
+
+void drive_stale_second(struct cluster *cluster); /* watches the thread of cluster->reader */
+void drive_stale_view(struct cluster *cluster, struct view *view); /* before it is published */
+void drive_stale_stop(struct cluster *cluster);
 
 /* --- drive_keys.c --------------------------------------------------------------------------- */
 

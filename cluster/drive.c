@@ -139,6 +139,7 @@ static void publish_view(struct cluster *cluster)
 	struct view *view = view_build(cluster);
 	if (!view)
 		return; /* the next change tries again */
+	drive_stale_view(cluster, view);
 	view_unref(cluster->view);
 	cluster->view = view;
 	cluster->view_due = false;
@@ -560,6 +561,7 @@ static void on_second(void *arg)
 	say_post(cluster);
 	count_members(cluster);
 	drive_keys_second(cluster);
+	drive_stale_second(cluster);
 	say_when_alone(cluster);
 	remembered_second(cluster);
 	if (cluster->view && cluster->view->is_deaf != drive_is_deaf(cluster))
@@ -664,8 +666,9 @@ static void say_who_we_are(struct cluster *cluster)
 	if (node.n_addresses > 0)
 		memcpy(node.addresses, conf->addresses, node.n_addresses * sizeof(struct addr));
 	drive_publish(cluster, CONTENT_NODE, span_of(bytes, content_pack_node(&node, bytes)));
-	drive_publish(cluster, CONTENT_DRAIN,
-		      span_of(bytes, content_pack_drain(cluster->begins_draining, bytes)));
+	drive_publish(
+		cluster, CONTENT_DRAIN,
+		span_of(bytes, content_pack_drain(cluster->is_draining, REPORT_FRESH, bytes)));
 	drive_keys_say(cluster);
 }
 
@@ -717,6 +720,7 @@ void drive_stop(struct cluster *cluster)
 	drive_events_stop(cluster);
 	drive_secrets_stop(cluster);
 	drive_feed_stop(cluster);
+	drive_stale_stop(cluster);
 	seeds_free(cluster->seeds);
 	tcp_free(cluster->tcp);
 	links_free(cluster->links);

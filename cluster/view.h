@@ -43,10 +43,19 @@ bool member_ids_have(struct span ids, const struct member_id *id); /* one after 
 enum health_state { HEALTH_UNKNOWN, HEALTH_UP, HEALTH_DEGRADED, HEALTH_DOWN };
 const char *health_state_name(enum health_state state);
 
+/* Whether a member's control thread keeps its reports current (cluster/stale.h). On the wire. */
+enum staleness {
+	REPORT_FRESH = 0,
+	REPORT_LATE = 1, /* possibly stalling, or just recovered */
+	REPORT_STALE = 2,
+	REPORT_WITHDRAWN = 3, /* stale, and published as draining for release 0.1.0 */
+};
+
 /* One service as one edge sees it. */
 struct view_service {
 	const char *name;
 	enum health_state health;
+	bool is_stale;      /* reported as working, but down here because the report is stale */
 	uint16_t share_pct; /* of its origins' capacity that works */
 	uint16_t n_origins, n_origins_up;
 	uint32_t load_rps;     /* 0 also for who is not among the 64 busiest */
@@ -109,6 +118,7 @@ struct view_member {
 	struct traffic traffic; /* in a large region one living edge has that of all */
 	const struct error_report *errors; /* likewise; NULL: none */
 	bool draining;
+	enum staleness staleness;
 	uint64_t confirmed;  /* of what we said (cluster_issue()): it has done all up to here */
 	const char *version; /* of its software */
 	struct view_service *services; /* sorted by name */
@@ -121,6 +131,11 @@ struct view_member {
 static inline bool member_is_known_live(const struct view_member *member)
 {
 	return member_is_live(member->state) && !member->remembered;
+}
+
+static inline bool member_is_stale(const struct view_member *member)
+{
+	return member_is_known_live(member) && member->staleness >= REPORT_STALE;
 }
 
 enum { VIEW_NAME_MAX = 64, VIEW_MAX_LAGGARDS = 6 };

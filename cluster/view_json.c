@@ -22,8 +22,9 @@ static json_t *services_json(const struct view_member *member)
 
 	for (size_t i = 0; i < member->n_services; i++) {
 		const struct view_service *service = &member->services[i];
+		enum health_state health = service->is_stale ? HEALTH_UNKNOWN : service->health;
 		json_t *row = json_pack("{s:s, s:s, s:I}", "name", service->name, "health",
-					health_state_name(service->health), "load_rps",
+					health_state_name(health), "load_rps",
 					(json_int_t)service->load_rps);
 
 		if (service->capacity_rps != 0)
@@ -73,6 +74,8 @@ static json_t *member_json(const struct view_member *member)
 
 	if (!json)
 		return NULL;
+	if (member_is_stale(member))
+		json_object_set_new(json, "stale", json_true());
 	if (member->remembered)
 		json_object_set_new(json, "remembered", json_true());
 	if (member->post != POST_NONE)

@@ -73,7 +73,8 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 		grid_cell(table, "%.40s%s", string_at(member, "name"), ours ? " *" : "");
 		grid_cell(table, "%.24s", string_at(member, "region"));
 		grid_cell(table, "%s", role_text(member));
-		grid_cell(table, "%s%s%s", string_at(member, "state"),
+		grid_cell(table, "%s%s%s%s", string_at(member, "state"),
+			  json_is_true(json_object_get(member, "stale")) ? ", stale" : "",
 			  is_draining(member) ? ", draining" : "",
 			  json_is_true(json_object_get(member, "remembered")) ? ", remembered"
 									      : "");

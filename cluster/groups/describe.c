@@ -108,7 +108,7 @@ bool describe_member(struct groups *groups, const struct member *member, struct 
 	add_load(groups, member, view, out);
 	add_notes(member, view, out);
 	(void)content_unpack_drain(&groups->door, facts_bytes(&member->facts, CONTENT_DRAIN),
-				   &out->draining);
+				   &out->draining, &out->staleness);
 	return out->name && out->region;
 }
 
@@ -120,6 +120,7 @@ bool describe_row(struct groups *groups, const struct roster *roster, const stru
 	out->name = view_str(view, row->name);
 	out->roles = ROLE_EDGE;
 	out->draining = row->draining;
+	out->staleness = row->staleness;
 	add_node(&groups->door, row->node, view, out);
 	out->services = view_services(view, roster->n_services);
 	for (size_t i = 0; out->services && i < roster->n_services; i++) {

@@ -251,15 +251,18 @@ bool content_unpack_load(struct door *door, struct span bytes, struct content_lo
 	return errors_wire_read(fact->errors, &ret_load->errors);
 }
 
-size_t content_pack_drain(bool draining, uint8_t *at)
+size_t content_pack_drain(bool draining, enum staleness staleness, uint8_t *at)
 {
 	Meridian__DrainFact fact = MERIDIAN__DRAIN_FACT__INIT;
 
 	fact.draining = draining;
+	fact.has_staleness = staleness != REPORT_FRESH;
+	fact.staleness = staleness;
 	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
 }
 
-bool content_unpack_drain(struct door *door, struct span bytes, bool *ret_draining)
+bool content_unpack_drain(struct door *door, struct span bytes, bool *ret_draining,
+			  enum staleness *ret_staleness)
 {
 	const Meridian__DrainFact *fact =
 		(void *)door_unpack(door, &meridian__drain_fact__descriptor, bytes);
@@ -267,6 +270,7 @@ bool content_unpack_drain(struct door *door, struct span bytes, bool *ret_draini
 	if (!fact)
 		return false;
 	*ret_draining = fact->draining;
+	*ret_staleness = fact->staleness > REPORT_WITHDRAWN ? REPORT_STALE : fact->staleness;
 	return true;
 }
 

@@ -92,7 +92,7 @@ size_t content_pack_node(const struct content_node *node, uint8_t *at);
 /* One page: n at most CONTENT_PAGE_SERVICES. */
 size_t content_pack_services(const struct view_service *services, size_t n, uint8_t *at);
 size_t content_pack_load(const struct content_load *load, uint8_t *at);
-size_t content_pack_drain(bool draining, uint8_t *at);
+size_t content_pack_drain(bool draining, enum staleness staleness, uint8_t *at);
 size_t content_pack_keyring(const struct keyring *keyring, uint8_t *at);
 
 /* All: false when the bytes are not that. Strings are copied where they are returned to. */
@@ -102,6 +102,7 @@ bool content_unpack_node(struct door *door, struct span bytes, struct content_no
 bool content_unpack_services(struct door *door, struct span bytes, struct view *view,
 			     struct view_service *services, size_t *ret_n);
 bool content_unpack_load(struct door *door, struct span bytes, struct content_load *ret_load);
-bool content_unpack_drain(struct door *door, struct span bytes, bool *ret_draining);
+bool content_unpack_drain(struct door *door, struct span bytes, bool *ret_draining,
+			  enum staleness *ret_staleness);
 /* All but what belongs to the cluster for ever, its public key and what comes of it. */
 bool content_unpack_keyring(struct door *door, struct span bytes, struct keyring *ret_keyring);

@@ -22,6 +22,8 @@ static Meridian__RosterRow *put_row(const struct roster_row *row, size_t n_servi
 	to->name = door_lend(span_str(row->name));
 	to->state = row->state;
 	to->draining = row->draining;
+	to->has_staleness = row->staleness != REPORT_FRESH;
+	to->staleness = row->staleness;
 	to->addr = door_lend_addr(&row->gossip_addr, room->addr);
 	to->node = door_lend(row->node);
 	to->health = door_lend(span_of(row->health, n_services));
@@ -84,6 +86,7 @@ static bool get_row(const Meridian__RosterRow *from, size_t n_services, struct a
 	*row = (struct roster_row){
 		.state = (enum member_state)from->state,
 		.draining = from->draining,
+		.staleness = from->staleness > REPORT_WITHDRAWN ? REPORT_STALE : from->staleness,
 		.node = arena_copy(arena, door_bytes(&from->node)),
 		.health = arena_copy(arena, door_bytes(&from->health)).at,
 		.secrets.n = from->secrets.len / sizeof(row->secrets.marks[0]),

@@ -25,6 +25,7 @@ struct roster_row {
 	char name[VIEW_NAME_MAX];
 	enum member_state state;
 	bool draining;
+	enum staleness staleness;
 	struct addr gossip_addr;
 	struct span node; /* its fact, as it is */
 	const uint8_t

@@ -98,6 +98,7 @@ struct inside signs_inside(const struct crew *crew, const char *service_name)
 			inside.any_starts |=
 				service ? service->health == HEALTH_UNKNOWN : !edge->n_services;
 			inside.any_fails |= service && service->health == HEALTH_DOWN;
+			inside.any_stale |= service && service->is_stale;
 		}
 		if (!service)
 			continue;

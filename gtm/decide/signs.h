@@ -22,6 +22,7 @@ struct inside {
 	uint16_t n_works;           /* of them, those for whom it works */
 	uint16_t n_resting;         /* edges alive and draining */
 	bool any_starts, any_fails; /* a live edge does not know yet; says that it is down */
+	bool any_stale;             /* a live edge counts as down because its report is stale */
 	uint8_t share_pct;          /* of the live capacity that works */
 	struct usage usage;
 };

@@ -58,7 +58,7 @@ static enum finding find_heard(const struct verdict *verdict, const struct signs
 	if (!signs->inside.n_live)
 		return signs->inside.n_resting ? FINDING_RESTING : FINDING_GONE;
 	if (mono_before(verdict->sound_at, now) && !is_borne_with)
-		return FINDING_FAILS;
+		return signs->inside.any_stale ? FINDING_STALE : FINDING_FAILS;
 	/* One eye does not outweigh a region's own word. */
 	return is_unreachable(verdict, &signs->outside, 2) ? FINDING_UNREACHABLE : FINDING_WORKS;
 }

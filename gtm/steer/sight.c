@@ -32,6 +32,8 @@ static const char *ailment_of(const struct view_member *member, const char *serv
 {
 	if (member->state != MEMBER_ALIVE)
 		return member->state == MEMBER_LEFT ? "gone" : member_state_name(member->state);
+	if (member_is_stale(member))
+		return "stale";
 	if (member->draining)
 		return "draining";
 	for (size_t i = 0; i < member->n_services; i++) {

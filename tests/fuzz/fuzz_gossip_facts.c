@@ -94,7 +94,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fuzz_services(&door, bytes);
 	fuzz_roster(&door, bytes);
 	(void)content_unpack_load(&door, bytes, &load);
-	(void)content_unpack_drain(&door, bytes, &draining);
+	(void)content_unpack_drain(&door, bytes, &draining, &(enum staleness){ REPORT_FRESH });
 	fuzz_keyring(&door, bytes);
 	fuzz_keyring_file(bytes);
 	if (evictions_read(fuzz_member_self()->identity->authority, bytes, 0, &evictions))

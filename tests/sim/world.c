@@ -241,7 +241,8 @@ static void report_services(struct world *world, size_t i)
 	for (size_t k = 0; k < ARRAY_LEN(services); k++)
 		services[k] =
 			(struct view_service){ .name = service_names[k], .health = HEALTH_UP };
-	publish(world, i, CONTENT_DRAIN, span_of(bytes, content_pack_drain(false, bytes)));
+	publish(world, i, CONTENT_DRAIN,
+		span_of(bytes, content_pack_drain(false, REPORT_FRESH, bytes)));
 	publish(world, i, CONTENT_SERVICES,
 		span_of(bytes, content_pack_services(services, ARRAY_LEN(services), bytes)));
 }

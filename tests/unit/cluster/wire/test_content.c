@@ -156,10 +156,12 @@ static void load_and_drain_come_back_whole_or_not_at_all(void **state)
 	assert_int_equal(back.open_connections, 89);
 	for (size_t i = 0; i < len; i++)
 		assert_false(content_unpack_load(*state, span_of(bytes, i), &back));
-	len = content_pack_drain(true, bytes);
-	assert_true(content_unpack_drain(*state, span_of(bytes, len), &draining));
+	enum staleness staleness;
+	len = content_pack_drain(true, REPORT_LATE, bytes);
+	assert_true(content_unpack_drain(*state, span_of(bytes, len), &draining, &staleness));
+	assert_int_equal(staleness, REPORT_LATE);
 	assert_true(draining);
-	assert_false(content_unpack_drain(*state, SPAN_NONE, &draining));
+	assert_false(content_unpack_drain(*state, SPAN_NONE, &draining, &staleness));
 }
 
 static void keyring_comes_back_whole_or_not_at_all(void **state)
