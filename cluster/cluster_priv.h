@@ -190,6 +190,8 @@ void drive_keys_second(struct cluster *cluster); /* is the configured file anoth
  * journal.
  */
 int drive_events_start(struct cluster *cluster);
+/* Writes the journal again once its disk, which had failed, has space. */
+void drive_events_resave(struct cluster *cluster);
 void drive_events_stop(struct cluster *cluster);
 /* False: it was to issue something, and that could not be. */
 bool drive_events_step(struct cluster *cluster, const struct events_event *event);

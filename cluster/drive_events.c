@@ -98,9 +98,11 @@ static void give_all(struct cluster *cluster, const struct events_actions *actio
 /* ---- a step ------------------------------------------------------------------------------------
  */
 
+/* `issued` NULL: rewrites the whole journal. */
 static void write_down(struct cluster *cluster, const struct signed_event *issued)
 {
-	bool is_whole = journal_wants_all(cluster->journal);
+	uint64_t number = issued ? issued->number : events_newest(cluster->events);
+	bool is_whole = !issued || journal_wants_all(cluster->journal);
 	const struct signed_event *event;
 	struct buf records;
 
@@ -109,9 +111,15 @@ static void write_down(struct cluster *cluster, const struct signed_event *issue
 		journal_put(&records, &cluster->out, issued);
 	for (size_t i = 0; is_whole && (event = events_own(cluster->events, i)); i++)
 		journal_put(&records, &cluster->out, event);
-	metric_add(cluster->metrics.block, CLUSTER_METRIC_EVENTS_OWN, 1);
-	if (journal_write(cluster->journal, &records, is_whole, issued->number) < 0)
-		LOG_ERROR("cluster.event_unsaved", kv_uint("number", issued->number));
+	metric_add(cluster->metrics.block, CLUSTER_METRIC_EVENTS_OWN, issued != NULL);
+	if (journal_write(cluster->journal, &records, is_whole, number) < 0)
+		LOG_ERROR("cluster.event_unsaved", kv_uint("number", number));
+}
+
+void drive_events_resave(struct cluster *cluster)
+{
+	if (cluster->journal && journal_can_recover(cluster->journal))
+		write_down(cluster, NULL);
 }
 
 static void send_one(struct cluster *cluster, const struct events_send *send)

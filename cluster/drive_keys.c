@@ -225,7 +225,11 @@ static int load_evictions(struct cluster *cluster)
 	    !evictions_read(cluster->identity->authority, buf_span(&bytes), 0, &cluster->evictions))
 		LOG_WARN("cluster.evictions_unusable", kv_str("file", path));
 	buf_fini(&bytes);
-	return r == -ENOENT ? 0 : err_pass(r);
+	if (r == 0 || r == -ENOENT)
+		return 0;
+	LOG_ERROR("cluster.evictions_unusable", kv_str("file", path), kv_err(r),
+		  kv_str("msg", "cannot read the eviction list in cluster.identity"));
+	return err_pass(r);
 }
 
 int drive_keys_load(struct cluster *cluster)
@@ -290,6 +294,7 @@ void drive_keys_second(struct cluster *cluster)
 	struct file_age *age = &cluster->keyring_age;
 
 	watch_certificate(cluster);
+	drive_events_resave(cluster);
 	if (cluster->keyring_unsaved)
 		save_keyring_soon(cluster);
 	if (file_news(age, hash_file_stamp(cluster->conf->keyring, 0)) != FILE_NEWS_READY)
@@ -320,6 +325,24 @@ static int apply_change(struct keyring *keyring, enum keyring_change change, uin
 	UNREACHABLE();
 }
 
+static const char *change_problem(int r)
+{
+	switch (-r) {
+	case ENOSPC:
+		return "the keyring is full";
+	case EEXIST:
+		return "a secret has this number";
+	case ENOENT:
+		return "no secret has this number";
+	case EBUSY:
+		return "the secret is in use";
+	case EINVAL:
+		return "the number is out of range";
+	default:
+		return err_text(r);
+	}
+}
+
 static void on_keyring_mail(struct mail *mail, bool dropped)
 {
 	struct keyring_order *order = CONTAINER_OF(mail, struct keyring_order, mail);
@@ -332,7 +355,9 @@ static void on_keyring_mail(struct mail *mail, bool dropped)
 			change_keyring(order->cluster, &changed, "an operator");
 		else
 			LOG_WARN("cluster.keyring_unchanged", kv_uint("secret", order->id),
-				 kv_err(r));
+				 kv_str("error", change_problem(r)),
+				 kv_str("msg",
+					"the keyring was not changed; see meridianctl keyring"));
 		crypto_wipe(&changed, sizeof(changed));
 	}
 	free(order);

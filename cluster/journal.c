@@ -14,6 +14,7 @@
 #include "core/loop_thread.h"
 #include "core/obj.h"
 #include "core/small_file.h"
+#include "core/storage.h"
 
 #define JOURNAL_KIND OBJ_KIND('j', 'r', 'n', 'l')
 
@@ -36,6 +37,7 @@ struct journal {
 	size_t long_bytes;
 	/* Atomic: what came could not be written, and the file is empty. */
 	bool is_cut;
+	bool lacks_space; /* atomic: the last write failed on a full or read-only disk */
 	/* The thread's, once it runs: */
 	int fd;
 	STAILQ_HEAD(, mail) written; /* and not synced */
@@ -134,11 +136,11 @@ static int file_load(struct journal *journal,
 		r = format_check_version(journal->path, newest_version(buf_span(&all)));
 	if (r == 0)
 		journal->n_bytes = journal_read(buf_span(&all), fn, arg);
-	if (r == 0 && journal->n_bytes < all.len &&
+	if (r == 0 && journal->fd >= 0 && journal->n_bytes < all.len &&
 	    ftruncate(journal->fd, (off_t)journal->n_bytes) < 0)
 		r = err_new(-errno);
 	buf_fini(&all);
-	return err_pass(r);
+	return r == -ENOENT ? 0 : err_pass(r);
 }
 
 /* ---- the thread --------------------------------------------------------------------------------
@@ -171,7 +173,8 @@ static void on_word(struct mail *mail, bool dropped)
  * empty file says to the next life that it does not know what we said, and so all will doubt. */
 static void file_cut(struct journal *journal)
 {
-	bool is_empty = truncate(journal->path, 0) == 0 && fdatasync(journal->fd) == 0;
+	bool is_empty =
+		truncate(journal->path, 0) == 0 ? fdatasync(journal->fd) == 0 : errno == ENOENT;
 
 	if (!__atomic_exchange_n(&journal->is_cut, true, __ATOMIC_RELEASE))
 		LOG_ERROR(
@@ -190,6 +193,8 @@ static void on_turn_end(void *arg)
 		journal->r = err_new(-errno);
 	if (journal->r < 0)
 		file_cut(journal);
+	__atomic_store_n(&journal->lacks_space, storage_is_unwritable(journal->r),
+			 __ATOMIC_RELEASE);
 	while ((mail = STAILQ_FIRST(&journal->written))) {
 		STAILQ_REMOVE_HEAD(&journal->written, link);
 		mail->fn = on_word;
@@ -223,6 +228,20 @@ static void on_order(struct mail *mail, bool dropped)
 /* ---- who writes --------------------------------------------------------------------------------
  */
 
+/* Purge numbers start at the clock, so they are not reused even if none of them is saved. */
+static int file_open(struct journal *journal)
+{
+	journal->fd = open(journal->path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+	int r = journal->fd < 0 ? err_new(-errno) : 0;
+
+	if (!storage_is_unwritable(r))
+		return r;
+	LOG_WARN("cluster.events_unsaved", kv_str("file", journal->path), kv_err(r));
+	journal->r = r;
+	journal->is_cut = journal->lacks_space = true;
+	return 0;
+}
+
 int journal_open(const char *folder, void (*fn)(void *arg, const struct signed_event *event),
 		 void *arg, const struct journal_out *out, struct journal **ret_journal)
 {
@@ -241,9 +260,7 @@ int journal_open(const char *folder, void (*fn)(void *arg, const struct signed_e
 	if (r == 0 && !journal->path)
 		r = err_new(-ENOMEM);
 	if (r == 0)
-		journal->fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-	if (r == 0 && journal->fd < 0)
-		r = err_new(-errno);
+		r = file_open(journal);
 	if (r == 0)
 		r = file_load(journal, fn, arg);
 	if (r == 0)
@@ -251,6 +268,8 @@ int journal_open(const char *folder, void (*fn)(void *arg, const struct signed_e
 	if (r == 0)
 		r = loop_thread_start(&journal->thread);
 	if (r < 0) {
+		LOG_ERROR("cluster.journal", kv_str("file", path), kv_err(r),
+			  kv_str("msg", "cannot open the purge journal in cluster.identity"));
 		journal_close(journal);
 		return err_pass(r);
 	}
@@ -275,6 +294,12 @@ bool journal_wants_all(const struct journal *journal)
 	       __atomic_load_n(&journal->is_cut, __ATOMIC_ACQUIRE);
 }
 
+bool journal_can_recover(const struct journal *journal)
+{
+	return __atomic_load_n(&journal->lacks_space, __ATOMIC_ACQUIRE) &&
+	       storage_has_space(journal->path);
+}
+
 int journal_write(struct journal *journal, struct buf *records, bool is_whole, uint64_t number)
 {
 	struct order *order = calloc(1, sizeof(*order));
@@ -294,6 +319,7 @@ int journal_write(struct journal *journal, struct buf *records, bool is_whole, u
 		journal->n_bytes = 0;
 		journal->long_bytes = MAX(2 * records->len, (size_t)LONG_BYTES);
 		__atomic_store_n(&journal->is_cut, false, __ATOMIC_RELEASE);
+		__atomic_store_n(&journal->lacks_space, false, __ATOMIC_RELEASE);
 	}
 	journal->n_bytes += records->len;
 	mailbox_post(&journal->thread.mailbox, &order->mail);

@@ -27,7 +27,8 @@ struct journal_out {
 };
 
 /* Reads what is there: fn with each event, in order, borrowed for the call. What a crash has cut
- * off in the middle was told to nobody. Errors: -ENOMEM, -FORMAT_ENEWER, those of the file. */
+ * off in the middle was told to nobody. A full or read-only disk is only logged.
+ * Errors: -ENOMEM, -FORMAT_ENEWER, those of the file. */
 int journal_open(const char *folder, void (*fn)(void *arg, const struct signed_event *event),
 		 void *arg, const struct journal_out *out, struct journal **ret_journal);
 /* All is written when it returns. NULL is fine. */
@@ -39,6 +40,8 @@ size_t journal_read(struct span file, void (*fn)(void *arg, const struct signed_
 		    void *arg);
 /* It is to be written anew, with what is still kept: it is long, or a disk has failed. */
 bool journal_wants_all(const struct journal *journal);
+/* Its disk was full or read-only, and has space now. */
+bool journal_can_recover(const struct journal *journal);
 /* One event as the file has it. */
 void journal_put(struct buf *out, struct door *door, const struct signed_event *event);
 /* `records` is moved. `is_whole`: in the place of all that is there. Errors: -ENOMEM: nothing is

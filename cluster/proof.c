@@ -29,10 +29,11 @@ static void *key_open(void *arg, const struct member_id *id, struct span certifi
 {
 	const struct proof *proof = arg;
 	struct certificate seen;
+	int64_t wall_s = loop_wall_s(proof->loop);
+	int outcome = certificate_check(proof->identity->authority, certificate, wall_s, &seen);
 
-	if (certificate_check(proof->identity->authority, certificate, loop_wall_s(proof->loop),
-			      &seen) != CERTIFICATE_OK ||
-	    !member_id_equal(id, &seen.id))
+	certificate_warn_of_dates(outcome, &seen, wall_s);
+	if (outcome != CERTIFICATE_OK || !member_id_equal(id, &seen.id))
 		return NULL;
 	struct member_key *key = OBJ_NEW(struct member_key, MEMBER_KEY_KIND);
 	if (!key)

@@ -98,8 +98,9 @@ static void write_file(struct errand *errand)
 {
 	struct saving *saving = CONTAINER_OF(errand, struct saving, errand);
 
-	if (format_write_soon(&format_plain, saving->path, buf_span(&saving->bytes), FILE_MODE) < 0)
-		LOG_WARN("cluster.unsaved", kv_str("file", saving->path),
+	int r = format_write_soon(&format_plain, saving->path, buf_span(&saving->bytes), FILE_MODE);
+	if (r < 0)
+		LOG_WARN("cluster.unsaved", kv_str("file", saving->path), kv_err(r),
 			 kv_str("do",
 				"look at the disk and at who may write there: after a restart "
 				"nobody is known until the others answer"));

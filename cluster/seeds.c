@@ -86,7 +86,9 @@ static void on_resolved(const struct resolved *resolved, void *arg)
 	if (resolved->r < 0) {
 		seeds->n_failed++;
 		LOG_WARN("cluster.join_unresolved", kv_str("seed", seed->text),
-			 kv_err(resolved->r));
+			 kv_str("error", resolved->r == -ENOENT
+						 ? "no such name, or no address"
+						 : "no answer from the DNS resolver"));
 	}
 	for (size_t i = 0; resolved->r == 0 && i < resolved->n_addrs; i++) {
 		struct addr addr = resolved->addrs[i];

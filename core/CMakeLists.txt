@@ -29,6 +29,7 @@ target_sources(core PRIVATE
 	log.c
 	log_file.c
 	log_mail.c
+	log_message.c
 	loop.c
 	loop_thread.c
 	mailbox.c
@@ -45,6 +46,7 @@ target_sources(core PRIVATE
 	siphash.c
 	small_file.c
 	snapshot.c
+	storage.c
 	syslog.c
 	timeline.c
 	url_user.c

@@ -18,6 +18,7 @@
 #include "core/error.h"
 #include "core/log.h"
 #include "core/net/tls_priv.h"
+#include "core/storage.h"
 
 enum {
 	MAX_HEAD_BYTES = 8 << 10,
@@ -284,6 +285,14 @@ static int door_open(struct admin_door *door, struct sock_registry *socks, const
 	int fd;
 	int r = sock_get(socks, &wish, &fd, &door->addr);
 
+	if (storage_is_unwritable(r) && door->kind == ADMIN_DOOR_SOCKET) {
+		LOG_WARN("admin.socket", kv_str("path", addr->un.sun_path), kv_err(r),
+			 kv_str("msg",
+				"cannot create the admin socket; it is retried every second"));
+		loop_timer_set(&door->admin->socket_retry,
+			       mono_add_ms(loop_now(door->admin->loop), STORAGE_RETRY_MS));
+		return 0;
+	}
 	if (r < 0) {
 		sock_error_log(&wish, r);
 		return err_pass(r);
@@ -311,15 +320,20 @@ static int socket_open(struct admin *admin, struct sock_registry *socks, const c
 	return err_pass(door_open(&admin->doors[ADMIN_DOOR_SOCKET], socks, &addr));
 }
 
+static void on_socket_retry(void *arg)
+{
+	struct admin *admin = OBJ_CAST(struct admin, arg, ADMIN_KIND);
+
+	(void)socket_open(admin, admin->socks, admin->conf.socket); /* it logs its errors */
+}
+
 static int files_open(struct admin *admin)
 {
 	const struct admin_section *conf = &admin->conf;
 	int r = conf->token_file ? admin_token_read(admin, conf->token_file) : 0;
 
-	if (r < 0) {
-		LOG_ERROR("admin.token", kv_str("file", conf->token_file), kv_err(r));
+	if (r < 0)
 		return err_pass(r);
-	}
 	r = audit_open(conf->audit_log, &admin->audit);
 	if (r < 0) {
 		LOG_ERROR("admin.audit", kv_str("file", conf->audit_log), kv_err(r));
@@ -352,6 +366,8 @@ int admin_open(struct loop *loop, struct sock_registry *socks, const struct admi
 		return err_new(-ENOMEM);
 	admin->loop = loop;
 	admin->conf = *conf;
+	admin->socks = socks;
+	loop_timer_init(&admin->socket_retry, loop, on_socket_retry, admin);
 	for (int kind = 0; kind < ADMIN_N_DOORS; kind++) {
 		struct admin_door *door = &admin->doors[kind];
 
@@ -380,6 +396,7 @@ void admin_close(struct admin *admin)
 	if (!admin)
 		return;
 	MUST(admin->kind == ADMIN_KIND);
+	loop_timer_stop(&admin->socket_retry);
 	admin_pages_close(admin);
 	for (size_t i = 0; i < ADMIN_N_DOORS; i++)
 		door_close(&admin->doors[i]);

@@ -43,7 +43,9 @@ struct admin {
 
 	TAILQ_HEAD(, admin_page) pages;
 	LIST_HEAD(, admin_later) laters;
-	struct admin_relay relay; /* take NULL: there is none */
+	struct admin_relay relay;       /* take NULL: there is none */
+	struct sock_registry *socks;    /* borrowed */
+	struct loop_timer socket_retry; /* while the disk of admin.socket is unwritable */
 	struct audit *audit;
 	char *unhealthy; /* owned; NULL: healthy */
 };

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "core/error.h"
+#include "core/log.h"
 #include "core/net/crypto.h"
 #include "core/net/tls_priv.h"
 
@@ -18,18 +19,26 @@ int admin_token_read(struct admin *admin, const char *path)
 {
 	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
 	uint8_t text[ADMIN_MAX_TOKEN_BYTES + 1];
+	ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof(text));
 
-	if (fd < 0)
-		return err_new(-errno);
-	ssize_t n = read(fd, text, sizeof(text));
-	if (n < 0)
-		return err_new(-errno);
+	if (n < 0) {
+		int r = err_new(-errno);
+		LOG_ERROR("admin.token", kv_str("file", path), kv_err(r));
+		return r;
+	}
 	struct span token = span_of(text, (size_t)n);
 	while (token.len && (token.at[token.len - 1] == '\n' || token.at[token.len - 1] == '\r'))
 		token.len--;
 	token = span_trim(token);
-	if (token.len < MIN_TOKEN_BYTES || token.len > ADMIN_MAX_TOKEN_BYTES)
+	if (token.len < MIN_TOKEN_BYTES || token.len > ADMIN_MAX_TOKEN_BYTES) {
+		char reason[128];
+		snprintf(reason, sizeof(reason),
+			 "a token has %d to %d characters; create one: openssl rand -hex 32",
+			 MIN_TOKEN_BYTES, ADMIN_MAX_TOKEN_BYTES);
+		LOG_ERROR("admin.token", kv_str("file", path), kv_err(-EINVAL),
+			  kv_str("reason", reason));
 		return err_new(-EINVAL);
+	}
 	memcpy(admin->token, token.at, token.len);
 	admin->token_len = token.len;
 	return 0;

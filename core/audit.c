@@ -15,6 +15,7 @@
 #include "core/metrics.h"
 #include "core/net/crypto.h"
 #include "core/small_file.h"
+#include "core/storage.h"
 
 enum { TAIL_BYTES = 128 << 10 }; /* twice the longest line */
 
@@ -111,6 +112,14 @@ static int check_format(const struct audit *audit)
 	return err_pass(r);
 }
 
+static int file_open(struct audit *audit)
+{
+	if (audit->fd < 0)
+		audit->fd = open(audit->path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
+				 0640);
+	return audit->fd < 0 ? err_new(-errno) : 0;
+}
+
 int audit_open(const char *path, struct audit **ret_audit)
 {
 	struct audit *audit = calloc(1, sizeof(*audit));
@@ -118,15 +127,17 @@ int audit_open(const char *path, struct audit **ret_audit)
 	if (!audit)
 		return err_new(-ENOMEM);
 	audit->path = path;
-	audit->fd =
-		path ? open(path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0640) : -1;
-	int r = path && audit->fd < 0 ? err_new(-errno)
-				      : metric_block_new(&failures, 1, NULL, &audit->metrics);
+	audit->fd = -1;
+	int r = path ? file_open(audit) : 0;
+	if (storage_is_unwritable(r)) /* each entry tries again */
+		LOG_ERROR("admin.audit", kv_str("file", path), kv_err(r));
+	if (r == 0 || storage_is_unwritable(r))
+		r = metric_block_new(&failures, 1, NULL, &audit->metrics);
 	if (r < 0) {
 		audit_close(audit);
 		return err_pass(r);
 	}
-	if (path)
+	if (audit->fd >= 0)
 		(void)check_format(audit); /* reports a newer file at startup */
 	*ret_audit = audit;
 	return 0;
@@ -199,9 +210,9 @@ static void vouch(const struct audit_entry *entry, const char *hash)
 void audit_add(struct audit *audit, const struct audit_entry *entry)
 {
 	char hash[AUDIT_HASH_TEXT] = "-";
-	int r = 0;
+	int r = audit->path ? file_open(audit) : 0;
 
-	if (audit->path) {
+	if (audit->fd >= 0) {
 		lock(audit->fd);
 		r = check_format(audit);
 		if (r == 0)

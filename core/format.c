@@ -13,6 +13,7 @@
 #include "core/json.h"
 #include "core/log.h"
 #include "core/obj.h"
+#include "core/storage.h"
 
 enum { JSON_PEEK_BYTES = 16 << 20, LOG_LINES_PER_S = 100 };
 
@@ -118,22 +119,31 @@ int format_read(const struct format *format, const char *path, struct buf *buf)
 	return err_pass(r < 0 ? r : small_file_read(path, buf));
 }
 
+static int write_or_retry(const struct format *format, const char *path, struct span bytes,
+			  mode_t mode, bool sync)
+{
+	storage_retry_cancel(path);
+	int r = format_check(format, path);
+	if (r == 0)
+		r = (sync ? small_file_write : small_file_write_soon)(path, bytes, mode);
+	if (storage_is_unwritable(r))
+		storage_retry_write(format, path, bytes, mode);
+	return err_pass(r);
+}
+
 int format_write(const struct format *format, const char *path, struct span bytes, mode_t mode)
 {
-	int r = format_check(format, path);
-
-	return err_pass(r < 0 ? r : small_file_write(path, bytes, mode));
+	return write_or_retry(format, path, bytes, mode, true);
 }
 
 int format_write_soon(const struct format *format, const char *path, struct span bytes, mode_t mode)
 {
-	int r = format_check(format, path);
-
-	return err_pass(r < 0 ? r : small_file_write_soon(path, bytes, mode));
+	return write_or_retry(format, path, bytes, mode, false);
 }
 
 int format_remove(const struct format *format, const char *path)
 {
+	storage_retry_cancel(path);
 	int r = format_check(format, path);
 
 	if (r == 0 && unlink(path) < 0 && errno != ENOENT)

@@ -21,8 +21,10 @@
 #include "core/hash.h"
 #include "core/log_file.h"
 #include "core/log_mail.h"
+#include "core/log_message.h"
 #include "core/net/addr.h"
 #include "core/obj.h"
+#include "core/storage.h"
 #include "core/timeline.h"
 #include "core/url_user.h"
 
@@ -39,6 +41,7 @@ struct record {
 	const char *event;
 	const struct log_field *fields;
 	size_t n_fields;
+	const char *message; /* of a warning or an error; it replaces a field `msg` */
 	uint32_t n_suppressed, n_lost;
 };
 
@@ -277,7 +280,7 @@ static void line_add_value(struct line *line, const struct log_field *field)
 		line_add_client(line, field->addr);
 		return;
 	case LOG_FIELD_ERR:
-		line_add_text(line, span_str(err_text((int)field->i)));
+		line_add_text(line, span_str(log_error_name((int)field->i)));
 		return;
 	}
 	UNREACHABLE();
@@ -348,8 +351,14 @@ static void line_compose(struct line *line, const struct record *record, enum lo
 	line->full = false;
 	line->json = format == LOG_FORMAT_JSON;
 	line_begin(line, record->level, record->event);
-	for (size_t i = 0; i < record->n_fields && record->fields[i].type != LOG_FIELD_END; i++)
-		is_truncated |= !line_add_field(line, &record->fields[i]);
+	for (size_t i = 0; i < record->n_fields && record->fields[i].type != LOG_FIELD_END; i++) {
+		if (!record->message || strcmp(record->fields[i].key, "msg") != 0)
+			is_truncated |= !line_add_field(line, &record->fields[i]);
+	}
+	if (record->message) {
+		struct log_field message = kv_str("msg", record->message);
+		is_truncated |= !line_add_field(line, &message);
+	}
 	is_truncated |= !line_add_count(line, "suppressed", record->n_suppressed);
 	is_truncated |= !line_add_count(line, "lost", record->n_lost);
 	line_end(line, is_truncated);
@@ -362,22 +371,41 @@ void log_lost(uint32_t n_lines)
 	atomic_fetch_add(&the_log.n_lost, n_lines);
 }
 
-/* `n_told`: lost lines that this one speaks of: without it nobody knows of them. */
-static void line_send(const struct line *line, enum log_level level, const char *event,
-		      uint32_t n_told)
+/* The log file's disk is full or read-only: the line goes to standard error instead. */
+static void record_divert(struct record record, const char *path, int r)
+{
+	struct log_file fallback = { .fd = STDERR_FILENO };
+	struct line line;
+
+	/* This line comes here too, but is then not due again. */
+	LOG_ERROR("log.write", kv_str("file", path), kv_err(r),
+		  kv_str("msg", "cannot write the log file; lines go to standard error until "
+				"writing succeeds"));
+	record.n_lost = 0; /* they are missing from the file only */
+	line_compose(&line, &record, atomic_load_explicit(&the_log.format, memory_order_relaxed));
+	struct span rest = span_of(line.at, line.len);
+	(void)log_file_write(&fallback, &rest);
+}
+
+static void line_send(const struct line *line, const struct record *record)
 {
 	struct span rest = span_of(line->at, line->len);
 
 	if (atomic_load_explicit(&the_log.target, memory_order_relaxed) == LOG_TARGET_SYSLOG) {
-		log_mail_post(syslog_severity(level), event,
-			      span_of(line->at + line->body, line->len - line->body - 1), n_told);
+		log_mail_post(syslog_severity(record->level), record->event,
+			      span_of(line->at + line->body, line->len - line->body - 1),
+			      record->n_lost);
 		return;
 	}
 	pthread_mutex_lock(&the_log.lock);
 	int r = log_file_write(&the_log.file, &rest);
+	CLEANUP(free_drop)
+	char *path = storage_is_unwritable(r) && the_log.path ? strdup(the_log.path) : NULL;
 	pthread_mutex_unlock(&the_log.lock);
-	if (r < 0)
-		log_lost(n_told + 1);
+	if (path)
+		record_divert(*record, path, r);
+	if (r < 0) /* the next line also reports the losses that this one should have */
+		log_lost(record->n_lost + 1);
 }
 
 /* Threads that meet here may let one line more through at the turn of a second. */
@@ -426,23 +454,40 @@ static void tell_timeline(const struct log_site *site, const struct record *reco
 		     span_of(line.at, line.len - 1), wall_read_us());
 }
 
+/* A full or read-only disk fails every write: it is reported once for each event and file. */
+static bool is_repeated_disk_error(const struct record *record)
+{
+	for (size_t i = 0; i < record->n_fields; i++) {
+		const struct log_field *field = &record->fields[i];
+
+		if (field->type == LOG_FIELD_ERR && storage_is_unwritable((int)field->i))
+			return !log_reminder_is_due(subject_of(record));
+	}
+	return false;
+}
+
 void log_write(struct log_site *site, enum log_level level, const char *event,
 	       const struct log_field *fields, size_t n_fields)
 {
 	struct record record = {
 		.level = level, .event = event, .fields = fields, .n_fields = n_fields
 	};
+	char message[LOG_MESSAGE_BYTES];
 	struct line line;
 
-	if (!site_admits(site, &record.n_suppressed))
+	if (is_repeated_disk_error(&record) || !site_admits(site, &record.n_suppressed))
 		return;
+	if (level <= LOG_LEVEL_WARN) {
+		log_message_compose(level, event, fields, n_fields, message);
+		record.message = message[0] ? message : NULL;
+	}
 	if (timeline_wants(level, event))
 		tell_timeline(site, &record);
 	if (!is_written(level))
 		return;
 	record.n_lost = atomic_exchange(&the_log.n_lost, 0);
 	line_compose(&line, &record, atomic_load_explicit(&the_log.format, memory_order_relaxed));
-	line_send(&line, level, event, record.n_lost);
+	line_send(&line, &record);
 }
 
 /* ---- opening ---- */
@@ -462,7 +507,7 @@ static void file_set(struct log_file file, char *path)
 
 /* What is not a file's goes to standard error: also what comes before a syslog server's thread, and
  * after it. */
-static int file_open(const char *path)
+static int file_open(const char *path, bool may_defer)
 {
 	CLEANUP(free_drop) char *copy = path ? strdup(path) : NULL;
 	struct log_file file;
@@ -470,6 +515,10 @@ static int file_open(const char *path)
 	if (path && !copy)
 		return err_new(-ENOMEM);
 	int r = log_file_open(path, 0, &file);
+	if (may_defer && storage_is_unwritable(r)) {
+		file = log_file_deferred(copy, 0);
+		r = 0;
+	}
 	if (r == 0)
 		file_set(file, TAKE(copy));
 	return err_pass(r);
@@ -480,7 +529,7 @@ int log_open(const struct log_conf *conf)
 	int r = conf->target == LOG_TARGET_SYSLOG ? log_mail_open(&conf->syslog, conf->name) : 0;
 
 	if (r == 0)
-		r = file_open(conf->target == LOG_TARGET_FILE ? conf->file : NULL);
+		r = file_open(conf->target == LOG_TARGET_FILE ? conf->file : NULL, true);
 	if (r < 0)
 		return err_pass(r);
 	atomic_store(&the_log.level, (int)conf->level);
@@ -513,7 +562,7 @@ void log_reopen(void)
 	pthread_mutex_lock(&the_log.lock);
 	CLEANUP(free_drop) char *path = the_log.path ? strdup(the_log.path) : NULL;
 	pthread_mutex_unlock(&the_log.lock);
-	int r = path ? file_open(path) : 0;
+	int r = path ? file_open(path, false) : 0;
 	if (r < 0) /* into the old file, which is still there */
 		LOG_ERROR("log.reopen_failed", kv_str("file", path), kv_err(r));
 }
@@ -526,5 +575,6 @@ void log_close(void)
 	atomic_store(&the_log.target, LOG_TARGET_STDERR);
 	file_set((struct log_file){ .fd = STDERR_FILENO }, NULL);
 	log_mail_close();
+	log_reminders_reset();
 	atomic_store(&the_log.n_lost, 0);
 }

@@ -31,11 +31,17 @@ int log_file_open(const char *path, int64_t patience_ms, struct log_file *ret_fi
 	return 0;
 }
 
+struct log_file log_file_deferred(const char *path, int64_t patience_ms)
+{
+	return (struct log_file){ .fd = -1, .deferred_path = path, .patience_ms = patience_ms };
+}
+
 void log_file_close(struct log_file *file)
 {
 	if (file->fd != STDERR_FILENO)
 		fd_drop(&file->fd);
 	file->fd = -1;
+	file->deferred_path = NULL;
 }
 
 static bool wait_writable(struct log_file *file, mono_t deadline)
@@ -73,7 +79,8 @@ int log_file_write(struct log_file *file, struct span *lines)
 {
 	mono_t deadline = mono_add_ms(mono_read(), file->given_up ? 0 : file->patience_ms);
 	struct span newline = file->is_cut ? SPAN_LIT("\n") : SPAN_NONE;
-	int r = 0;
+	int r = file->deferred_path ? log_file_open(file->deferred_path, file->patience_ms, file)
+				    : 0;
 
 	while (r == 0 && newline.len)
 		r = write_some(file, &newline, deadline);

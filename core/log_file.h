@@ -10,7 +10,8 @@
 #include "core/span.h"
 
 struct log_file {
-	int fd; /* owned, but for standard error; -1: none */
+	int fd;                    /* owned, but for standard error; -1: none */
+	const char *deferred_path; /* borrowed; each write tries to open it; NULL: it is open */
 	int64_t patience_ms;
 	bool is_plain; /* a file on a disk */
 	bool is_cut;   /* its last line is not whole */
@@ -20,6 +21,8 @@ struct log_file {
 /* `path`: NULL: standard error. The file is made if there is none. Errors: -errno; -ENXIO: a pipe
  * that nobody reads. */
 int log_file_open(const char *path, int64_t patience_ms, struct log_file *ret_file);
+/* For a file that cannot be opened yet, because its disk is full or read-only. */
+struct log_file log_file_deferred(const char *path, int64_t patience_ms);
 void log_file_close(struct log_file *file);
 /* Whole lines, each with its newline. `lines` is left with those that are lost, the first of them
  * perhaps in part. Errors: -errno; -EAGAIN: nobody reads. */

@@ -13,6 +13,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <sys/eventfd.h>
 
 #include "core/error.h"
 #include "core/log.h"
@@ -308,12 +309,25 @@ static struct event_base *base_new(void)
 	return base;
 }
 
+/* libevent aborts if it cannot get its descriptors: one for epoll and two for a pipe. */
+static int descriptors_check(void)
+{
+	CLEANUP(fd_drop) int first = eventfd(0, EFD_CLOEXEC);
+	CLEANUP(fd_drop) int second = eventfd(0, EFD_CLOEXEC);
+	CLEANUP(fd_drop) int third = eventfd(0, EFD_CLOEXEC);
+
+	return first < 0 || second < 0 || third < 0 ? err_new(-errno) : 0;
+}
+
 int loop_new(const char *name, struct loop **ret_loop)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
-	struct loop *loop = OBJ_NEW(struct loop, LOOP_KIND);
+	int r = descriptors_check();
 
+	if (r < 0)
+		return err_pass(r);
 	pthread_once(&once, libevent_prepare);
+	struct loop *loop = OBJ_NEW(struct loop, LOOP_KIND);
 	if (!loop)
 		return err_new(-ENOMEM);
 	loop->base = base_new();

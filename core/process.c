@@ -7,7 +7,6 @@
 #include "core/process.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <sched.h>
 #include <signal.h>
 #include <stddef.h>
@@ -26,8 +25,9 @@
 #include "core/obj.h"
 #include "core/rights.h"
 #include "core/sandbox.h"
+#include "core/storage.h"
 
-enum { PID_TEXT_BYTES = 32 };
+enum { PID_TEXT_BYTES = 32, PID_FILE_MODE = 0644 };
 
 enum { METRIC_REFUSED_CALLS, N_METRICS };
 static const struct metric_def metric_defs[N_METRICS] = {
@@ -152,6 +152,8 @@ int process_new(struct loop *loop, const struct process_handlers *handlers,
 	 * does not change the exit status. */
 	MUST(pthread_sigmask(SIG_BLOCK, &signals, NULL) == 0);
 	MUST(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
+	MUST(signal(SIGXFSZ, SIG_IGN) != SIG_ERR); /* a write past ulimit -f fails instead */
+	storage_retries_start();
 	*ret_process = TAKE(process);
 	return 0;
 }
@@ -178,6 +180,7 @@ void process_free(struct process *process)
 	loop_io_stop(&process->io);
 	fd_drop(&process->fd);
 	metric_block_free(process->metrics);
+	storage_retries_stop();
 	if (process->pid_file)
 		pid_file_remove(process->pid_file);
 	free(process->pid_file);
@@ -223,7 +226,8 @@ void process_notify(const char *state)
 	if (!name || !*name)
 		return;
 	if (!notify_addr(name, &addr, &len)) {
-		LOG_WARN("process.notify_failed", kv_str("socket", name), kv_err(-EINVAL));
+		LOG_WARN("process.notify_failed", kv_str("socket", name),
+			 kv_str("error", "NOTIFY_SOCKET must be an absolute path or start with @"));
 		return;
 	}
 	CLEANUP(fd_drop) int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -265,40 +269,31 @@ void process_ready(int ready_fd)
 	close(ready_fd);
 }
 
+/* A stale file names the wrong process, and removing it may free the space for the new one. */
 static int pid_file_write(const char *path)
 {
 	char text[PID_TEXT_BYTES];
-	int len = snprintf(text, sizeof(text), "%d\n", (int)getpid());
-	CLEANUP(fd_drop)
-	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
+	struct span pid =
+		span_of(text, (size_t)snprintf(text, sizeof(text), "%d\n", (int)getpid()));
+	int r = small_file_write_soon(path, pid, PID_FILE_MODE);
 
-	if (fd < 0 || fchmod(fd, 0644) < 0) /* whatever the umask */
-		return err_new(-errno);
-	ssize_t n = write(fd, text, (size_t)len);
-	if (n != len)
-		return err_new(n < 0 ? -errno : -ENOSPC);
+	if (storage_is_unwritable(r) && unlink(path) == 0)
+		r = small_file_write_soon(path, pid, PID_FILE_MODE);
+	if (!storage_is_unwritable(r))
+		return err_pass(r);
+	LOG_WARN("process.pid_file", kv_str("file", path), kv_err(r));
+	storage_retry_write(&format_plain, path, pid, PID_FILE_MODE);
 	return 0;
 }
 
 int process_pid_file(struct process *process, const char *path)
 {
-	char new_path[PATH_MAX];
-
 	if (!path)
 		return 0;
-	int len = snprintf(new_path, sizeof(new_path), "%s.new", path);
-	if (len < 0 || (size_t)len >= sizeof(new_path))
-		return err_new(-ENAMETOOLONG);
 	CLEANUP(free_drop) char *copy = strdup(path);
-	if (!copy)
-		return err_new(-ENOMEM);
-	int r = pid_file_write(new_path);
-	if (r == 0 && rename(new_path, path) < 0)
-		r = err_new(-errno);
-	if (r < 0) {
-		(void)unlink(new_path);
+	int r = copy ? pid_file_write(path) : err_new(-ENOMEM);
+	if (r < 0)
 		return err_pass(r);
-	}
 	free(process->pid_file);
 	process->pid_file = TAKE(copy);
 	return 0;

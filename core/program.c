@@ -147,8 +147,8 @@ static int serve(const struct program *program, const struct options *options, v
 	int r = log_section_open(log, program->name);
 	if (r < 0)
 		LOG_ERROR("log.open", kv_str("file", log->file), kv_err(r));
-	if (r == 0)
-		r = loop_new("control", &start.loop);
+	if (r == 0 && (r = loop_new("control", &start.loop)) < 0)
+		LOG_ERROR("control.loop", kv_err(r), kv_str("msg", "cannot create the event loop"));
 	timeline_open();
 	if (r == 0)
 		status = (int)program->serve(&start);

@@ -47,6 +47,33 @@ static void refused(struct ask_answer *answer, const char *admin)
 	fault(answer, r, admin, error ? error : text);
 }
 
+static const char *unix_socket_of(const struct ask_door *door)
+{
+	return span_starts(span_str(door->admin), SPAN_LIT("unix:")) ? door->admin + 5 : NULL;
+}
+
+/* libcurl says only "Couldn't connect to server", whatever is wrong with a unix socket. */
+static void unreachable(struct ask_answer *answer, const struct ask_door *door,
+			const struct fetch_response *response)
+{
+	const char *path = unix_socket_of(door);
+	const char *cause = response->error ? response->error : err_text(response->r);
+	const char *remedy = "check that the member is running, and --admin or MERIDIAN_ADMIN";
+
+	if (path && response->r == -ECONNREFUSED) {
+		int e = access(path, W_OK) < 0 ? errno : ECONNREFUSED;
+
+		cause = e == ENOENT   ? "the socket does not exist"
+			: e == EACCES ? "permission denied"
+				      : "nothing listens on this socket";
+		if (e == EACCES)
+			remedy = "run meridianctl as root or as the member's process.user";
+	}
+	answer->r = -EHOSTUNREACH;
+	snprintf(answer->error, ASK_ERROR_MAX, "%s: no answer from the admin endpoint: %s; %s",
+		 door->admin, cause, remedy);
+}
+
 static void on_fetched(const struct fetch_response *response, void *arg)
 {
 	CLEANUP(free_drop) struct asking *asking = arg;
@@ -57,8 +84,7 @@ static void on_fetched(const struct fetch_response *response, void *arg)
 	if (response->r == 0 && response->body.len)
 		answer.json = json_from(response->body, ASK_MAX_BYTES, why, sizeof(why));
 	if (response->r < 0)
-		fault(&answer, -EHOSTUNREACH, admin,
-		      response->error ? response->error : err_text(response->r));
+		unreachable(&answer, asking->door, response);
 	else if (response->status != 200)
 		refused(&answer, admin);
 	else if (!answer.json && response->body.len)
@@ -69,11 +95,6 @@ static void on_fetched(const struct fetch_response *response, void *arg)
 }
 
 /* ---- the request ---- */
-
-static const char *unix_socket_of(const struct ask_door *door)
-{
-	return span_starts(span_str(door->admin), SPAN_LIT("unix:")) ? door->admin + 5 : NULL;
-}
 
 static void url_compose(const struct ask_door *door, const struct ask *ask, struct buf *url)
 {

@@ -39,7 +39,8 @@ static int verify(struct ctl *ctl, const char *file)
 	buf_init(&text, MAX_FILE_BYTES);
 	int r = format_read(&audit_format, file, &text);
 	if (r < 0)
-		return command_fail(ctl, COMMAND_FAILED, "%s: %s", file, err_text(r));
+		return command_fail(ctl, COMMAND_FAILED, "%s: cannot be read: %s", file,
+				    err_text(r));
 	const struct audit_proof proof = audit_verify(buf_span(&text));
 	r = format_check_version(file, proof.version);
 	if (r < 0)

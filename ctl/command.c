@@ -149,7 +149,7 @@ static int door_complete(struct ctl *ctl)
 	const char *const files[] = { door->token_file, door->ca, door->certificate, door->key };
 	for (size_t i = 0; i < ARRAY_LEN(files); i++) {
 		if (files[i] && access(files[i], R_OK) < 0)
-			return command_fail(ctl, COMMAND_USAGE, "%s: %s", files[i],
+			return command_fail(ctl, COMMAND_USAGE, "%s: cannot be read: %s", files[i],
 					    err_text(-errno));
 	}
 	return COMMAND_OK;

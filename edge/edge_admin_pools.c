@@ -2,6 +2,8 @@
  *
  * edge_admin_pools: pools and their servers: as they are, and as an operator changes them.
  */
+#include <stdio.h>
+
 #include "core/error.h"
 #include "edge/balance/outlier.h"
 #include "edge/edge_admin_priv.h"
@@ -152,13 +154,21 @@ static enum origin_change change_of(const struct admin_request *request)
 	return admin_query(request, "reset") ? ORIGIN_RESET : ORIGIN_SET;
 }
 
+static void fail(struct admin_request *request, const char *what, int r)
+{
+	char text[256];
+
+	snprintf(text, sizeof(text), "%s: %s", what, err_text(r));
+	admin_fail(request, 500, text);
+}
+
 static void change(struct admin_request *request, struct control *control,
 		   const struct origin_edit *edit)
 {
 	int r = control_change_origin(control, change_of(request), edit);
 
 	if (r < 0) {
-		admin_fail(request, 500, err_text(r));
+		fail(request, "cannot change the pool", r);
 		return;
 	}
 	switch ((enum origin_changed)r) {
@@ -199,7 +209,7 @@ static void on_pools(struct admin_request *request, void *arg)
 	int r = text.failed ? err_new(-ENOMEM) : origin_edit_read(buf_span(&text), &conf, &edit);
 	buf_fini(&text);
 	if (r < 0) {
-		admin_fail(request, 500, err_text(r));
+		fail(request, "cannot read the requested change", r);
 		return;
 	}
 	if (conf_n_errors(conf))
@@ -217,7 +227,7 @@ static void on_save(struct admin_request *request, void *arg)
 	if (r == -ENOENT)
 		admin_fail(request, 409, "\"state_folder\" is not configured, or not there");
 	else if (r < 0)
-		admin_fail(request, 500, err_text(r));
+		fail(request, "cannot save origins.json in state_folder", r);
 	else
 		buf_add_str(request->out, "{}");
 }

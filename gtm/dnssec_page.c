@@ -4,6 +4,7 @@
  */
 #include "gtm/dnssec_page.h"
 
+#include <stdio.h>
 #include <time.h>
 
 #include "core/error.h"
@@ -142,6 +143,14 @@ static int note_ds(const struct gtm_zone_conf *zone, uint16_t tag)
 	return r;
 }
 
+static void fail_to_record(struct admin_request *request, const char *directory, int r)
+{
+	char text[512];
+
+	snprintf(text, sizeof(text), "cannot record the DS in %.300s: %s", directory, err_text(r));
+	admin_fail(request, 503, text);
+}
+
 static void on_ds_seen(struct admin_request *request, void *arg)
 {
 	const struct gtm_zone_conf *zone =
@@ -164,7 +173,7 @@ static void on_ds_seen(struct admin_request *request, void *arg)
 	else if (r == -EWOULDBLOCK)
 		admin_fail(request, 503, "a server is at work in the folder of keys: say it again");
 	else if (r < 0)
-		admin_fail(request, 503, err_text(r));
+		fail_to_record(request, zone->dnssec.keys, r);
 	else
 		LOG_INFO("dnssec.ds_seen", kv_str("zone", zone->name), kv_uint("key", tag));
 }

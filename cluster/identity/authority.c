@@ -14,11 +14,19 @@
 #include "core/obj.h"
 #include "core/small_file.h"
 
-enum { SECONDS_A_DAY = 86400, MAX_DAYS = 36500 };
+enum {
+	SECONDS_A_DAY = 86400,
+	MAX_DAYS = 36500,
+	BACKDATE_S =
+		3600, /* for slow clocks; release 0.1.0 tolerates only five minutes by itself */
+};
 
 static int fault(char *reterr, const char *folder, const char *name, int r)
 {
-	snprintf(reterr, IDENTITY_ERROR_MAX, "%s/%s: %s", folder, name, err_text(r));
+	snprintf(reterr, IDENTITY_ERROR_MAX, "%s/%s: %s", folder, name,
+		 r == -EINVAL ? "the file is damaged or belongs to another cluster; restore it "
+				"from a backup"
+			      : err_text(r));
 	return r;
 }
 
@@ -231,7 +239,7 @@ int authority_admit(const char *folder, const char *member_folder,
 {
 	struct certificate certificate = {
 		.roles = admission->roles,
-		.not_before_s = admission->not_before_s,
+		.not_before_s = admission->not_before_s - BACKDATE_S,
 		.not_after_s = admission->not_before_s + admission->days * SECONDS_A_DAY,
 	};
 	int r = check_admission(admission, reterr);
@@ -294,7 +302,10 @@ int authority_evict(const char *folder, const struct member_id *id, struct evict
 		r = write_part(folder, AUTHORITY_EVICTIONS_FILE, evictions_bytes(&evictions), 0600,
 			       reterr);
 	else if (r == -ENOSPC)
-		(void)fault(reterr, folder, AUTHORITY_EVICTIONS_FILE, r);
+		snprintf(reterr, IDENTITY_ERROR_MAX,
+			 "%.300s/" AUTHORITY_EVICTIONS_FILE
+			 ": the list holds its maximum of %zu members; create a new cluster key",
+			 folder, (size_t)evictions.n);
 	if (r < 0 && r != -EEXIST)
 		return err_pass(r);
 	*ret_evictions = evictions;

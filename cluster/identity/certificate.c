@@ -5,8 +5,14 @@
  */
 #include "cluster/identity/certificate.h"
 
+#include <stdio.h>
+#include <time.h>
+
 #include "cluster/wire/door.h"
 #include "core/error.h"
+#include "core/hash.h"
+#include "core/log.h"
+#include "core/log_message.h"
 #include "core/obj.h"
 #include "proto/cluster.pb-c.h"
 
@@ -103,6 +109,55 @@ const char *certificate_outcome_text(enum certificate_outcome outcome)
 		return "not valid yet";
 	}
 	UNREACHABLE();
+}
+
+enum { TIME_TEXT_BYTES = 32 };
+
+static const char *time_text(int64_t wall_s, char text[TIME_TEXT_BYTES])
+{
+	const time_t at = wall_s;
+	struct tm tm;
+
+	return gmtime_r(&at, &tm) && strftime(text, TIME_TEXT_BYTES, "%Y-%m-%dT%H:%M:%SZ", &tm)
+		       ? text
+		       : "an invalid time";
+}
+
+const char *certificate_problem(enum certificate_outcome outcome,
+				const struct certificate *certificate, int64_t wall_s,
+				char ret_text[CERTIFICATE_PROBLEM_BYTES])
+{
+	char limit[TIME_TEXT_BYTES], now[TIME_TEXT_BYTES];
+
+	if (outcome == CERTIFICATE_EARLY)
+		snprintf(ret_text, CERTIFICATE_PROBLEM_BYTES,
+			 "the member certificate is not valid until %s, but this host's clock says "
+			 "%s; "
+			 "check NTP here and on the host that issued it",
+			 time_text(certificate->not_before_s, limit), time_text(wall_s, now));
+	else if (outcome == CERTIFICATE_EXPIRED)
+		snprintf(ret_text, CERTIFICATE_PROBLEM_BYTES,
+			 "the member certificate expired at %s, and this host's clock says %s; "
+			 "check NTP, or renew the certificate with meridianctl cluster admit",
+			 time_text(certificate->not_after_s, limit), time_text(wall_s, now));
+	else
+		snprintf(ret_text, CERTIFICATE_PROBLEM_BYTES,
+			 "the member certificate is %s; check cluster.keyring, or issue a new "
+			 "certificate with meridianctl cluster admit",
+			 certificate_outcome_text(outcome));
+	return ret_text;
+}
+
+void certificate_warn_of_dates(int outcome, const struct certificate *certificate, int64_t wall_s)
+{
+	char text[CERTIFICATE_PROBLEM_BYTES];
+
+	if ((outcome == CERTIFICATE_EARLY || outcome == CERTIFICATE_EXPIRED) &&
+	    log_reminder_is_due(hash_fixed(span_str(certificate->name), certificate->serial)))
+		LOG_WARN("cluster.certificate_rejected", kv_str("member", certificate->name),
+			 kv_str("region", certificate->region),
+			 kv_str("msg", certificate_problem((enum certificate_outcome)outcome,
+							   certificate, wall_s, text)));
 }
 
 /* False: a field is not what it must be. */

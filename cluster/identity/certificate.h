@@ -12,8 +12,9 @@
 enum {
 	CERTIFICATE_MAX_BYTES = 320,
 	CERTIFICATE_NAME_MAX = 64, /* with the NUL */
-	CERTIFICATE_CLOCK_SLACK_S =
-		300, /* a member's clock may be that much behind the authority's */
+	/* A certificate is accepted this long before its start, for members with a slow clock. */
+	CERTIFICATE_CLOCK_SLACK_S = 3600,
+	CERTIFICATE_PROBLEM_BYTES = 256,
 };
 
 struct certificate {
@@ -48,3 +49,10 @@ const char *certificate_outcome_text(enum certificate_outcome outcome);
  * and EARLY. Errors: -EIO, -ENOMEM. */
 int certificate_check(const struct verify_key *authority, struct span bytes, int64_t wall_s,
 		      struct certificate *ret_certificate);
+/* The cause and the remedy of an outcome other than CERTIFICATE_OK, with both times if the dates
+ * are the cause. Returns ret_text. */
+const char *certificate_problem(enum certificate_outcome outcome,
+				const struct certificate *certificate, int64_t wall_s,
+				char ret_text[CERTIFICATE_PROBLEM_BYTES]);
+/* Logs why another member's certificate is rejected, if its dates are the cause. */
+void certificate_warn_of_dates(int outcome, const struct certificate *certificate, int64_t wall_s);

@@ -2,14 +2,17 @@
  *
  * identity: reads the folder and fits its three files together. The incarnation on disk is ahead of
  * the one in use, so that a refutation costs no fsync on the cluster's thread; a start begins
- * behind it, and the gap does no harm, for only the order counts.
+ * behind it, and the gap does no harm, for only the order counts. A start also begins no lower than
+ * the clock in milliseconds, so the number grows across restarts when the file cannot be written.
  */
 #include "cluster/identity/identity.h"
 
 #include <stdio.h>
 
+#include "core/clock.h"
 #include "core/error.h"
 #include "core/format.h"
+#include "core/log.h"
 #include "core/obj.h"
 #include "core/small_file.h"
 
@@ -34,7 +37,10 @@ static int read_part(const char *folder, const char *name, struct buf *buf, char
 	if (r == 0)
 		r = format_read(&format_plain, path, buf);
 	if (r < 0) {
-		(void)fault(reterr, folder, name, err_text(r));
+		(void)fault(reterr, folder, name,
+			    r == -ENOENT ? "the file is missing; check cluster.identity, or create "
+					   "the identity with meridianctl cluster admit"
+					 : err_text(r));
 		return err_pass(r);
 	}
 	return 0;
@@ -56,7 +62,9 @@ static int load_key(struct identity *identity, const char *folder, char *reterr)
 	if (text.len > 0 && text.at[text.len - 1] == '\n')
 		text.len--;
 	if (r == 0 && !hex_read(text, seed, sizeof(seed)))
-		r = fault(reterr, folder, IDENTITY_KEY_FILE, "expected 64 hexadecimal digits");
+		r = fault(reterr, folder, IDENTITY_KEY_FILE,
+			  "expected 64 hexadecimal digits; restore the file, or remove it and run "
+			  "meridianctl cluster admit");
 	if (r == 0)
 		r = sign_key_new(seed, &identity->key);
 	crypto_wipe(seed, sizeof(seed));
@@ -69,23 +77,22 @@ static int load_key(struct identity *identity, const char *folder, char *reterr)
 static int check_certificate(struct identity *identity, const char *folder, int64_t wall_s,
 			     char *reterr)
 {
-	char text[128];
+	char text[CERTIFICATE_PROBLEM_BYTES];
 	uint8_t public_key[CRYPTO_KEY_BYTES];
 	int r = certificate_check(identity->authority, identity_certificate(identity), wall_s,
 				  &identity->certificate);
 
 	if (r < 0)
 		return err_pass(r);
-	/* Only others can tell whether our clock is wrong, so early is no reason to stay away. */
-	if (r != CERTIFICATE_OK && r != CERTIFICATE_EARLY) {
-		snprintf(text, sizeof(text), "%s: ask for a new one (meridianctl cluster admit)",
-			 certificate_outcome_text((enum certificate_outcome)r));
-		return fault(reterr, folder, IDENTITY_CERTIFICATE_FILE, text);
-	}
+	if (r != CERTIFICATE_OK)
+		return fault(reterr, folder, IDENTITY_CERTIFICATE_FILE,
+			     certificate_problem((enum certificate_outcome)r,
+						 &identity->certificate, wall_s, text));
 	sign_key_public(identity->key, public_key);
 	if (memcmp(public_key, identity->certificate.public_key, sizeof(public_key)) != 0)
 		return fault(reterr, folder, IDENTITY_CERTIFICATE_FILE,
-			     "it is for another key than " IDENTITY_KEY_FILE);
+			     "it is for another key than " IDENTITY_KEY_FILE
+			     "; run meridianctl cluster admit again");
 	return 0;
 }
 
@@ -123,11 +130,11 @@ static int load_incarnation(struct identity *identity, const char *folder, char 
 		(void)fault(reterr, folder, IDENTITY_INCARNATION_FILE, err_text(r));
 	else if (!span_to_u64(text, UINT64_MAX / 2, &saved))
 		r = fault(reterr, folder, IDENTITY_INCARNATION_FILE,
-			  "expected a number; without the file we begin anew");
+			  "expected a number; remove the file");
 	buf_fini(&buf);
 	if (r < 0)
 		return err_pass(r);
-	r = identity_raise_incarnation(identity, saved + 1);
+	r = identity_raise_incarnation(identity, MAX(saved + 1, (uint64_t)wall_read_us() / 1000));
 	if (r < 0)
 		(void)fault(reterr, folder, IDENTITY_INCARNATION_FILE, err_text(r));
 	return r;
@@ -193,8 +200,13 @@ int identity_raise_incarnation(struct identity *identity, uint64_t incarnation)
 		int r = format_write(&format_plain, identity->incarnation_path,
 				     span_of(text, (size_t)n), 0600);
 
-		if (r < 0)
+		/* Wrong permissions need an operator; a full or failing disk is an outage to
+		 * survive. */
+		if (r == -EACCES || r == -EPERM || r == -FORMAT_ENEWER)
 			return err_pass(r);
+		if (r < 0)
+			LOG_WARN("cluster.incarnation_unsaved",
+				 kv_str("file", identity->incarnation_path), kv_err(r));
 		identity->saved_incarnation = ahead;
 	}
 	identity->incarnation = incarnation;

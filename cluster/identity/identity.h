@@ -50,7 +50,8 @@ int identity_open(const char *folder, const struct keyring *keyring, int64_t wal
 		  struct identity **ret_identity, char *reterr);
 void identity_close(struct identity *identity); /* NULL is fine */
 
-/* Ours is `incarnation` from now on (never lower than it was); on disk when this returns. */
+/* Ours is `incarnation` from now on (never lower than it was). It is on disk when this returns,
+ * unless the disk is full, read-only or failing, which is logged. */
 int identity_raise_incarnation(struct identity *identity, uint64_t incarnation);
 
 static inline struct span identity_certificate(const struct identity *identity)

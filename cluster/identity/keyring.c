@@ -166,7 +166,10 @@ static int read_private(const char *path, struct buf *buf, char *reterr)
 	if (r == 0)
 		r = format_read(&keyring_format, path, buf);
 	if (r < 0) {
-		snprintf(reterr, KEYRING_ERROR_MAX, "%s", err_text(r));
+		snprintf(reterr, KEYRING_ERROR_MAX, "%s",
+			 r == -ENOENT ? "the file is missing; check cluster.keyring, or copy "
+					"cluster.keys from the CA directory"
+				      : err_text(r));
 		return err_pass(r);
 	}
 	return 0;

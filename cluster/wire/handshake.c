@@ -132,6 +132,7 @@ static int check_greeting(const struct handshake_self *self, const struct incomi
 		return HANDSHAKE_MALFORMED;
 	int r = certificate_check(self->identity->authority, bytes, in->wall_s,
 				  &other->certificate);
+	certificate_warn_of_dates(r, &other->certificate, in->wall_s);
 	if (r != CERTIFICATE_OK)
 		return r < 0 ? err_pass(r) : HANDSHAKE_CERTIFICATE;
 	if (self->evictions && evictions_has(self->evictions, &other->certificate.id))

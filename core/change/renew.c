@@ -88,7 +88,7 @@ static _Noreturn void become_successor(const char *path, int ready_fd, json_int_
 	unsetenv("WATCHDOG_PID");
 	if (realpath(OWN_PROGRAM, program))
 		execl(program, program, "--ready-fd", fd, path, (char *)NULL);
-	perror("the program cannot be started");
+	fprintf(stderr, "cannot start the new process for %s: %s\n", path, err_text(-errno));
 	_exit(PROCESS_EXIT_FAILED);
 }
 

@@ -20,6 +20,7 @@ target_sources(core PRIVATE
 	srv.c
 	status_set.c
 	tls.c
+	tls_diagnose.c
 	tls_server.c
 	tls_tickets.c
 	tls_peer.c

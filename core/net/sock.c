@@ -467,7 +467,7 @@ static const char *advice(int r)
 	case EAFNOSUPPORT:
 		return "this host has no IPv6: configure IPv4 addresses alone";
 	default:
-		return "see the error";
+		return "check the address or path";
 	}
 }
 

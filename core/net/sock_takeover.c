@@ -19,6 +19,7 @@
 #include "core/log.h"
 #include "core/net/sock_priv.h"
 #include "core/obj.h"
+#include "core/storage.h"
 
 #define OFFER_KIND OBJ_KIND('s', 'o', 'f', 'r')
 #define HEIR_KIND  OBJ_KIND('h', 'e', 'i', 'r')
@@ -36,6 +37,7 @@ struct sock_offer {
 	ino_t inode; /* of the path when we made it */
 	int fd;
 	struct loop_io io;
+	struct loop_timer retry; /* while the disk of the path is full or read-only */
 	/* The heir, if one is here. */
 	int heir_fd; /* -1: none */
 	struct loop_io heir_io;
@@ -149,6 +151,7 @@ static void next_batch_send(struct sock_offer *offer)
 static void taken(struct sock_offer *offer)
 {
 	offer->registry->given = true;
+	storage_retries_stop();
 	heir_drop(offer, NULL);
 	loop_io_stop(&offer->io);
 	LOG_INFO("takeover.given", kv_uint("sockets", offer->registry->n_entries));
@@ -255,6 +258,32 @@ static int path_listen(const struct sockaddr_un *path, int *ret_fd, ino_t *ret_i
 	return 0;
 }
 
+/* On a full or read-only disk the process serves without the socket, and tries again. */
+static int offer_listen(struct sock_offer *offer)
+{
+	int r = path_listen(&offer->path, &offer->fd, &offer->inode);
+
+	/* The previous process's socket may hold the last inode. */
+	if (storage_is_unwritable(r) && unlink(offer->path.sun_path) == 0)
+		r = path_listen(&offer->path, &offer->fd, &offer->inode);
+	if (r == 0) {
+		loop_io_init(&offer->io, offer->loop, offer->fd, on_offer_readable, NULL, offer);
+		r = loop_io_want(&offer->io, true, false);
+	}
+	if (r < 0)
+		LOG_ERROR("takeover.closed", kv_str("path", offer->path.sun_path), kv_err(r),
+			  kv_str("advice", "its directory must be writable for process.user"));
+	if (!storage_is_unwritable(r))
+		return err_pass(r);
+	loop_timer_set(&offer->retry, mono_add_ms(loop_now(offer->loop), STORAGE_RETRY_MS));
+	return 0;
+}
+
+static void on_retry(void *arg)
+{
+	(void)offer_listen(OBJ_CAST(struct sock_offer, arg, OFFER_KIND)); /* it logs its errors */
+}
+
 int sock_offer_open(struct sock_registry *registry, struct loop *loop, const char *path,
 		    void (*on_taken)(void *arg), void *arg, struct sock_offer **ret_offer)
 {
@@ -268,18 +297,11 @@ int sock_offer_open(struct sock_registry *registry, struct loop *loop, const cha
 	offer->arg = arg;
 	offer->heir_fd = -1;
 	offer->fd = -1;
+	loop_timer_init(&offer->heir_deadline, loop, on_heir_deadline, offer);
+	loop_timer_init(&offer->retry, loop, on_retry, offer);
 	int r = path_addr(path, &offer->path);
 	if (r == 0)
-		r = path_listen(&offer->path, &offer->fd, &offer->inode);
-	if (r < 0) {
-		LOG_ERROR("takeover.closed", kv_str("path", path), kv_err(r),
-			  kv_str("advice", "its folder must be writable to our user"));
-		OBJ_FREE(offer);
-		return err_pass(r);
-	}
-	loop_timer_init(&offer->heir_deadline, loop, on_heir_deadline, offer);
-	loop_io_init(&offer->io, loop, offer->fd, on_offer_readable, NULL, offer);
-	r = loop_io_want(&offer->io, true, false);
+		r = offer_listen(offer);
 	if (r < 0) {
 		sock_offer_close(offer);
 		return err_pass(r);
@@ -309,7 +331,8 @@ void sock_offer_close(struct sock_offer *offer)
 	heir_drop(offer, NULL);
 	loop_io_stop(&offer->io);
 	loop_timer_stop(&offer->heir_deadline);
-	close(offer->fd);
+	loop_timer_stop(&offer->retry);
+	fd_drop(&offer->fd);
 	if (!offer->registry->given && stat(offer->path.sun_path, &st) == 0 &&
 	    st.st_ino == offer->inode)
 		unlink(offer->path.sun_path);

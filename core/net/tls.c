@@ -21,6 +21,7 @@
 #include "core/error.h"
 #include "core/net/addr.h"
 #include "core/net/crypto.h"
+#include "core/net/tls_diagnose.h"
 #include "core/net/tls_priv.h"
 #include "core/obj.h"
 
@@ -75,16 +76,29 @@ const char *tls_failure_text(const SSL *ssl)
 
 int tls_refuse(char *reterr, const char *file, const char *why, int r)
 {
-	snprintf(reterr, TLS_ERROR_TEXT, "%.160s: %.80s", file ? file : "TLS", why);
+	snprintf(reterr, TLS_ERROR_TEXT, "%.160s: %s", file ? file : "TLS", why);
 	return err_new(r);
 }
 
 int tls_refuse_ssl(char *reterr, const char *file, const char *what)
 {
-	char why[96];
+	char why[TLS_ERROR_TEXT];
 
-	snprintf(why, sizeof(why), "%s: %.60s", what, tls_failure_text(NULL));
-	return tls_refuse(reterr, file, why, -EINVAL);
+	snprintf(why, sizeof(why), "%s (%.60s); check the file's content", what,
+		 tls_failure_text(NULL));
+	const char *cause = file ? tls_diagnose_encoding(file) : NULL;
+	ERR_clear_error();
+	return tls_refuse(reterr, file, cause ? cause : why, -EINVAL);
+}
+
+static int key_refuse(char *reterr, const char *certificate_file, const char *key_file)
+{
+	int r = tls_refuse_ssl(reterr, key_file, "cannot use the private key");
+	bool is_chain = false;
+	const char *cause = tls_diagnose_key(certificate_file, key_file, &is_chain);
+
+	ERR_clear_error();
+	return cause ? tls_refuse(reterr, is_chain ? certificate_file : key_file, cause, r) : r;
 }
 
 int tls_file_need(const char *file, char *reterr)
@@ -193,10 +207,10 @@ int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char 
 		return tls_refuse_ssl(reterr, certificate_file, "no certificate in PEM form");
 	const X509 *leaf = SSL_CTX_get0_certificate(ctx);
 	/* This compares the key with the certificate, too: with that of the same type. */
-	if (SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) != 1)
-		return tls_refuse_ssl(reterr, key, "no private key of this certificate");
-	if (SSL_CTX_check_private_key(ctx) != 1 || SSL_CTX_get0_certificate(ctx) != leaf)
-		return tls_refuse_ssl(reterr, key, "not the key of this certificate");
+	if (SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) != 1 ||
+	    SSL_CTX_check_private_key(ctx) != 1 || SSL_CTX_get0_certificate(ctx) != leaf)
+		return key_refuse(reterr, certificate_file, key);
+	tls_diagnose_dates(leaf, certificate_file);
 	return 0;
 }
 

@@ -7,6 +7,7 @@
 #include "edge/cache/purge_file.h"
 
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -17,6 +18,7 @@
 #include "core/loop_thread.h"
 #include "core/obj.h"
 #include "core/small_file.h"
+#include "core/storage.h"
 
 #define PURGE_FILE_KIND OBJ_KIND('p', 'r', 'g', 'f')
 
@@ -178,10 +180,15 @@ static int file_begin(struct purge_file *file, struct purge_log *log, uint64_t n
 
 	buf_init(&out, 4096);
 	purge_put(&out, &first, number);
-	int r = ftruncate(file->fd, 0) < 0 ? err_new(-errno) : 0;
-	if (r == 0)
+	int r = file->fd >= 0 && ftruncate(file->fd, 0) < 0 ? err_new(-errno) : 0;
+	if (r == 0 && file->fd >= 0)
 		r = bytes_append(file->fd, buf_span(&out));
 	buf_fini(&out);
+	/* Without this entry, the next start revalidates everything. The next purge writes it. */
+	if (file->fd < 0 || storage_is_unwritable(r)) {
+		file->is_cut = file->is_empty = true;
+		r = 0;
+	}
 	file->n_entries = 1;
 	return r < 0 ? err_pass(r) : err_pass(purge_restore(log, &first, number));
 }
@@ -211,7 +218,7 @@ static int file_load(struct purge_file *file, struct purge_log *log, int64_t now
 
 	buf_init(&text, FILE_MAX_BYTES);
 	int r = format_check(&format_plain, file->path);
-	if (r == 0)
+	if (r == 0 && file->fd >= 0)
 		r = file_read(file->fd, &text);
 	if (r == 0)
 		r = entries_take(file, log, buf_span(&text));
@@ -219,6 +226,16 @@ static int file_load(struct purge_file *file, struct purge_log *log, int64_t now
 	if (r == 0 && file->n_entries == 0)
 		r = file_begin(file, log, (uint64_t)now_s << NUMBERS_PER_S_BITS);
 	return err_pass(r);
+}
+
+/* For a log that could not be created at the start. */
+static int directory_make(const char *path)
+{
+	CLEANUP(free_drop) char *copy = strdup(path);
+
+	if (!copy)
+		return err_new(-ENOMEM);
+	return mkdir(dirname(copy), 0700) < 0 && errno != EEXIST ? err_new(-errno) : 0;
 }
 
 /* A new file with this text. One that fails leaves the old. */
@@ -229,9 +246,12 @@ static int file_renew(struct purge_file *file, struct span text)
 
 	if (len < 0 || (size_t)len >= sizeof(path))
 		return err_new(-ENAMETOOLONG);
+	int r = file->fd < 0 ? directory_make(path) : 0;
+	if (r < 0)
+		return err_pass(r);
 	CLEANUP(fd_drop)
 	int fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
-	int r = fd < 0 ? err_new(-errno) : bytes_append(fd, text);
+	r = fd < 0 ? err_new(-errno) : bytes_append(fd, text);
 	if (r == 0 && rename(path, file->path) < 0)
 		r = err_new(-errno);
 	if (r < 0) {
@@ -249,7 +269,7 @@ static int file_renew(struct purge_file *file, struct span text)
 /* What has come could not be written. An empty file says so to the next life. */
 static int file_cut(struct purge_file *file, int why)
 {
-	int r = ftruncate(file->fd, 0) < 0 || fdatasync(file->fd) < 0 ? why : 0;
+	int r = file->fd >= 0 && (ftruncate(file->fd, 0) < 0 || fdatasync(file->fd) < 0) ? why : 0;
 
 	if (!__atomic_exchange_n(&file->is_cut, true, __ATOMIC_RELEASE))
 		LOG_ERROR("cache.purges", kv_str("path", file->path), kv_err(why),
@@ -323,7 +343,13 @@ int purge_file_open(const char *path, int64_t now_s, struct purge_file **ret_fil
 	buf_init(&file->text, FILE_MAX_BYTES);
 	file->task = (struct loop_task){ .fn = on_turn_end, .arg = file };
 	file->fd = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-	int r = file->fd < 0 ? err_new(-errno) : purge_log_new(ret_log);
+	int r = file->fd < 0 ? err_new(-errno) : 0;
+	/* A missing log, or its directory, is created later. An existing log that cannot be
+	 * extended must not be continued in memory: the next start would use the same purge numbers
+	 * again. */
+	if (r == 0 || (r == -ENOENT && !storage_has_space(path)) ||
+	    (storage_is_unwritable(r) && access(path, F_OK) < 0))
+		r = purge_log_new(ret_log);
 	if (r < 0) {
 		purge_file_close(file);
 		return err_pass(r);

@@ -10,6 +10,7 @@
 #include "core/error.h"
 #include "core/log.h"
 #include "core/obj.h"
+#include "core/storage.h"
 #include "edge/cache/record.h"
 #include "edge/cache/store_priv.h"
 
@@ -29,7 +30,7 @@ static int purges_open(const struct cache_disk_conf *conf, int64_t now_s,
 
 	if (len < 0 || (size_t)len >= sizeof(path))
 		return err_new(-ENAMETOOLONG);
-	if (mkdir(conf->path, 0700) < 0 && errno != EEXIST)
+	if (mkdir(conf->path, 0700) < 0 && errno != EEXIST && !storage_is_unwritable(-errno))
 		return err_new(-errno);
 	return err_pass(purge_file_open(path, now_s, ret_file, ret_log));
 }

@@ -12,6 +12,7 @@
 #include "core/log_file.h"
 #include "core/loop_thread.h"
 #include "core/obj.h"
+#include "core/storage.h"
 #include "edge/report/edge_metrics.h"
 
 #define WRITER_KIND OBJ_KIND('a', 'l', 'o', 'w')
@@ -172,7 +173,12 @@ static int writer_open(struct access_log_writer *writer, const struct access_log
 	if (target->to_syslog)
 		return err_pass(
 			syslog_new(&target->syslog, "meridian-edge", PATIENCE_MS, &writer->syslog));
-	return err_pass(log_file_open(target->file, PATIENCE_MS, &writer->file));
+	int r = log_file_open(target->file, PATIENCE_MS, &writer->file);
+	if (!storage_is_unwritable(r))
+		return err_pass(r);
+	writer->file = log_file_deferred(writer->target.file, PATIENCE_MS);
+	(void)write_lines(writer, SPAN_NONE); /* warns now, not at the first request */
+	return 0;
 }
 
 int access_log_writer_new(const struct access_log_target *target,

@@ -99,7 +99,7 @@ static int read_public(struct reader *reader, const char *name, const char *path
 		return wrong(reader, name, "cannot be read: %s", err_text(r));
 	FILE *file = fopen(path, "re");
 	if (!file)
-		return wrong(reader, name, "cannot be read: %s", strerror(errno));
+		return wrong(reader, name, "cannot be read: %s", err_text(-errno));
 	ldns_rr *rr = read_record(file);
 	if (fstat(fileno(file), &written) == 0)
 		key->published_s = written.st_mtime;
@@ -224,7 +224,7 @@ int dnskeys_read(const char *folder, struct span zone, struct buf *errors, struc
 
 	*ret_keys = (struct dnskeys){ 0 };
 	if (!dir) {
-		buf_printf(errors, "%s: cannot be read: %s\n", folder, strerror(errno));
+		buf_printf(errors, "%s: cannot be read: %s\n", folder, err_text(-errno));
 		return err_new(-EINVAL);
 	}
 	ret_keys->keys = calloc(DNSKEYS_MAX, sizeof(*ret_keys->keys));

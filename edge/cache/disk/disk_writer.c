@@ -289,7 +289,7 @@ static void turn_off(struct disk *disk, const char *step, int r)
 			 kv_str("path", disk->conf.path));
 	else
 		LOG_ERROR("disk.off", kv_str("store", disk->conf.name), kv_str("step", step),
-			  kv_err(r));
+			  kv_str("path", disk->conf.path), kv_err(r));
 }
 
 /* Returns earlier when it is to stop; then true. */

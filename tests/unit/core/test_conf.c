@@ -41,7 +41,7 @@ static void missing_file_is_said_and_leaves_defaults(void **state)
 	assert_int_equal(conf_read_file("/nowhere/x.yaml", &sample_section, &conf, &at), 0);
 	root = at;
 	assert_int_equal(conf_n_errors(conf), 1);
-	expect_error(0, 0, 0, "cannot be read: No such file or directory");
+	expect_error(0, 0, 0, "cannot be read: No such file or directory; check the path");
 	assert_string_equal(conf_error_at(conf, 0)->file, "/nowhere/x.yaml");
 	assert_int_equal(root->n_workers, 4);
 	conf_free(conf);
@@ -53,7 +53,7 @@ static void folder_is_no_file(void **state)
 
 	(void)state;
 	assert_int_equal(conf_read_file("/", &sample_section, &conf, &at), 0);
-	expect_error(0, 0, 0, "cannot be read: Is a directory");
+	expect_error(0, 0, 0, "cannot be read: Is a directory; a file is expected");
 	conf_free(conf);
 }
 

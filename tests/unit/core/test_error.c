@@ -67,7 +67,9 @@ static void long_chain_is_cut(void **state)
 static void every_error_has_a_text(void **state)
 {
 	(void)state;
-	assert_string_equal(err_text(-ENOENT), "No such file or directory");
+	assert_string_equal(err_text(-ENOENT), "No such file or directory; check the path");
+	for (int e = 1; e <= EHWPOISON; e++)
+		assert_string_not_equal(err_text(-e), strerror(e));
 	assert_string_equal(err_text(-99999), "unknown error");
 	assert_non_null(err_text(0));
 }

@@ -108,8 +108,9 @@ static void without_a_key_nothing_is_signed(void **state)
 	dnskeys_free(&folder->keys);
 	assert_int_equal(dnskeys_read("/nowhere", SPAN_LIT("\0"), &folder->errors, &folder->keys),
 			 -EINVAL);
-	assert_string_equal(buf_text(&folder->errors),
-			    "/nowhere: cannot be read: No such file or directory\n");
+	assert_string_equal(
+		buf_text(&folder->errors),
+		"/nowhere: cannot be read: No such file or directory; check the path\n");
 	key_folder_free(folder);
 }
 

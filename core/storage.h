@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * storage: keeps a daemon running on a full or read-only file system. A state file that cannot be
+ * saved stays in memory, and a thread retries the write every second. Any thread, except for
+ * storage_retries_start() and storage_retries_stop(), which the control thread calls.
+ */
+#pragma once
+
+#include "core/format.h"
+
+enum { STORAGE_RETRY_MS = 1000 };
+
+/* The file system is out of blocks, inodes or quota, or is read-only. */
+static inline bool storage_is_unwritable(int r)
+{
+	return r == -ENOSPC || r == -EDQUOT || r == -EROFS;
+}
+
+/* False if statvfs() shows that creating the file at `path` would fail for one of those reasons.
+ * Its directory need not exist yet. */
+bool storage_has_space(const char *path);
+
+/* Until the start, and after the stop, storage_retry_write() does nothing. The stop discards what
+ * is pending: after a binary upgrade the files belong to the new process. */
+void storage_retries_start(void);
+void storage_retries_stop(void);
+/* Copies `bytes` and writes them when the file system allows it. */
+void storage_retry_write(const struct format *format, const char *path, struct span bytes,
+			 mode_t mode);
+/* Call it before writing or removing `path`, so that a retry cannot undo that. */
+void storage_retry_cancel(const char *path);
