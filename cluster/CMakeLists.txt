@@ -29,6 +29,7 @@ target_sources(cluster PRIVATE
 	admin/keyring_page.c
 	drill/fault.c
 	drill/fault_point.c
+	drill/gossip_times.c
 	events/event.c
 	events/event_log.c
 	events/events.c

@@ -27,10 +27,13 @@ target_sources(ctl-lib PRIVATE
 	drill/aborts.c
 	drill/chart.c
 	drill/conductor.c
+	drill/diagnose.c
+	drill/discover.c
 	drill/eyes.c
 	drill/file.c
 	drill/file_keys.c
 	drill/judge.c
+	drill/objectives.c
 	drill/page.c
 	drill/plan.c
 	drill/record.c

@@ -14,6 +14,7 @@
 struct given {
 	const char *word; /* behind the verb; NULL: none */
 	const char *folder, *reason;
+	const char *url, *ca, *target; /* replace the file's; NULL: not given */
 	bool as_html;
 };
 
@@ -52,10 +53,11 @@ static int run_and_report(struct ctl *ctl, const struct drill *drill, const stru
 }
 
 /* `folder` NULL: a dry run. */
-static int rehearse(struct ctl *ctl, const struct drill *drill, const char *folder)
+static int rehearse(struct ctl *ctl, struct conf *conf, struct drill *drill, const char *target,
+		    const char *folder)
 {
 	CLEANUP(survey_fini) struct survey survey;
-	int status = survey_take(ctl, drill, &survey);
+	int status = survey_take(ctl, conf, drill, target, &survey);
 
 	if (status != COMMAND_OK)
 		return status;
@@ -68,33 +70,43 @@ static int rehearse(struct ctl *ctl, const struct drill *drill, const char *fold
 	return status;
 }
 
-static int rehearse_file(struct ctl *ctl, const char *path, const char *folder)
+static int rehearse_file(struct ctl *ctl, const struct given *given, const char *folder)
 {
+	struct script_place place;
 	struct conf *conf;
-	void *drill;
+	void *root;
 	int status = COMMAND_CONFIG;
 
-	if (!path)
+	if (!given->word)
 		return command_usage(ctl);
-	if (conf_read_file(path, &drill_section, &conf, &drill) < 0)
+	if (given->url && !script_place_parse(given->url, &place))
+		return command_fail(ctl, COMMAND_USAGE,
+				    "--url %s: expected https://NAME[:PORT][/PATH], or http://",
+				    given->url);
+	if (conf_read_file(given->word, &drill_section, &conf, &root) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "out of memory");
+	struct drill *drill = root;
+	if (given->url)
+		drill->clients.url = given->url;
+	if (given->ca)
+		drill->clients.ca = given->ca;
 	drill_check(conf, drill);
 	if (conf_n_errors(conf) > 0)
 		conf_print_errors(conf, &ctl->err);
 	else
-		status = rehearse(ctl, drill, folder);
+		status = rehearse(ctl, conf, drill, given->target, folder);
 	conf_free(conf);
 	return status;
 }
 
 static int do_plan(struct ctl *ctl, const struct given *given)
 {
-	return rehearse_file(ctl, given->word, NULL);
+	return rehearse_file(ctl, given, NULL);
 }
 
 static int do_run(struct ctl *ctl, const struct given *given)
 {
-	return rehearse_file(ctl, given->word, given->folder);
+	return rehearse_file(ctl, given, given->folder);
 }
 
 static int order(struct ctl *ctl, const char *what, const char *reason, const char *done)
@@ -177,6 +189,9 @@ static int run(struct ctl *ctl, int argc, char **argv)
 	const struct command_option options[] = {
 		{ "out", &given.folder, NULL },
 		{ "reason", &given.reason, NULL },
+		{ "url", &given.url, NULL },
+		{ "url-ca", &given.ca, NULL },
+		{ "target", &given.target, NULL },
 		{ "html", NULL, &given.as_html },
 		{ .name = NULL },
 	};
@@ -195,9 +210,11 @@ const struct command command_drill = {
 	.name = "drill",
 	.summary = "rehearse a failover",
 	.forms = COMMAND_FORMS(
-		{ "plan FILE", "A dry run at a GTM: what would move where, and whether the "
-			       "pre-checks hold. Exits with 2 if not." },
-		{ "run FILE [--out FOLDER]",
+		{ "plan FILE [--target NAME] [--url URL] [--url-ca FILE]",
+		  "A dry run at a GTM: what would move where, the objectives, and whether the "
+		  "pre-checks hold. Exits with 2 if not. The options replace the file's target (a "
+		  "region, or a member), its URL and its CA certificates." },
+		{ "run FILE [--target NAME] [--url URL] [--url-ca FILE] [--out FOLDER]",
 		  "Runs the drill through a GTM, and writes its report as HTML and JSON into the "
 		  "folder, " USUAL_FOLDER
 		  " by default. Ctrl-C takes the fault back. Exits with 2 unless it has passed." },

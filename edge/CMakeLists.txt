@@ -138,6 +138,7 @@ target_sources(edge-lib PRIVATE
 	control_certs.c
 	control_drains.c
 	control_drill.c
+	drill_settings.c
 	control_events.c
 	control_guards.c
 	control_origins.c
@@ -202,6 +203,7 @@ target_sources(edge-lib PRIVATE
 	fetch/fetch_body.c
 	fetch/fetch_hedge.c
 	fetch/fetch_next.c
+	fetch/fetch_drill.c
 	fetch/fetch_try.c
 	fetch/fetch_wait.c
 	fetch/grpc.c

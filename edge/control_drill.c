@@ -6,6 +6,7 @@
 #include "cluster/drill/fault_point.h"
 #include "core/error.h"
 #include "edge/control_priv.h"
+#include "edge/drill_settings.h"
 #include "edge/exchange/brownout.h"
 
 struct control_drill {
@@ -56,13 +57,20 @@ static bool is_among_first(const struct origin_pool_fact *pool, uint64_t id, siz
 	return n_before < n;
 }
 
-static void mark_pool(const struct origin_pool_fact *pool, size_t n_failing)
+static void mark_pool(const struct origin_pool_fact *pool, size_t n_failing, enum fault_kind kind)
 {
+	const enum origin_drill drill = kind == FAULT_ORIGIN_ERRORS ? ORIGIN_DRILL_ERRORS
+					: kind == FAULT_ORIGIN_HANG ? ORIGIN_DRILL_HANG
+								    : ORIGIN_DRILL_NONE;
+
 	for (size_t i = 0; i < pool->n_origins; i++) {
 		const struct origin_fact *origin = &pool->origins[i];
 
-		if (origin->stats)
-			origin->stats->plays_dead = is_among_first(pool, origin->id, n_failing);
+		if (!origin->stats)
+			continue;
+		const bool fails = is_among_first(pool, origin->id, n_failing);
+		origin->stats->plays_dead = fails && kind == FAULT_ORIGINS;
+		origin->stats->drill = (uint8_t)(fails ? drill : ORIGIN_DRILL_NONE);
 	}
 }
 
@@ -85,12 +93,13 @@ static void mark_origins(struct control *control)
 
 	for (size_t i = 0; drill->marked && drill->marked != origins && i < drill->marked->n_pools;
 	     i++)
-		mark_pool(&drill->marked->pools[i], 0);
+		mark_pool(&drill->marked->pools[i], 0, FAULT_ORIGINS);
 	for (size_t i = 0; origins && i < origins->n_pools; i++) {
 		const struct origin_pool_fact *pool = &origins->pools[i];
 
 		if (dose_hits_pool(control->plan->edge, &drill->dose, pool->name))
-			mark_pool(pool, fault_dose_n_failing(&drill->dose, pool->n_origins));
+			mark_pool(pool, fault_dose_n_failing(&drill->dose, pool->n_origins),
+				  drill->dose.origins_fault);
 	}
 	if (origins)
 		snapshot_ref(&origins->snapshot);
@@ -128,6 +137,10 @@ static const char *judge(struct fault_order *order, void *arg)
 	bool has_service = false, has_capacity = false, has_origins = false;
 
 	order->notice_ms = edge->timeouts.drain_notice_ms;
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		if (edge->listeners[i].rescue)
+			order->rescue_addr = edge->listeners[i].address;
+	}
 	for (size_t i = 0; i < edge->n_services; i++) {
 		if (!fault_dose_is_for(&order->dose, edge->services[i].name))
 			continue;
@@ -155,8 +168,10 @@ int control_drill_open(struct control *control)
 					 judge,          suffer,         control };
 
 	control->drill = calloc(1, sizeof(*control->drill));
-	return control->drill ? err_pass(fault_point_new(&host, &control->drill->point))
-			      : err_new(-ENOMEM);
+	if (!control->drill)
+		return err_new(-ENOMEM);
+	int r = fault_point_new(&host, &control->drill->point);
+	return err_pass(r < 0 ? r : drill_settings_page(control));
 }
 
 void control_drill_close(struct control *control)

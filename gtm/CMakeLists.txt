@@ -13,6 +13,7 @@ target_sources(gtm-lib PRIVATE
 	control_sockets.c
 	control_steer.c
 	control_warnings.c
+	drill_settings.c
 	control_zones.c
 	dnssec_page.c
 	follower.c

@@ -12,6 +12,7 @@
 #include "gtm/control_priv.h"
 #include "gtm/drill/board_page.h"
 #include "gtm/drill/plan_page.h"
+#include "gtm/drill_settings.h"
 
 struct control_drill {
 	struct board board;
@@ -144,6 +145,8 @@ static const struct {
 	{ "/drill/lease", ADMIN_GET, on_lease,
 	  "?id=: for how many milliseconds that drill's faults hold" },
 	{ "/drill/plan", ADMIN_GET, on_plan, "?fault=&region=: what would move where" },
+	{ "/drill/settings", ADMIN_GET, drill_settings_answer,
+	  "[?name=]: the settings from which a drill derives its clients and objectives" },
 };
 
 /* ---- for the fault point ---- */
@@ -161,7 +164,8 @@ static int suffer(const struct fault_effect *effect, void *arg)
 static const char *judge(struct fault_order *order, void *arg)
 {
 	(void)arg;
-	if (order->kind == FAULT_DRAIN || order->kind == FAULT_ORIGINS)
+	if (order->kind == FAULT_DRAIN || order->kind == FAULT_PORT_BLACKHOLE ||
+	    fault_kind_hits_origins(order->kind))
 		return "that is a fault of edges, and this is a GTM";
 	if (order->dose.latency_ms || order->dose.capacity_cut_pct || order->dose.service[0])
 		return "the brownout of a GTM has error_pct alone";

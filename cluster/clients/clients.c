@@ -94,23 +94,36 @@ static void on_response(const struct fetch_response *response, void *arg)
 
 static void trip_fetch(struct trip *trip)
 {
-	static const char *const headers[] = { "User-Agent: meridian-drill", NULL };
 	const struct clients *clients = trip->clients;
+	const struct script *script = &clients->script;
+	char client[48];
+	const char *const headers[] = { "User-Agent: meridian-drill", client, NULL };
+	CLEANUP(buf_fini) struct buf url;
+
+	/* See fetch_drill_client() in the edge. */
+	snprintf(client, sizeof(client), "Meridian-Drill-Client: %u", trip->visit.client);
+	buf_init(&url, SCRIPT_MAX_BYTES);
+	buf_add_str(&url, script->url);
+	if (script->bypass_cache)
+		buf_printf(&url, "%cmeridian-drill=%lld", strchr(script->url, '?') ? '&' : '?',
+			   (long long)trip->visit.at.ns);
 	const struct fetch_request request = {
-		.url = clients->script.url,
+		.url = buf_text(&url),
 		.headers = headers,
 		.fields = { "Age" },
 		.connect_to = &clients->answers[trip->visit.client].addr,
-		.ca_pem = span_str(clients->script.ca_pem),
+		.ca_pem = span_str(script->ca_pem),
+		.insecure = script->skip_verify,
 		.keep_authorities = true,
-		.timeout_ms = clients->script.timeout_ms,
+		.timeout_ms = script->timeout_ms,
 		.max_body_bytes = MAX_BODY_BYTES,
 		.cut_body = true,
 		.fresh_connection = true,
 	};
 
 	addr_ip_text(request.connect_to, trip->visit.ip);
-	if (fetch_start(clients->fetcher, &request, on_response, trip, &trip->fetch) < 0)
+	if (!request.url ||
+	    fetch_start(clients->fetcher, &request, on_response, trip, &trip->fetch) < 0)
 		trip_free(trip);
 }
 

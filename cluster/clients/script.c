@@ -44,11 +44,12 @@ json_t *script_to_json(const struct script *script)
 	char subnet[PREFIX_TEXT_MAX];
 
 	return json_pack(
-		"{s:s, s:s*, s:s*, s:s*, s:s*, s:b, s:i, s:I, s:I}", "url", script->url,
+		"{s:s, s:s*, s:s*, s:s*, s:s*, s:b, s:i, s:I, s:I, s:b, s:b}", "url", script->url,
 		"resolvers", script->resolvers, "ca_pem", script->ca_pem, "expect", script->expect,
 		"subnet", script->subnet.len ? prefix_text(&script->subnet, subnet) : NULL, "ipv6",
 		script->ipv6, "clients", (int)script->n_clients, "timeout_ms",
-		(json_int_t)script->timeout_ms, "max_age_ms", (json_int_t)script->max_age_ms);
+		(json_int_t)script->timeout_ms, "max_age_ms", (json_int_t)script->max_age_ms,
+		"skip_verify", script->skip_verify, "bypass_cache", script->bypass_cache);
 }
 
 bool script_from_json(json_t *json, struct script *ret_script)
@@ -58,11 +59,14 @@ bool script_from_json(json_t *json, struct script *ret_script)
 	json_int_t n_clients, timeout_ms, max_age_ms = 0;
 	const char *subnet = NULL;
 	int ipv6 = false;
+	int skip_verify = false;
+	int bypass_cache = false;
 
-	if (json_unpack(json, "{s:s, s?s, s?s, s?s, s?s, s?b, s:I, s:I, s?I}", "url", &script.url,
-			"resolvers", &script.resolvers, "ca_pem", &script.ca_pem, "expect",
-			&script.expect, "subnet", &subnet, "ipv6", &ipv6, "clients", &n_clients,
-			"timeout_ms", &timeout_ms, "max_age_ms", &max_age_ms) < 0)
+	if (json_unpack(json, "{s:s, s?s, s?s, s?s, s?s, s?b, s:I, s:I, s?I, s?b, s?b}", "url",
+			&script.url, "resolvers", &script.resolvers, "ca_pem", &script.ca_pem,
+			"expect", &script.expect, "subnet", &subnet, "ipv6", &ipv6, "clients",
+			&n_clients, "timeout_ms", &timeout_ms, "max_age_ms", &max_age_ms,
+			"skip_verify", &skip_verify, "bypass_cache", &bypass_cache) < 0)
 		return false;
 	if (!script_place_parse(script.url, &place) ||
 	    (subnet && !prefix_parse(span_str(subnet), &script.subnet)))
@@ -71,6 +75,8 @@ bool script_from_json(json_t *json, struct script *ret_script)
 	    timeout_ms > SCRIPT_MAX_TIMEOUT_MS || max_age_ms < 0)
 		return false;
 	script.ipv6 = ipv6;
+	script.skip_verify = skip_verify;
+	script.bypass_cache = bypass_cache;
 	script.n_clients = (uint32_t)n_clients;
 	script.timeout_ms = timeout_ms;
 	script.max_age_ms = max_age_ms;

@@ -31,6 +31,8 @@ struct script {
 	const char *expect;    /* in the beginning of the body; NULL: anything */
 	struct prefix subnet;  /* where the clients say that they are; len 0: they do not say */
 	bool ipv6;
+	bool skip_verify;  /* the server's certificate is not verified */
+	bool bypass_cache; /* each request gets a unique query parameter */
 	uint32_t n_clients;
 	int64_t timeout_ms; /* of a visit, from its question to its last byte */
 	int64_t max_age_ms; /* 0: any */

@@ -12,9 +12,10 @@ enum { MAX_LATENCY_MS = 60000 };
 
 const char *fault_kind_name(enum fault_kind kind)
 {
-	static const char *const names[N_FAULT_KINDS] = { "drain",     "stop",      "kill",
-							  "blackhole", "partition", "brownout",
-							  "origins" };
+	static const char *const names[N_FAULT_KINDS] = {
+		"drain",    "stop",    "kill",           "blackhole",     "partition",
+		"brownout", "origins", "port-blackhole", "origin-errors", "origin-hang"
+	};
 
 	MUST(kind < N_FAULT_KINDS);
 	return names[kind];
@@ -85,6 +86,7 @@ static const char *read_dose(fault_word_fn word, const void *arg, struct fault_o
 		return "service: expected the name of a service";
 	if (order->kind == FAULT_BROWNOUT)
 		return read_brownout(word, arg, dose);
+	dose->origins_fault = order->kind;
 	if (!read_number(word(arg, "share_pct"), 100, &dose->origins_pct) || !dose->origins_pct)
 		return "share_pct: expected the share of the origins that fail, 1 to 100";
 	return dose->service[0] ? NULL : "service: expected the service whose origins fail";
@@ -100,8 +102,8 @@ const char *fault_order_read(fault_word_fn word, const void *arg, struct fault_o
 	       strcmp(kind, fault_kind_name(order->kind)) != 0)
 		order->kind++;
 	if (!kind || order->kind == N_FAULT_KINDS)
-		return "fault: expected drain, stop, kill, blackhole, partition, brownout or "
-		       "origins";
+		return "fault: expected drain, stop, kill, blackhole, partition, brownout, "
+		       "origins, port-blackhole, origin-errors or origin-hang";
 	if (!read_number(word(arg, "for_ms"), DRILL_MAX_MS, &order->for_ms))
 		return "for_ms: expected at most a day";
 	if (!read_number(word(arg, "ramp_ms"), order->for_ms ? order->for_ms : DRILL_MAX_MS,
@@ -110,7 +112,7 @@ const char *fault_order_read(fault_word_fn word, const void *arg, struct fault_o
 	if (!read_number(word(arg, "real"), 1, &real) || (real && order->kind != FAULT_KILL))
 		return "real: expected 1, and only with a kill";
 	order->is_real = real;
-	if (order->kind == FAULT_BROWNOUT || order->kind == FAULT_ORIGINS)
+	if (fault_kind_has_dose(order->kind))
 		return read_dose(word, arg, order);
 	return order->kind == FAULT_PARTITION ? read_partition(word, arg, &order->cut) : NULL;
 }
@@ -160,6 +162,8 @@ static enum sock_parking parking_of(const struct fault *fault, int64_t since_ms)
 									       : SOCK_IS_DEAD;
 	if (kind == FAULT_BLACKHOLE)
 		return SOCK_IS_DEAF;
+	if (kind == FAULT_PORT_BLACKHOLE)
+		return SOCK_BLACKHOLES_CLIENTS;
 	return kind == FAULT_KILL ? SOCK_IS_DEAD : SOCK_SERVES;
 }
 
@@ -172,7 +176,7 @@ struct fault_effect fault_effect(const struct fault *fault, mono_t now)
 
 	if (!fault->is_confirmed || fault_why_over(fault, now))
 		return effect;
-	if (order->kind == FAULT_BROWNOUT || order->kind == FAULT_ORIGINS)
+	if (fault_kind_has_dose(order->kind))
 		return dosed(order->dose, ramps ? (uint32_t)(100 * age_ms / order->ramp_ms) : 100);
 	if (ramps)
 		return effect;
@@ -181,7 +185,7 @@ struct fault_effect fault_effect(const struct fault *fault, mono_t now)
 	effect.dies = order->is_real;
 	effect.parking = parking_of(fault, age_ms - order->ramp_ms);
 	effect.cut = order->cut;
-	if (effect.parking != SOCK_SERVES)
+	if (effect.parking != SOCK_SERVES && effect.parking != SOCK_BLACKHOLES_CLIENTS)
 		effect.cut = (struct cluster_cut){ .is_deaf = true,
 						   .is_mute = true,
 						   .hangs_up = effect.parking != SOCK_IS_DEAF };

@@ -25,13 +25,26 @@ enum fault_kind {
 	FAULT_PARTITION,
 	FAULT_BROWNOUT,
 	FAULT_ORIGINS,
+	FAULT_PORT_BLACKHOLE,
+	FAULT_ORIGIN_ERRORS,
+	FAULT_ORIGIN_HANG,
 	N_FAULT_KINDS
 };
+static inline bool fault_kind_hits_origins(enum fault_kind kind)
+{
+	return kind == FAULT_ORIGINS || kind == FAULT_ORIGIN_ERRORS || kind == FAULT_ORIGIN_HANG;
+}
+/* It is described by a `struct fault_dose`. */
+static inline bool fault_kind_has_dose(enum fault_kind kind)
+{
+	return kind == FAULT_BROWNOUT || fault_kind_hits_origins(kind);
+}
 const char *fault_kind_name(enum fault_kind kind);
 
 /* What a ramp raises. */
 struct fault_dose {
 	uint32_t latency_ms, error_pct, capacity_cut_pct, origins_pct;
+	enum fault_kind origins_fault;     /* how that share of the origins fails */
 	char service[FAULT_SERVICE_BYTES]; /* "": all */
 };
 bool fault_dose_is_for(const struct fault_dose *dose, const char *service);
@@ -49,6 +62,7 @@ struct fault_order {
 	bool is_real;      /* a kill */
 	struct fault_dose dose;
 	struct cluster_cut cut;
+	struct addr rescue_addr; /* set by the member: a port black hole spares this listener */
 };
 
 /* A parameter; NULL: it is not there. */

@@ -64,7 +64,7 @@ static int bring_about(struct fault_point *point, const struct fault_effect *eff
 	int parked = 0, cut = 0;
 
 	if (point->is_unsure || effect->parking != point->parking)
-		parked = sock_park(host->socks, effect->parking);
+		parked = sock_park(host->socks, effect->parking, &point->fault.order.rescue_addr);
 	int suffered = host->suffer(effect, host->arg);
 	if (*point->home->cluster &&
 	    (point->is_unsure || memcmp(&effect->cut, &point->cut, sizeof(point->cut)) != 0))

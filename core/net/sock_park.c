@@ -48,6 +48,16 @@ static bool is_spared(const struct sock_fact *fact)
 	       strcmp(fact->purpose, SOCK_LENT) == 0;
 }
 
+/* What `parking` means for one socket and its connections. */
+static enum sock_parking parking_for(const struct sock_fact *fact, enum sock_parking parking,
+				     const struct addr *spared)
+{
+	if (parking != SOCK_BLACKHOLES_CLIENTS)
+		return parking;
+	return strcmp(fact->purpose, "gossip") == 0 || addr_eq(&fact->asked, spared) ? SOCK_SERVES
+										     : SOCK_IS_DEAF;
+}
+
 int sock_unpark(const struct sock_entry *entry)
 {
 	if (is_spared(&entry->fact))
@@ -87,8 +97,9 @@ static bool accepts_at(const struct sock_fact *fact, const struct addr *local)
 	       (addr_eq(&fact->bound, local) || addr_eq(&fact->bound, &any));
 }
 
-/* The cluster's lines are not: the word to come back comes by them. */
-static bool is_of_client(const struct sock_registry *registry, int fd)
+/* The listener that accepted a client connection, or NULL. Gossip connections do not count: they
+ * carry the order that ends the fault. */
+static const struct sock_fact *listener_of(const struct sock_registry *registry, int fd)
 {
 	const struct sock_entry *entry;
 	struct sockaddr_storage peer;
@@ -97,27 +108,31 @@ static bool is_of_client(const struct sock_registry *registry, int fd)
 
 	if (option_of(fd, SO_PROTOCOL) != IPPROTO_TCP ||
 	    getpeername(fd, (struct sockaddr *)&peer, &len) != 0 || sock_bound_read(fd, &local) < 0)
-		return false;
+		return NULL;
 	TAILQ_FOREACH (entry, &registry->entries, link) {
 		if (!is_spared(&entry->fact) && accepts_at(&entry->fact, &local))
-			return strcmp(entry->fact.purpose, "gossip") != 0;
+			return strcmp(entry->fact.purpose, "gossip") != 0 ? &entry->fact : NULL;
 	}
-	return false;
+	return NULL;
 }
 
 /* Its thread may close the number at any time and get it again for something else: what counts is
  * a copy. One that cannot be parked, or brought back, ends. */
 static void park_connection(const struct sock_registry *registry, int number,
-			    enum sock_parking parking)
+			    enum sock_parking parking, const struct addr *spared)
 {
 	CLEANUP(fd_drop) int fd = fcntl(number, F_DUPFD_CLOEXEC, 0);
+	const struct sock_fact *listener = fd >= 0 ? listener_of(registry, fd) : NULL;
 
-	if (fd >= 0 && is_of_client(registry, fd) &&
-	    (parking == SOCK_IS_DEAD || lose(fd, parking == SOCK_IS_DEAF ? 100 : 0) < 0))
+	if (!listener)
+		return;
+	parking = parking_for(listener, parking, spared);
+	if (parking == SOCK_IS_DEAD || lose(fd, parking == SOCK_IS_DEAF ? 100 : 0) < 0)
 		shutdown(fd, SHUT_RDWR);
 }
 
-static int park_connections(const struct sock_registry *registry, enum sock_parking parking)
+static int park_connections(const struct sock_registry *registry, enum sock_parking parking,
+			    const struct addr *spared)
 {
 	DIR *dir = opendir("/proc/self/fd");
 	const struct dirent *file;
@@ -127,7 +142,7 @@ static int park_connections(const struct sock_registry *registry, enum sock_park
 		return err_new(-errno);
 	while ((file = readdir(dir))) {
 		if (span_to_u64(span_str(file->d_name), INT_MAX, &number))
-			park_connection(registry, (int)number, parking);
+			park_connection(registry, (int)number, parking, spared);
 	}
 	closedir(dir);
 	return 0;
@@ -135,19 +150,23 @@ static int park_connections(const struct sock_registry *registry, enum sock_park
 
 /* ---- all ---- */
 
-int sock_park(struct sock_registry *registry, enum sock_parking parking)
+int sock_park(struct sock_registry *registry, enum sock_parking parking, const struct addr *spared)
 {
+	const bool drops = parking == SOCK_IS_DEAF || parking == SOCK_BLACKHOLES_CLIENTS;
 	const struct sock_entry *entry;
 	int last = 0, r = 0;
 
 	TAILQ_FOREACH (entry, &sock_registry_check(registry)->entries, link) {
-		r = is_spared(&entry->fact) ? 0 : park_entry(registry, entry, parking);
+		r = is_spared(&entry->fact)
+			    ? 0
+			    : park_entry(registry, entry,
+					 parking_for(&entry->fact, parking, spared));
 		last = r < 0 ? r : last;
 	}
-	if (parking == SOCK_IS_DEAD || parking == SOCK_IS_DEAF || registry->has_deaf_clients) {
-		r = park_connections(registry, parking);
+	if (parking == SOCK_IS_DEAD || drops || registry->has_deaf_clients) {
+		r = park_connections(registry, parking, spared);
 		if (r == 0)
-			registry->has_deaf_clients = parking == SOCK_IS_DEAF;
+			registry->has_deaf_clients = drops;
 	}
 	return err_pass(r < 0 ? r : last);
 }

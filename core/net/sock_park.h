@@ -10,9 +10,10 @@
 
 enum sock_parking {
 	SOCK_SERVES,
-	SOCK_REFUSES, /* new connections; datagrams are lost */
-	SOCK_IS_DEAD, /* and clients' connections end */
-	SOCK_IS_DEAF, /* all that comes is lost, on clients' connections too */
+	SOCK_REFUSES,            /* new connections; datagrams are lost */
+	SOCK_IS_DEAD,            /* and clients' connections end */
+	SOCK_IS_DEAF,            /* all that comes is lost, on clients' connections too */
+	SOCK_BLACKHOLES_CLIENTS, /* as SOCK_IS_DEAF, but gossip and `spared` keep working */
 };
 
 /* On a socket that refuses accept() fails with EINVAL, and it is always readable: who accepts there
@@ -20,7 +21,7 @@ enum sock_parking {
 enum { SOCK_PARKED_REST_MS = 100 };
 
 /* Does all it can, and may be repeated. Errors: the last of the kernel's; -EADDRINUSE: a stranger
- * listens in our place. */
-int sock_park(struct sock_registry *registry, enum sock_parking parking);
+ * listens in our place. `spared` is a listen address that is left alone; its length may be 0. */
+int sock_park(struct sock_registry *registry, enum sock_parking parking, const struct addr *spared);
 /* So many of the datagrams for that purpose are lost, by chance; 0: none. Errors: the kernel's. */
 int sock_lose(struct sock_registry *registry, const char *purpose, uint32_t pct);

@@ -6,12 +6,13 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "core/clock.h"
 #include "core/error.h"
 #include "core/small_file.h"
 
-enum { NAME_MAX_BYTES = 63 };
+enum { NAME_MAX_BYTES = 63, HOUR_MS = 3600 * 1000, DEFAULT_RECOVERED_MS = 300 * 1000 };
 
 static void check_name(struct conf *conf, const char *const *name)
 {
@@ -41,7 +42,7 @@ static void describe_target(struct drill *drill)
 	char part[48] = "", others[32] = "";
 	const char *where = target->n_members ? target->members[0] : target->region;
 
-	if (drill->fault.kind == DRILL_ORIGINS && target->service)
+	if (drill_hits_origins(drill) && target->service)
 		snprintf(part, sizeof(part), "%u%% of %.24s at ", target->share, target->service);
 	else if (target->service)
 		snprintf(part, sizeof(part), "%.24s at ", target->service);
@@ -57,12 +58,16 @@ static void check_target(struct conf *conf, const struct drill *drill)
 
 	if (target->region && target->n_members)
 		conf_fault(conf, &target->members, "a target is a `region` or `members`, not both");
-	if (!target->region && !target->n_members && !target->service)
-		conf_fault(conf, target, "the target needs a `region`, `members` or a `service`");
+	if (target->pick && (target->region || target->n_members))
+		conf_fault(conf, &target->pick,
+			   "`pick` replaces `region` and `members`: remove one");
+	if (!target->region && !target->n_members && !target->service && !target->pick)
+		conf_fault(conf, target,
+			   "the target needs a `region`, `members`, a `service` or `pick`");
 	if (target->service && !drill_is_gradual(drill))
 		conf_fault(conf, &target->service, "`%s` hits whole members, never one service",
 			   drill_kind_word(drill));
-	if (!target->service && drill->fault.kind == DRILL_ORIGINS)
+	if (!target->service && !target->pick && drill_hits_origins(drill))
 		conf_fault(conf, target, "whose origins? Name a `service`");
 }
 
@@ -80,7 +85,8 @@ static void check_fault(struct conf *conf, const struct drill *drill)
 		{ &fault->latency_ms, fault->latency_ms > 0, DRILL_BROWNOUT },
 		{ &fault->errors, fault->errors > 0, DRILL_BROWNOUT },
 		{ &fault->capacity_cut, fault->capacity_cut > 0, DRILL_BROWNOUT },
-		{ &drill->target.share, drill->target.share < 100, DRILL_ORIGINS },
+		{ &drill->target.share, drill->target.share < 100 && !drill_hits_origins(drill),
+		  DRILL_ORIGINS },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
@@ -88,22 +94,83 @@ static void check_fault(struct conf *conf, const struct drill *drill)
 			conf_fault(conf, keys[i].value, "this means nothing to the fault `%s`",
 				   drill_kind_word(drill));
 	}
-	if (fault->kind == DRILL_PARTITION && fault->n_from == 0)
+	if (fault->kind == DRILL_PARTITION && fault->n_from == 0 && !drill->target.pick)
 		conf_fault(conf, fault, "a partition needs the regions that it is `from`");
 	if (fault->kind == DRILL_BROWNOUT && !fault->latency_ms && !fault->errors &&
 	    !fault->capacity_cut)
 		conf_fault(conf, fault, "a brownout needs `latency`, `errors` or `capacity_cut`");
 }
 
+/* Both return 0 for a key that is missing, `auto` or invalid. */
+static int64_t parse_duration(struct conf *conf, const char *const *text, int64_t min_ms,
+			      int64_t max_ms)
+{
+	int64_t ms = 0;
+
+	if (!*text || drill_is_auto(*text))
+		return 0;
+	if (conf_parse_duration_ms(span_str(*text), &ms) && ms >= min_ms && ms <= max_ms)
+		return ms;
+	conf_fault(conf, text, "expected a duration from %s to %dh, or auto, found \"%.40s\"",
+		   min_ms < MS_PER_S ? "1ms" : "1s", (int)(max_ms / HOUR_MS), *text);
+	return 0;
+}
+
+static double parse_percent(struct conf *conf, const char *const *text)
+{
+	char *end = NULL;
+
+	if (!*text || drill_is_auto(*text))
+		return 0;
+	const double pct = strtod(*text, &end);
+	if (end != *text && !*end && pct >= 0 && pct <= 100)
+		return pct;
+	conf_fault(conf, text, "expected a number from 0 to 100, or auto, found \"%.40s\"", *text);
+	return 0;
+}
+
+static void parse_numbers(struct conf *conf, struct drill *drill)
+{
+	struct drill_objectives *stated = &drill->objectives;
+	const int64_t hour_ms = HOUR_MS;
+
+	drill->duration_ms = parse_duration(conf, &drill->duration, MS_PER_S, 2 * hour_ms);
+	drill->abort.errors = parse_percent(conf, &drill->abort.errors_text);
+	stated->decided_ms = parse_duration(conf, &stated->decided_within, 1, 3 * hour_ms);
+	stated->moved_ms = parse_duration(conf, &stated->moved_within, 1, 3 * hour_ms);
+	stated->errors_end_ms = parse_duration(conf, &stated->errors_end_within, 1, 3 * hour_ms);
+	stated->availability = parse_percent(conf, &stated->availability_text);
+	stated->recovered_ms =
+		stated->recovered_within
+			? parse_duration(conf, &stated->recovered_within, MS_PER_S, hour_ms)
+			: DEFAULT_RECOVERED_MS;
+}
+
+bool drill_has_auto(const struct drill *drill)
+{
+	const struct drill_objectives *stated = &drill->objectives;
+
+	return drill_is_auto(drill->duration) || drill_is_auto(drill->abort.errors_text) ||
+	       drill_is_auto(stated->decided_within) || drill_is_auto(stated->moved_within) ||
+	       drill_is_auto(stated->errors_end_within) ||
+	       drill_is_auto(stated->recovered_within) || drill_is_auto(stated->availability_text);
+}
+
 static void check_times(struct conf *conf, const struct drill *drill)
 {
-	const int64_t *const limits_ms[] = { &drill->objectives.decided_ms,
-					     &drill->objectives.moved_ms,
-					     &drill->objectives.errors_end_ms };
+	const struct drill_objectives *stated = &drill->objectives;
+	const struct {
+		const void *place;
+		int64_t ms;
+	} limits[] = {
+		{ &stated->decided_within, stated->decided_ms },
+		{ &stated->moved_within, stated->moved_ms },
+		{ &stated->errors_end_within, stated->errors_end_ms },
+	};
 
-	for (size_t i = 0; i < ARRAY_LEN(limits_ms); i++) {
-		if (*limits_ms[i] >= drill_fault_ms(drill))
-			conf_fault(conf, limits_ms[i],
+	for (size_t i = 0; drill->duration_ms && i < ARRAY_LEN(limits); i++) {
+		if (limits[i].ms >= drill_fault_ms(drill))
+			conf_fault(conf, limits[i].place,
 				   "the fault is over by then: it needs a longer `duration`");
 	}
 	if (drill->clients.timeout_ms + MS_PER_S > drill->abort.blind_ms)
@@ -165,15 +232,17 @@ static struct script check_clients(struct conf *conf, struct drill_clients *clie
 {
 	struct script_place place;
 
-	if (!script_place_parse(clients->url, &place))
+	if (clients->url && !script_place_parse(clients->url, &place))
 		conf_fault(conf, &clients->url, "expected https://NAME[:PORT][/PATH], or http://");
-	else if (!clients->steered_name)
+	else if (clients->url && !clients->steered_name)
 		clients->steered_name = keep(conf, &clients->url, span_str(place.host));
 	return (struct script){
 		.url = clients->url,
 		.resolvers = join_resolvers(conf, clients->resolvers, clients->n_resolvers),
 		.ca_pem = clients->ca ? read_authorities(conf, &clients->ca) : NULL,
 		.expect = clients->expect,
+		.skip_verify = clients->skip_verify,
+		.bypass_cache = clients->bypass_cache,
 		.timeout_ms = clients->timeout_ms,
 		.max_age_ms = clients->max_age_ms,
 	};
@@ -183,7 +252,7 @@ static void check_observers(struct conf *conf, struct drill *drill)
 {
 	const struct script common = check_clients(conf, &drill->clients);
 
-	if (drill->n_observers == 0 || drill->n_observers > DRILL_MAX_OBSERVERS) {
+	if (drill->n_observers > DRILL_MAX_OBSERVERS) {
 		conf_fault(conf, &drill->observers, "expected 1 to %d observers",
 			   DRILL_MAX_OBSERVERS);
 		return;
@@ -213,6 +282,7 @@ void drill_check(struct conf *conf, struct drill *drill)
 	check_name(conf, &drill->name);
 	if (!drill->owner[0] || strlen(drill->owner) >= DRILL_TEXT_MAX)
 		conf_fault(conf, &drill->owner, "expected 1 to %d bytes", DRILL_TEXT_MAX - 1);
+	parse_numbers(conf, drill);
 	check_target(conf, drill);
 	check_fault(conf, drill);
 	check_times(conf, drill);
@@ -221,9 +291,15 @@ void drill_check(struct conf *conf, struct drill *drill)
 	describe_target(drill);
 }
 
+bool drill_hits_origins(const struct drill *drill)
+{
+	return drill->fault.kind == DRILL_ORIGINS || drill->fault.kind == DRILL_ORIGIN_ERRORS ||
+	       drill->fault.kind == DRILL_ORIGIN_HANG;
+}
+
 bool drill_is_gradual(const struct drill *drill)
 {
-	return drill->fault.kind == DRILL_BROWNOUT || drill->fault.kind == DRILL_ORIGINS;
+	return drill->fault.kind == DRILL_BROWNOUT || drill_hits_origins(drill);
 }
 
 static void add_names(struct buf *out, const char *key, const char *const *names, size_t n)
@@ -243,7 +319,7 @@ void drill_add_fault_query(const struct drill *drill, struct buf *out)
 	add_names(out, "&regions=", fault->from, fault->n_from);
 	if (fault->kind == DRILL_PARTITION)
 		buf_printf(out, "&direction=%s", drill_direction_word(drill));
-	if (fault->kind == DRILL_ORIGINS)
+	if (drill_hits_origins(drill))
 		buf_printf(out, "&share_pct=%u", drill->target.share);
 	if (fault->latency_ms)
 		buf_printf(out, "&latency_ms=%lld", (long long)fault->latency_ms);

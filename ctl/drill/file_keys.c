@@ -7,17 +7,23 @@
 #define HOUR_MS 3600e3
 
 /* clang-format off */
+#define TEXT_KEY(type_, name_, field_, initial_, help_) \
+	{ .name = (name_), .type = CONF_TYPE_STRING, CONF_AT(type_, field_), .initial = (initial_), .help = (help_) }
+
 static const struct conf_choice kinds[] = {
 	{ "drain", DRILL_DRAIN }, { "stop", DRILL_STOP }, { "kill", DRILL_KILL }, { "blackhole", DRILL_BLACKHOLE },
-	{ "partition", DRILL_PARTITION }, { "brownout", DRILL_BROWNOUT }, { "origins", DRILL_ORIGINS }, { NULL, 0 },
+	{ "partition", DRILL_PARTITION }, { "brownout", DRILL_BROWNOUT }, { "origins", DRILL_ORIGINS },
+	{ "port-blackhole", DRILL_PORT_BLACKHOLE }, { "origin-errors", DRILL_ORIGIN_ERRORS }, { "origin-hang", DRILL_ORIGIN_HANG }, { NULL, 0 },
 };
+static const struct conf_choice picks[] = { { "region", DRILL_PICK_REGION }, { "gtm", DRILL_PICK_GTM }, { NULL, 0 } };
 static const struct conf_choice directions[] = { { "both", 0 }, { "in", 1 }, { "out", 2 }, { NULL, 0 } };
 
 static const struct conf_key target_keys[] = {
 	CONF_STRING(struct drill_target, region, CONF_OPTIONAL, CONF_NO_INITIAL, "the members of this region"),
 	CONF_LIST_OF(struct drill_target, members, n_members, CONF_TYPE_STRING, CONF_OPTIONAL, "or these edges and GTMs, by name"),
-	CONF_STRING(struct drill_target, service, CONF_OPTIONAL, CONF_NO_INITIAL, "`origins`, `brownout`: this service alone; with neither `region` nor `members`, at all edges"),
-	CONF_COUNT(struct drill_target, share, 1, 100, "100", "`origins`: percent of the service's origins, rounded up"),
+	CONF_CHOICE(struct drill_target, pick, picks, CONF_NO_INITIAL, "or the first region that has clients, or the first GTM other than the conductor's. `service` then defaults to that of the steered name, and `fault.from` to all other regions"),
+	CONF_STRING(struct drill_target, service, CONF_OPTIONAL, CONF_NO_INITIAL, "`brownout` and the faults of origins: this service alone; with neither `region` nor `members`, at all edges"),
+	CONF_COUNT(struct drill_target, share, 1, 100, "100", "the faults of origins: percent of the service's origins, rounded up"),
 	CONF_END,
 };
 static const struct conf_section target_section = {
@@ -64,7 +70,7 @@ static const struct conf_section limits_section = {
 };
 
 static const struct conf_key abort_keys[] = {
-	CONF_REAL(struct drill_abort, errors, CONF_OPTIONAL, 0, 100, "5", "more percent of all observers' visits fail"),
+	TEXT_KEY(struct drill_abort, "errors", errors_text, "5", "more percent of all observers' visits fail: 0 to 100, or `auto` for the target's share of the clients plus 25"),
 	CONF_REAL(struct drill_abort, p99_factor, CONF_OPTIONAL, 1, 1000, "2", "the p99 of visits is over so many times that of the baseline"),
 	CONF_DURATION(struct drill_abort, "p99_floor", p99_floor_ms, 0, 60e3, "100ms", "and over this: allow for the way to the next region"),
 	CONF_COUNT(struct drill_abort, full, 1, 1000, "95", "another region is fuller, in percent"),
@@ -77,17 +83,17 @@ static const struct conf_section abort_section = {
 };
 
 static const struct conf_key objectives_keys[] = {
-	CONF_DURATION(struct drill_objectives, "decided_within", decided_ms, 1, 3 * HOUR_MS, CONF_NO_INITIAL, "of the fault's beginning, all GTMs steer away from the target"),
-	CONF_DURATION(struct drill_objectives, "moved_within", moved_ms, 1, 3 * HOUR_MS, CONF_NO_INITIAL, "of the fault's beginning, 95% of the target's clients go elsewhere"),
-	CONF_DURATION(struct drill_objectives, "errors_end_within", errors_end_ms, 1, 3 * HOUR_MS, CONF_NO_INITIAL, "of the fault's beginning, the last visit fails"),
-	CONF_REAL(struct drill_objectives, availability, CONF_OPTIONAL, 0, 100, CONF_NO_INITIAL, "at least so many percent of the visits during the fault are served"),
+	CONF_STRING(struct drill_objectives, decided_within, CONF_OPTIONAL, CONF_NO_INITIAL, "time from the start of the fault until all GTMs steer away from the target: 1ms to 3h, or `auto`"),
+	CONF_STRING(struct drill_objectives, moved_within, CONF_OPTIONAL, CONF_NO_INITIAL, "time from the start of the fault until 95% of the target's clients go elsewhere: 1ms to 3h, or `auto`"),
+	CONF_STRING(struct drill_objectives, errors_end_within, CONF_OPTIONAL, CONF_NO_INITIAL, "time from the start of the fault until the last visit fails: 1ms to 3h, or `auto`"),
+	TEXT_KEY(struct drill_objectives, "availability", availability_text, CONF_NO_INITIAL, "the lowest percentage of the visits during the fault that must be served: 0 to 100, or `auto`"),
 	CONF_DURATION(struct drill_objectives, "p99", p99_ms, 1, 60e3, CONF_NO_INITIAL, "99% of those served during the fault take no longer, DNS and handshake included"),
-	CONF_DURATION(struct drill_objectives, "recovered_within", recovered_ms, 1e3, HOUR_MS, "5m", "of the fault's end, all is as in the baseline, within 5%; the drill waits no longer"),
+	CONF_STRING(struct drill_objectives, recovered_within, CONF_OPTIONAL, CONF_NO_INITIAL, "time from the end of the fault until all is within 5% of the baseline: 1s to 1h, or `auto`. The drill waits no longer. Default: 5m, or the derived time if that is longer"),
 	CONF_END,
 };
 static const struct conf_section objectives_section = {
 	.name = "objectives", .struct_size = sizeof(struct drill_objectives), .keys = objectives_keys,
-	.help = "The drill passes if all that are stated are met.",
+	.help = "The drill passes if all that are stated are met. `auto` derives the limit from the cluster's TTL and steering settings.",
 };
 
 static const struct conf_key budget_keys[] = {
@@ -101,7 +107,8 @@ static const struct conf_section budget_section = {
 };
 
 static const struct conf_key clients_keys[] = {
-	CONF_STRING(struct drill_clients, url, CONF_REQUIRED, CONF_NO_INITIAL, "what they GET"),
+	CONF_STRING(struct drill_clients, url, CONF_OPTIONAL, CONF_NO_INITIAL, "what they GET. Default: `/` of the first steered name, at the edges' public port; the certificate is then verified only with `ca`"),
+	CONF_BOOL(struct drill_clients, bypass_cache, "false", "add a unique query parameter, `meridian-drill`, so that every request reaches an origin"),
 	CONF_STRING(struct drill_clients, steered_name, CONF_OPTIONAL, CONF_NO_INITIAL, "the name that GTMs steer, if the URL's host is an alias of it"),
 	CONF_LIST_OF(struct drill_clients, resolvers, n_resolvers, CONF_TYPE_ADDRESS, CONF_OPTIONAL, "asked in this order; none: those of each observer's host"),
 	CONF_PATH(struct drill_clients, ca, CONF_OPTIONAL, CONF_NO_INITIAL, "authorities to trust, PEM, 64 KiB at most; without it those of each observer's host"),
@@ -138,14 +145,14 @@ static const struct conf_key drill_keys[] = {
 	CONF_SECTION(struct drill, fault, &fault_section, CONF_REQUIRED, "which"),
 	CONF_DURATION(struct drill, "baseline", baseline_ms, 2e3, HOUR_MS, CONF_NO_INITIAL, "clients run so long before it; without it for two TTLs, and at least 5 s"),
 	CONF_DURATION(struct drill, "ramp", ramp_ms, 0, HOUR_MS, "0s", "the fault grows for so long, or takes one member after the other"),
-	CONF_DURATION(struct drill, "duration", duration_ms, 1e3, 2 * HOUR_MS, "2m", "and then holds for so long"),
+	CONF_STRING(struct drill, duration, CONF_OPTIONAL, "2m", "how long the fault holds after the ramp: 1s to 2h, or `auto` for long enough to move all clients"),
 	CONF_SECTION(struct drill, schedule, &schedule_section, CONF_OPTIONAL, "when it may begin"),
 	CONF_SECTION(struct drill, limits, &limits_section, CONF_OPTIONAL, "what the pre-checks demand"),
 	CONF_SECTION(struct drill, abort, &abort_section, CONF_OPTIONAL, "when it is broken off"),
 	CONF_SECTION(struct drill, objectives, &objectives_section, CONF_OPTIONAL, "when it has passed"),
 	CONF_SECTION(struct drill, budget, &budget_section, CONF_OPTIONAL, "what errors are measured against"),
-	CONF_SECTION(struct drill, clients, &clients_section, CONF_REQUIRED, "what the probing clients do"),
-	CONF_LIST(struct drill, observers, n_observers, &observer_section, CONF_REQUIRED, "where they are: 1 to 16 places"),
+	CONF_SECTION(struct drill, clients, &clients_section, CONF_OPTIONAL, "what the probing clients do"),
+	CONF_LIST(struct drill, observers, n_observers, &observer_section, CONF_OPTIONAL, "where they are: up to 16 places. Default: one for each region, run by meridianctl, which queries the GTMs directly unless `clients.resolvers` is set"),
 	CONF_END,
 };
 const struct conf_section drill_section = {

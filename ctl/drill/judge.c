@@ -8,6 +8,8 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "ctl/drill/diagnose.h"
+#include "ctl/drill/objectives.h"
 #include "ctl/drill/sights.h"
 
 enum {
@@ -32,9 +34,11 @@ bool judge_baseline(struct record *record)
 		    tally_pct(&tally, tally.n_failed) <= BASELINE_MAX_FAILED_PCT)
 			continue;
 		snprintf(record->inconclusive, sizeof(record->inconclusive),
-			 "before any fault, %u of %u visits from %s were served%s%s",
+			 "before any fault, %u of %u visits from %s were served%s%s; check the URL "
+			 "%s, or give another with --url",
 			 tally.by_fate[FATE_SERVED], tally.n_visits, window.observer->name,
-			 error ? "; the first error: " : "", error ? error : "");
+			 error ? "; the first error: " : "", error ? error : "",
+			 record->drill->clients.url);
 		return false;
 	}
 	if (n_at_target > 0 || !plan_targets_edges(record->plan))
@@ -219,34 +223,22 @@ static json_t *measures_json(const struct record *record)
 		json_real(between_ms(record, STAMP_RESTORED, STAMP_STEADY)));
 }
 
-static json_t *objectives_json(const struct drill_objectives *stated, const json_t *measures)
+static json_t *objectives_json(const struct record *record, const json_t *measures)
 {
-	const struct {
-		const char *measure, *text;
-		double wanted; /* 0: not stated */
-		bool is_least_pct;
-	} rows[] = {
-		{ "decided_ms", "all GTMs steer away within", (double)stated->decided_ms, false },
-		{ "moved_ms", "95% of traffic moves within", (double)stated->moved_ms, false },
-		{ "errors_end_ms", "errors end within", (double)stated->errors_end_ms, false },
-		{ "availability_pct", "availability is at least", stated->availability, true },
-		{ "p99_ms", "p99 latency is at most", (double)stated->p99_ms, false },
-		{ "recovered_ms", "all is as before within", (double)stated->recovered_ms, false },
-	};
-	json_t *objectives = json_array();
+	json_t *objectives = objectives_list(record->drill, record->plan);
 
-	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		const double found = real_at(measures, rows[i].measure), wanted = rows[i].wanted;
-		const struct words limit =
-			rows[i].is_least_pct ? words_pct(wanted) : words_ms(wanted);
-		const bool is_met = has_number_at(measures, rows[i].measure) &&
-				    (rows[i].is_least_pct ? found >= wanted : found <= wanted);
+	JSON_EACH (objective, objectives) {
+		const char *measure = string_at(objective, "measure");
+		const double found = real_at(measures, measure);
+		const double wanted = real_at(objective, "wanted");
+		const bool is_met = has_number_at(measures, measure) &&
+				    (strcmp(measure, "availability_pct") == 0 ? found >= wanted
+									      : found <= wanted);
 
-		if (wanted > 0)
-			json_array_append_new(
-				objectives, json_pack("{s:s, s:s++, s:f, s:b}", "measure",
-						      rows[i].measure, "text", rows[i].text, " ",
-						      limit.text, "wanted", wanted, "ok", is_met));
+		json_object_set_new(objective, "ok", json_boolean(is_met));
+		if (!is_met)
+			json_object_set_new(objective, "why",
+					    diagnose(record, objective, measures));
 	}
 	return objectives;
 }
@@ -262,7 +254,7 @@ json_t *judge_verdict(const struct record *record)
 {
 	json_t *measures = measures_json(record);
 	json_t *verdict = json_pack("{s:o, s:o}", "measures", measures, "objectives",
-				    objectives_json(&record->drill->objectives, measures));
+				    objectives_json(record, measures));
 	char missed[RECORD_REASON_MAX];
 
 	if (record->aborted[0])
@@ -272,7 +264,8 @@ json_t *judge_verdict(const struct record *record)
 	JSON_EACH (objective, json_object_get(verdict, "objectives")) {
 		if (flag_at(objective, "ok"))
 			continue;
-		snprintf(missed, sizeof(missed), "not met: %s", string_at(objective, "text"));
+		snprintf(missed, sizeof(missed), "not met: %s: %s", string_at(objective, "text"),
+			 string_at(objective, "why"));
 		return conclude(verdict, "fail", missed);
 	}
 	return conclude(verdict, "pass", "all objectives are met");

@@ -74,10 +74,16 @@ static void write_tick(struct buf *out, const json_t *row)
 
 static void write_objectives(struct buf *out, const json_t *report)
 {
-	section(out, "objectives", "Objectives", "As they were stated before the drill.");
+	section(out, "objectives", "Objectives",
+		"As they were stated or derived before the drill.");
 	buf_add_str(out, "<table>");
 	JSON_EACH (objective, json_object_get(report, "objectives")) {
 		write_tick(out, objective);
+		if (json_object_get(objective, "why"))
+			markup(out, "<p class=why><b>Why it failed:</b> %s</p>",
+			       string_at(objective, "why"));
+		if (json_object_get(objective, "derivation"))
+			markup(out, "<p class=note>%s</p>", string_at(objective, "derivation"));
 		markup(out, "<td class=n><b>%s</b>",
 		       words_at(json_object_get(report, "measures"),
 				string_at(objective, "measure"))

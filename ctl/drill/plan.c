@@ -134,6 +134,33 @@ static void check_drains(json_t *plan)
 	say(plan, "drains", true, "no region is being drained");
 }
 
+/* A region that is still coming back would spoil the baseline, and could not take the load. */
+static void check_recovering(json_t *plan)
+{
+	const json_t *recovering = json_object_get(plan, "recovering");
+
+	JSON_EACH (region, recovering)
+		say(plan, "recovered", false,
+		    "%s is %s (service %s): it gets all of its clients in about %s",
+		    string_at(region, "region"), string_at(region, "state"),
+		    string_at(region, "service"), words_at(region, "left_ms").text);
+	if (recovering && json_array_size(recovering) == 0)
+		say(plan, "recovered", true, "no region is in slow start or waiting to return");
+}
+
+/* The end of the fault would meet an objective that lies beyond it. */
+static void check_duration(json_t *plan, const struct drill *drill)
+{
+	const int64_t longest_ms = drill_failover_ms(drill);
+
+	if (longest_ms >= drill_fault_ms(drill))
+		say(plan, "duration", false,
+		    "the fault lasts %s, but a derived objective allows %s: raise `duration`, or "
+		    "set it to auto",
+		    words_ms((double)drill_fault_ms(drill)).text,
+		    words_ms((double)longest_ms).text);
+}
+
 static void check_headroom(json_t *plan, const struct drill *drill)
 {
 	const char *fullest = NULL;
@@ -204,6 +231,8 @@ bool plan_check(json_t *plan, const struct drill *drill, int64_t wall_s)
 	check_schedule(plan, &drill->schedule, wall_s);
 	check_fresh(plan);
 	check_drains(plan);
+	check_recovering(plan);
+	check_duration(plan, drill);
 	check_nobody(plan, "agreed", "dissent", "all GTMs see the regions alike");
 	check_nobody(plan, "willing", "refusals", "all targets and observers take part");
 	check_limits(plan, &drill->limits);
@@ -220,6 +249,7 @@ const char *plan_check_anew(json_t *plan, const struct drill *drill, int64_t wal
 	check_schedule(plan, &drill->schedule, wall_s);
 	check_fresh(plan);
 	check_drains(plan);
+	check_recovering(plan);
 	check_limits(plan, &drill->limits);
 	check_headroom(plan, drill);
 	return first_objection(plan);

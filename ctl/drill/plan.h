@@ -7,6 +7,10 @@
  *     "ttl_s"     of the name that the clients ask for
  *     "dissent"   {GTM: why} of those that do not see the regions as this one does
  *     "refusals"  {member: why} of targets and observers that would not take part
+ *     "settings"  the answer of /drill/settings, with that of one edge as "edge"
+ *     "clients"   the URL and the observers
+ *
+ * and what objectives.h adds.
  *
  * Pure.
  */

@@ -5,6 +5,9 @@
  */
 #include "ctl/drill/survey.h"
 
+#include "ctl/drill/discover.h"
+#include "ctl/drill/objectives.h"
+
 enum { MAX_REFUSALS = 8 }; /* each may take a timeout, and more tell nothing new */
 
 /* NULL: why not stands in `findings`, by the member's name. */
@@ -115,12 +118,36 @@ static int ask_plan(struct ctl *ctl, const struct drill *drill, json_t **ret_pla
 	return COMMAND_OK;
 }
 
-int survey_take(struct ctl *ctl, const struct drill *drill, struct survey *survey)
+static json_t *clients_json(const struct drill *drill)
 {
-	CLEANUP(json_drop) json_t *lease = NULL, *sight = NULL;
+	json_t *observers = json_array();
+
+	for (size_t i = 0; i < drill->n_observers; i++) {
+		const struct script *script = &drill->observers[i].script;
+		char subnet[PREFIX_TEXT_MAX];
+
+		json_array_append_new(
+			observers,
+			json_pack("{s:s, s:i, s:s*, s:s*}", "name", drill->observers[i].name,
+				  "clients", (int)script->n_clients, "subnet",
+				  script->subnet.len ? prefix_text(&script->subnet, subnet) : NULL,
+				  "resolvers", script->resolvers));
+	}
+	return json_pack("{s:s, s:b, s:o}", "url", drill->clients.url, "skip_verify",
+			 drill->clients.skip_verify, "observers", observers);
+}
+
+int survey_take(struct ctl *ctl, struct conf *conf, struct drill *drill, const char *target,
+		struct survey *survey)
+{
+	CLEANUP(json_drop) json_t *lease = NULL, *sight = NULL, *settings = NULL;
 	int status = ask_lease(ctl, &lease);
 
 	*survey = (struct survey){ 0 };
+	if (status == COMMAND_OK)
+		status = discover(
+			ctl, &(struct discovery){ conf, drill, string_at(lease, "gtm"), target },
+			&settings);
 	if (status == COMMAND_OK)
 		status = ask_sight(ctl, drill, &sight);
 	if (status == COMMAND_OK)
@@ -129,6 +156,9 @@ int survey_take(struct ctl *ctl, const struct drill *drill, struct survey *surve
 		return status;
 	json_object_set(survey->plan, "lease", lease);
 	json_object_set(survey->plan, "ttl_s", json_object_get(sight, "ttl_s"));
+	json_object_set(survey->plan, "settings", settings);
+	json_object_set_new(survey->plan, "clients", clients_json(drill));
+	objectives_derive(drill, survey->plan);
 	survey->addresses = json_incref(json_object_get(sight, "addresses"));
 	survey->is_clear = plan_check(survey->plan, drill, time(NULL));
 	return COMMAND_OK;

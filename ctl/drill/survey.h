@@ -12,6 +12,9 @@ struct survey {
 	bool is_clear;     /* the drill may begin */
 };
 
-/* Returns enum command_exit; what fails is said. To be ended either way. */
-int survey_take(struct ctl *ctl, const struct drill *drill, struct survey *survey);
+/* Completes the drill, which lives in `conf`, with what it leaves to the cluster. `target` replaces
+ * the file's; it may be NULL. Returns enum command_exit; what fails is said. To be ended either
+ * way. */
+int survey_take(struct ctl *ctl, struct conf *conf, struct drill *drill, const char *target,
+		struct survey *survey);
 void survey_fini(struct survey *survey);

@@ -44,6 +44,36 @@ static int print_regions(struct buf *out, const json_t *regions)
 	return err_pass(r);
 }
 
+static void print_clients(struct buf *out, const json_t *clients)
+{
+	drill_line(
+		out, "Clients fetch %s%s", string_at(clients, "url"),
+		flag_at(clients, "skip_verify")
+			? " (the certificate is not verified: give --url-ca or --url to verify it)"
+			: "");
+	JSON_EACH (observer, json_object_get(clients, "observers"))
+		drill_line(out, "  %s: %lld clients, subnet %s, resolvers %s",
+			   string_at(observer, "name"), number_at(observer, "clients"),
+			   string_at(observer, "subnet"),
+			   json_object_get(observer, "resolvers") ? string_at(observer, "resolvers")
+								  : "of the host");
+}
+
+static void print_note(struct buf *out, const json_t *row, const char *key)
+{
+	if (json_object_get(row, key))
+		drill_line(out, "        %s", string_at(row, key));
+}
+
+static void print_objectives(struct buf *out, const json_t *plan)
+{
+	drill_line(out, "The fault lasts %s. Objectives:", words_at(plan, "fault_ms").text);
+	JSON_EACH (objective, json_object_get(plan, "objectives")) {
+		drill_line(out, "  %s", string_at(objective, "text"));
+		print_note(out, objective, "derivation");
+	}
+}
+
 int drill_print_plan(struct buf *out, const json_t *plan)
 {
 	const json_t *moves = json_object_get(plan, "moves");
@@ -64,6 +94,10 @@ int drill_print_plan(struct buf *out, const json_t *plan)
 			   string_at(move, "clients_of"), string_at(move, "from"),
 			   string_at(move, "to"), number_at(move, "rps"));
 	buf_add_byte(out, '\n');
+	print_clients(out, json_object_get(plan, "clients"));
+	buf_add_byte(out, '\n');
+	print_objectives(out, plan);
+	buf_add_byte(out, '\n');
 	JSON_EACH (check, json_object_get(plan, "checks"))
 		drill_line(out, "  %s  %s", flag_at(check, "ok") ? "ok" : "NO",
 			   string_at(check, "text"));
@@ -78,12 +112,15 @@ static void print_findings(struct buf *out, const json_t *report)
 		drill_line(out, "%+8.1f s  %s", real_at(stamp, "at_ms") / 1e3,
 			   string_at(stamp, "text"));
 	buf_add_byte(out, '\n');
-	JSON_EACH (objective, json_object_get(report, "objectives"))
+	JSON_EACH (objective, json_object_get(report, "objectives")) {
 		drill_line(out, "  %s  %s: %s", flag_at(objective, "ok") ? "ok" : "NO",
 			   string_at(objective, "text"),
 			   words_at(json_object_get(report, "measures"),
 				    string_at(objective, "measure"))
 				   .text);
+		print_note(out, objective, "why");
+		print_note(out, objective, "derivation");
+	}
 	buf_printf(out, "\n%lld of %lld visits failed during the fault; error budget spent: %s\n",
 		   number_at(fault, "failed"), number_at(fault, "visits"),
 		   words_at(json_object_get(report, "budget"), "spent_pct").text);

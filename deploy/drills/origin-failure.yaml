@@ -1,27 +1,18 @@
-# All origins of a region fail behind edges that are well.
-# For the cluster of deploy/quickstart; docs/drills.md says how to make it yours.
+# All origins of a region refuse connections, and fail their health checks.
+# The target, the URL and the clients come from the cluster, and `auto` from its TTL and steering settings.
+# `meridianctl drill plan` shows them. --target, --url and --url-ca replace them; see docs/drills.md.
 name: origin-failure
 owner: on-call
-hypothesis: When the origins of eu-west fail, its edges carry requests to us-east until DNS has moved the users.
+hypothesis: When a region's origins fail, its edges forward requests to another region until DNS has moved the users.
 
-target: {region: eu-west, service: web, share: 100}
+target: {pick: region}
 fault: {kind: origins}
-duration: 18s
+duration: auto
 
-limits: {capacity: 34}    # one of three equal regions is more than the usual 30%
+limits: {capacity: 34}    # one of three equal regions is more than the default of 30%
 abort: {p99_floor: 2s}
 objectives:
-  decided_within: 10s
-  moved_within: 16s
-  availability: 99
-  recovered_within: 90s
-
-clients:
-  url: https://www.meridian.example:8443/
-  ca: ../../state/demo/ca.pem
-  resolvers: [127.0.53.1:5353, 127.0.53.2:5353]
-  expect: region=
-observers:
-  - {name: dublin, subnet: 193.1.0.0/16, clients: 10}    # run by meridianctl itself
-  - {name: virginia, subnet: 128.8.0.0/16, clients: 5, member: us-east-1}
-  - {name: singapore, subnet: 165.21.0.0/16, clients: 5, member: ap-southeast-1}
+  decided_within: auto
+  moved_within: auto
+  availability: 99    # needs rescue listeners: docs/rescue.md
+  recovered_within: auto

@@ -1,28 +1,19 @@
-# A region is emptied, edge by edge, as before maintenance.
-# For the cluster of deploy/quickstart; docs/drills.md says how to make it yours.
+# A region is drained, edge by edge, as before maintenance.
+# The target, the URL and the clients come from the cluster, and `auto` from its TTL and steering settings.
+# `meridianctl drill plan` shows them. --target, --url and --url-ca replace them; see docs/drills.md.
 name: region-drain
 owner: on-call
-hypothesis: eu-west can be drained, and no user notices.
+hypothesis: A region can be drained, and no user notices.
 
-target: {region: eu-west}
+target: {pick: region}
 fault: {kind: drain}
 ramp: 2s
-duration: 15s
+duration: auto
 
-limits: {capacity: 34}    # one of three equal regions is more than the usual 30%
+limits: {capacity: 34}    # one of three equal regions is more than the default of 30%
 abort: {p99_floor: 2s}
 objectives:
-  decided_within: 7s
-  moved_within: 14s
+  decided_within: auto
+  moved_within: auto
   availability: 100
-  recovered_within: 90s
-
-clients:
-  url: https://www.meridian.example:8443/
-  ca: ../../state/demo/ca.pem
-  resolvers: [127.0.53.1:5353, 127.0.53.2:5353]
-  expect: region=
-observers:
-  - {name: dublin, subnet: 193.1.0.0/16, clients: 10}    # run by meridianctl itself
-  - {name: virginia, subnet: 128.8.0.0/16, clients: 5, member: us-east-1}
-  - {name: singapore, subnet: 165.21.0.0/16, clients: 5, member: ap-southeast-1}
+  recovered_within: auto

@@ -1,28 +1,19 @@
 # All edges of a region die at once.
-# For the cluster of deploy/quickstart; docs/drills.md says how to make it yours.
+# The target, the URL and the clients come from the cluster, and `auto` from its TTL and steering settings.
+# `meridianctl drill plan` shows them. --target, --url and --url-ca replace them; see docs/drills.md.
 name: region-kill
 owner: on-call
-hypothesis: When eu-west dies, its users see errors for about one TTL, and are then served by us-east.
+hypothesis: When a region dies, its users see errors for about one TTL, and are then served by the next region.
 
-target: {region: eu-west}
+target: {pick: region}
 fault: {kind: kill}
-duration: 20s
+duration: auto
 
-limits: {capacity: 34}    # one of three equal regions is more than the usual 30%
-abort: {errors: 75, p99_floor: 2s}    # half of the clients are near eu-west, and fail until their answers end
+limits: {capacity: 34}    # one of three equal regions is more than the default of 30%
+abort: {errors: auto, p99_floor: 2s}    # the region's clients fail until their DNS answers expire
 objectives:
-  decided_within: 10s
-  moved_within: 15s
-  errors_end_within: 15s
-  availability: 70
-  recovered_within: 90s
-
-clients:
-  url: https://www.meridian.example:8443/
-  ca: ../../state/demo/ca.pem
-  resolvers: [127.0.53.1:5353, 127.0.53.2:5353]
-  expect: region=
-observers:
-  - {name: dublin, subnet: 193.1.0.0/16, clients: 10}    # run by meridianctl itself
-  - {name: virginia, subnet: 128.8.0.0/16, clients: 5, member: us-east-1}
-  - {name: singapore, subnet: 165.21.0.0/16, clients: 5, member: ap-southeast-1}
+  decided_within: auto
+  moved_within: auto
+  errors_end_within: auto
+  availability: auto
+  recovered_within: auto

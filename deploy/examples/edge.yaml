@@ -14,6 +14,7 @@ admin:
   socket: /run/meridian-edge/admin.sock
   audit_log: /var/lib/meridian-edge/audit.log
 process: {takeover: /run/meridian-edge/takeover.sock}
+# drills: {allow: true}   # lets `meridianctl drill` inject faults here: docs/drills.md
 state_folder: /var/lib/meridian-edge
 access_log: {file: /var/log/meridian-edge/access.log}
 listeners:

@@ -10,6 +10,7 @@ admin:
   socket: /run/meridian-gtm/admin.sock
   audit_log: /var/lib/meridian-gtm/audit.log
 process: {takeover: /run/meridian-gtm/takeover.sock}
+# drills: {allow: true}   # lets `meridianctl drill` inject faults here: docs/drills.md
 state_folder: /var/lib/meridian-gtm
 dns:
   listen: ["0.0.0.0:53", "[::]:53"]

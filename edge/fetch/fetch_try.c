@@ -4,6 +4,7 @@
  */
 #include "core/error.h"
 #include "core/log.h"
+#include "edge/fetch/fetch_drill.h"
 #include "edge/fetch/fetch_priv.h"
 #include "edge/net/proxy_protocol.h"
 #include "edge/report/edge_metrics.h"
@@ -333,6 +334,8 @@ enum close_reason fetch_try_begin(struct fetch_try *try)
 	}
 	if (fetch_is_private(fetch) && !fetch_try_pin(try))
 		return REASON_MEMORY;
+	if (origin_stats_drill(try->pick.stats))
+		return request_begun(try, fetch_drill_begin(try), false);
 	/* No kept connection serves then, and a new one is refused. */
 	return origin_stats_plays_dead(try->pick.stats) ? connect_begin(try) : connection_find(try);
 }

@@ -19,6 +19,9 @@
 
 enum { ORIGIN_STATS_LINE = 64 };
 
+/* Drill faults that affect requests but not health checks. */
+enum origin_drill { ORIGIN_DRILL_NONE, ORIGIN_DRILL_ERRORS, ORIGIN_DRILL_HANG };
+
 struct origin_stats {
 	/* Written by each request. */
 	_Alignas(ORIGIN_STATS_LINE) _Atomic uint32_t n_busy; /* requests in hand */
@@ -36,6 +39,7 @@ struct origin_stats {
 	/* Written for pools that eject. */
 	struct origin_record record;
 	_Atomic bool plays_dead; /* for a drill: as if it refused; the control thread writes it */
+	_Atomic uint8_t drill;   /* enum origin_drill; likewise */
 };
 
 /* One reference, the caller's. NULL without memory. */
@@ -46,6 +50,11 @@ void origin_stats_unref(struct origin_stats *stats); /* NULL is fine */
 static inline bool origin_stats_plays_dead(const struct origin_stats *stats)
 {
 	return atomic_load_explicit(&stats->plays_dead, memory_order_relaxed);
+}
+
+static inline enum origin_drill origin_stats_drill(const struct origin_stats *stats)
+{
+	return atomic_load_explicit(&stats->drill, memory_order_relaxed);
 }
 
 /* ---- requests in hand --------------------------------------------------------------------------

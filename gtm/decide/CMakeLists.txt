@@ -12,6 +12,7 @@ target_sources(gtm-lib PRIVATE
 	pilot_gates.c
 	pilot_logbook.c
 	pilot_rescue.c
+	recovery.c
 	room.c
 	room_lag.c
 	signs.c

@@ -12,6 +12,7 @@
 #include "cluster/drill/fault_point.h"
 #include "core/hash.h"
 #include "gtm/decide/forecast.h"
+#include "gtm/decide/recovery.h"
 #include "gtm/drill/suppose.h"
 
 struct dry_run {
@@ -186,6 +187,32 @@ static void add_steering(const struct dry_run *run)
 	json_object_set_new(run->root, "cut_off", json_boolean(run->course->is_cut_off));
 }
 
+/* For each region that is not fully back yet, the service that needs longest. */
+static void add_recovering(const struct dry_run *run, const struct pilot *pilot, mono_t now)
+{
+	const struct steer_conf *conf = run->course->conf;
+
+	for (size_t region = 0; region < conf->n_regions; region++) {
+		struct recovery longest = { 0 };
+		const char *service = NULL;
+
+		for (size_t i = 0; i < conf->n_services; i++) {
+			const struct recovery left = recovery_left(pilot, i, region, now);
+
+			if (recovery_total_ms(&left) > recovery_total_ms(&longest)) {
+				longest = left;
+				service = conf->services[i].name;
+			}
+		}
+		if (service)
+			append(run, "recovering",
+			       json_pack("{s:s, s:s, s:s, s:I}", "region",
+					 conf->regions[region].name, "service", service, "state",
+					 recovery_state(&longest), "left_ms",
+					 (json_int_t)recovery_total_ms(&longest)));
+	}
+}
+
 /* ---- the page ---- */
 
 static bool read_supposition(struct admin_request *request, const struct view *view,
@@ -212,8 +239,8 @@ void plan_page_answer(struct admin_request *request, struct pilot *pilot, struct
 		      struct moment moment)
 {
 	CLEANUP(json_drop)
-	json_t *root = json_pack("{s:[], s:[], s:[], s:[], s:[]}", "members", "gtms", "regions",
-				 "moves", "names");
+	json_t *root = json_pack("{s:[], s:[], s:[], s:[], s:[], s:[]}", "members", "gtms",
+				 "regions", "moves", "names", "recovering");
 	struct dry_run run = { .course = pilot_course(pilot), .view = view, .root = root };
 
 	if (!read_supposition(request, view, &run.supposition))
@@ -232,6 +259,7 @@ void plan_page_answer(struct admin_request *request, struct pilot *pilot, struct
 	if (after && forecast_make(&run.forecast, pilot, moment) == 0) {
 		add_regions(&run);
 		add_steering(&run);
+		add_recovering(&run, pilot, moment.now);
 		json_object_set_new(root, "overrides",
 				    orders_to_json(pilot_orders(pilot), moment.now));
 		admin_say(request, TAKE(root));

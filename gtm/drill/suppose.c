@@ -85,7 +85,7 @@ struct view *suppose_view(const struct supposition *supposition, const struct vi
 			continue;
 		if (order->kind == FAULT_PARTITION)
 			member->state = is_isolated ? MEMBER_DEAD : member->state;
-		else if (order->kind != FAULT_BROWNOUT && order->kind != FAULT_ORIGINS)
+		else if (!fault_kind_has_dose(order->kind))
 			member->draining = true;
 		else if (!give_dose(after, member, &order->dose))
 			view_unref(TAKE(after));

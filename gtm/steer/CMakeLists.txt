@@ -7,6 +7,7 @@ target_sources(gtm-lib PRIVATE
 	seal.c
 	sight.c
 	steer.c
+	subnets.c
 	table.c
 	warnings.c
 )

@@ -8,7 +8,7 @@ set(main
 	grpc guard guard_access guard_ask guard_basic guard_jwt guard_limit harness headers health http1 http2 isolation
 	life logs overview rescue retry routing steering tcp tls tracing waf websocket)
 # `tests/run --long`: soaks and packaging.
-set(long chain delivery dns_soak soak)
+set(long chain delivery dns_soak drill_defaults soak)
 # libfaketime conflicts with the sanitizers; the others build, package or grade the release programs.
 set(release_only clocks delivery graders manifests quickstart)
 # The paths that every request takes also run on the release build.

@@ -198,6 +198,28 @@ def test_blackhole_holds_beyond_a_lease_and_ends_without_its_gtm(cluster, drill)
     cluster.gtms["gtm-1"].start()
 
 
+def test_a_port_blackhole_spares_gossip(cluster, drill):
+    kept = connect(cluster, 90)
+    assert get(kept)[0] == 200
+    drill.inject(EDGE, "port-blackhole")
+    with pytest.raises(TimeoutError):
+        socket.create_connection((cluster.address[EDGE], cluster.ports.http), 0.5)
+    assert ask(cluster, "gtm-2", "GET", "/drill/fault", at=EDGE)["fault"]["fault"] == "port-blackhole"
+    ask(cluster, EDGE, "POST", "/drill/fault", do="end")
+    assert fresh(cluster) == 200 and get(kept)[0] == 200
+
+
+def test_origins_answer_500_or_hang_and_pass_their_checks(cluster, drill):
+    drill.inject(EDGE, "origin-errors", service="web", share_pct=100)
+    assert [get(connect(cluster), body)[0] for body in (None, b"body")] == [500, 500]
+    ask(cluster, EDGE, "POST", "/drill/fault", do="end")
+    drill.inject(EDGE, "origin-hang", service="web", share_pct=100)
+    assert fresh(cluster, 0.5) is TimeoutError
+    assert cluster.metric(EDGE, "meridian_edge_origins_up") == 2
+    ask(cluster, EDGE, "POST", "/drill/fault", do="end")
+    assert fresh(cluster) == 200
+
+
 @pytest.mark.parametrize("direction", ["both", "in", "out"])
 def test_partition(cluster, drill, direction):
     drill.inject(EDGE, "partition", regions="control,us-east,ap-southeast", direction=direction)
@@ -289,7 +311,7 @@ def test_its_time_ends_it_and_so_does_a_reload_that_forbids_drills(cluster, dril
     configure(cluster, allow=True, supervised=False)
 
 
-@pytest.mark.parametrize("fault", ["kill", "blackhole"])
+@pytest.mark.parametrize("fault", ["kill", "blackhole", "port-blackhole"])
 def test_a_successor_serves(cluster, drill, fault):
     drill.inject(EDGE, fault)
     old = cluster.edges[EDGE].process

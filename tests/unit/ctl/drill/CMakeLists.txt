@@ -2,6 +2,7 @@
 meridian_unit_test(test_aborts.c ctl-lib)
 meridian_unit_test(test_file.c ctl-lib)
 meridian_unit_test(test_judge.c ctl-lib)
+meridian_unit_test(test_objectives.c ctl-lib)
 meridian_unit_test(test_plan.c ctl-lib)
 meridian_unit_test(test_record.c ctl-lib)
 meridian_unit_test(test_report.c ctl-lib)

@@ -16,6 +16,11 @@ static void mistakes_are_told(void **state)
 		{ "fault: {kind: partition}\ntarget: {region: a}", "`from`" },
 		{ "fault: {kind: brownout}\ntarget: {region: a}", "needs `latency`" },
 		{ "objectives: {moved_within: 2m}\n" STAGE_KILL, "over by then" },
+		{ "objectives: {moved_within: soon}\n" STAGE_KILL, "1ms to 3h, or auto" },
+		{ "objectives: {recovered_within: 2h}\n" STAGE_KILL, "1s to 1h, or auto" },
+		{ "objectives: {availability: nan}\n" STAGE_KILL, "0 to 100, or auto" },
+		{ "target: {pick: region, region: a}\nfault: {kind: kill}", "`pick` replaces" },
+		{ "target: {region: a}\nfault: {kind: origin-hang}", "Name a `service`" },
 		{ "schedule: {days: [monday]}\n" STAGE_KILL, "expected mon" },
 	};
 	struct stage *stage = *state;

@@ -77,6 +77,30 @@ static void each_objective_counts(void **state)
 	assert_verdict(stage, "aborted", "!");
 }
 
+static void a_missed_objective_is_explained_with_its_numbers(void **state)
+{
+	struct stage *stage = *state;
+	struct drill_objectives *stated = &stage->drill->objectives;
+
+	fail_over(stage);
+	stage_stamp(stage, STAMP_BACK);
+	stage_seconds(stage, 90, 5, FATE_SERVED);
+	stage_sight(stage, "g2",
+		    "{'regions': {'eu': {'admits_pct': 50, 'why': 'it is starting slowly'}}}");
+	assert_verdict(stage, "fail",
+		       "not reached after waiting for 90 s; g2 gave eu only 50% of its clients (it "
+		       "is starting slowly)");
+	assert_verdict(stage, "fail", "25% of the requests went to the target (baseline: 50%)");
+	stated->p99_ms = 50;
+	assert_verdict(stage, "fail", "measured 80 ms, 30 ms over the limit");
+	stated->availability = 99;
+	assert_verdict(stage, "fail", "measured 85%, 14.00 points under the limit; 30 of 200");
+	stated->moved_ms = 4000;
+	assert_verdict(stage, "fail", "measured 5.1 s, 1.1 s over the limit");
+	stated->decided_ms = 9000;
+	assert_verdict(stage, "fail", "no GTM saw a sign of the fault; g1 did not steer away");
+}
+
 static void steady_is_when_the_clients_are_back_and_served(void **state)
 {
 	struct stage *stage = *state;
@@ -141,6 +165,7 @@ int main(void)
 		STAGED(who_comes_back_or_has_no_answer_has_not_moved),
 		STAGED(a_fault_that_has_not_held_proves_nothing),
 		STAGED(each_objective_counts),
+		STAGED(a_missed_objective_is_explained_with_its_numbers),
 		STAGED(steady_is_when_the_clients_are_back_and_served),
 		STAGED(a_baseline_that_could_show_nothing_is_inconclusive),
 	};

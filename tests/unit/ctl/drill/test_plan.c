@@ -14,6 +14,7 @@ static void each_finding_stops_it(void **state)
 		"{'dissent': {'g2': 'no'}}",
 		"{'refusals': {'eu-1': 'no'}}",
 		"{'overrides': [{'region': 'us', 'keeps_pct': 90, 'will_keep_pct': 0}]}",
+		"{'recovering': [{'region': 'us', 'state': 'in slow start', 'left_ms': 1000}]}",
 		"{'gtms_left': 0}",
 		"{'regions_left_up': 1}",
 		"{'capacity_affected_pct': 31}",

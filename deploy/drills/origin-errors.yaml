@@ -1,0 +1,21 @@
+# A region's origins pass their health checks, but answer every request with 500.
+# The target, the URL and the clients come from the cluster, and `auto` from its TTL and steering settings.
+# `meridianctl drill plan` shows them. --target, --url and --url-ca replace them; see docs/drills.md.
+name: origin-errors
+owner: on-call
+hypothesis: The edges report the errors, and steering moves the region's users to a region that works.
+
+target: {pick: region}
+fault: {kind: origin-errors}
+duration: auto
+
+limits: {capacity: 34}    # one of three equal regions is more than the default of 30%
+abort: {errors: auto, p99_floor: 2s}    # the region's clients fail until their DNS answers expire
+objectives:
+  decided_within: auto
+  moved_within: auto
+  errors_end_within: auto
+  availability: auto
+  recovered_within: auto
+
+clients: {bypass_cache: true}

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * drill_settings: the edge's admin page /drill/settings (docs/mechanism/drills.md). The control
+ * thread.
+ */
+#pragma once
+
+struct control;
+
+/* Registers the page. Errors: -ENOMEM. */
+int drill_settings_page(struct control *control);

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * fetch_drill: the fault sits below the requester interface. Retries, passive health checks, rescue
+ * and steering therefore treat it as they treat a real origin.
+ */
+#include "edge/fetch/fetch_drill.h"
+
+#include "core/error.h"
+#include "core/hash.h"
+#include "edge/fetch/fetch_priv.h"
+
+/* Lives in the fetch's arena, which any event may free. */
+struct simulated_origin {
+	struct requester requester;
+	struct fetch_try *try;
+	struct loop_timer timer;
+	struct http_head response;
+	enum { SIMULATED_HANGS, SIMULATED_ANSWERS, SIMULATED_HAS_ANSWERED } state;
+};
+
+static struct simulated_origin *origin_of(struct requester *requester)
+{
+	return CONTAINER_OF(requester, struct simulated_origin, requester);
+}
+
+static void on_timer(void *arg)
+{
+	struct simulated_origin *origin = arg;
+
+	switch (origin->state) {
+	case SIMULATED_HANGS:
+		fetch_response_events.on_failed(origin->try, REASON_ORIGIN_FIRST_BYTE, false);
+		break;
+	case SIMULATED_ANSWERS:
+		origin->state = SIMULATED_HAS_ANSWERED;
+		loop_timer_set(&origin->timer, loop_now(origin->try->fetch->env->loop));
+		fetch_response_events.on_head(origin->try, &origin->response, true);
+		break;
+	case SIMULATED_HAS_ANSWERED:
+		fetch_response_events.on_done(origin->try);
+		break;
+	}
+}
+
+static int send_head(struct requester *requester, const struct http_head *head, bool end)
+{
+	struct simulated_origin *origin = origin_of(requester);
+	const struct fetch_try *try = origin->try;
+	const int64_t delay_ms = origin->state == SIMULATED_HANGS
+					 ? origin_limits(try->origin)->first_byte_timeout_ms
+					 : 0;
+
+	(void)head;
+	(void)end;
+	loop_timer_set(&origin->timer, mono_add_ms(try->sent_at, delay_ms));
+	return 0;
+}
+
+static int send_body(struct requester *requester, struct chain *body, bool end)
+{
+	(void)requester;
+	(void)end;
+	chain_clear(body);
+	return 0;
+}
+
+static void set_trailers(struct requester *requester, const struct http_head *trailers)
+{
+	(void)requester;
+	(void)trailers;
+}
+
+static void want_body(struct requester *requester)
+{
+	(void)requester; /* the response has no body */
+}
+
+static void cancel(struct requester *requester)
+{
+	loop_timer_stop(&origin_of(requester)->timer);
+}
+
+int fetch_drill_begin(struct fetch_try *try)
+{
+	static const struct requester_ops ops = { .send_head = send_head,
+						  .send_body = send_body,
+						  .set_trailers = set_trailers,
+						  .want_body = want_body,
+						  .cancel = cancel };
+	struct arena *arena = &try->fetch->arena;
+	struct simulated_origin *origin = ARENA_NEW(arena, struct simulated_origin);
+
+	if (!origin || http_head_init(&origin->response, arena) < 0)
+		return err_new(-ENOBUFS);
+	origin->requester.ops = &ops;
+	origin->try = try;
+	origin->state = origin_stats_drill(try->pick.stats) == ORIGIN_DRILL_HANG
+				? SIMULATED_HANGS
+				: SIMULATED_ANSWERS;
+	origin->response.status = 500;
+	origin->response.reason = http_status_reason(500);
+	origin->response.version_major = 1;
+	origin->response.version_minor = 1;
+	origin->response.has_length = true;
+	loop_timer_init(&origin->timer, try->fetch->env->loop, on_timer, origin);
+	try->requester = &origin->requester;
+	return 0;
+}
+
+uint64_t fetch_drill_client(const struct fetch *fetch)
+{
+	const struct origin_stats *stats = fetch->try->pick.stats;
+
+	if (!stats || !origin_stats_drill(stats))
+		return 0;
+	for (size_t i = 0; i < fetch->request->n_fields; i++) {
+		const struct http_field *field = &fetch->request->fields[i];
+
+		if (span_ieq(field->name, SPAN_LIT("Meridian-Drill-Client")))
+			return hash_fixed(field->value, 0);
+	}
+	return 0;
+}
