@@ -60,9 +60,14 @@ target_sources(cluster PRIVATE
 	notes/rescue.c
 	notes/acme_board.c
 	notes/asks.c
+	notes/reach.c
+	notes/reach_targets.c
 	notes/sights.c
+	outside/address_prober.c
+	outside/assignment.c
 	outside/look.c
 	outside/prober.c
+	outside/tcp_probe.c
 	outside/vantage.c
 	notes/ways.c
 	secrets/secrets.c

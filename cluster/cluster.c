@@ -156,6 +156,7 @@ int cluster_start(const struct cluster_start *start, struct cluster **ret_cluste
 	cluster->role = start->role;
 	cluster->rescue_addr = start->rescue_addr;
 	cluster->is_draining = start->is_draining;
+	cluster->first_ports = start->ports;
 	cluster->reader = start->reader;
 	if (start->keeper)
 		cluster->keeper = *start->keeper;
@@ -386,6 +387,13 @@ int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 		content_add_service_load(&load, services[i].name, services[i].requests_per_second);
 	return post_report(cluster, CONTENT_LOAD, span_of(bytes, content_pack_load(&load, bytes)),
 			   0);
+}
+
+int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports)
+{
+	uint8_t bytes[CONTENT_MAX_BYTES];
+
+	return post_report(cluster, CONTENT_NODE, drive_pack_node(cluster, ports, bytes), 0);
 }
 
 int cluster_report_note(struct cluster *cluster, enum note note, struct span bytes)

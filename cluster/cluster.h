@@ -135,9 +135,10 @@ int cluster_send_letter(struct cluster *cluster, const struct letter *letter);
 struct cluster_start {
 	const struct node_conf *node;       /* borrowed until cluster_stop() */
 	const struct cluster_conf *cluster; /* likewise */
-	enum member_role role;   /* what this program is; the certificate must allow it */
-	struct addr rescue_addr; /* as in a view */
-	bool is_draining;        /* likewise, until cluster_report_drain() */
+	enum member_role role;     /* what this program is; the certificate must allow it */
+	struct addr rescue_addr;   /* as in a view */
+	struct public_ports ports; /* likewise, until cluster_report_ports() */
+	bool is_draining;          /* likewise, until cluster_report_drain() */
 	struct sock_registry *socks;
 	const struct cluster_doer *doer;         /* NULL: nothing is for us to do */
 	const struct cluster_keeper *keeper;     /* NULL: nothing is for us to keep */
@@ -186,6 +187,7 @@ struct load_report {
 };
 int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 			const struct service_load *services, size_t n);
+int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports);
 int cluster_report_drain(struct cluster *cluster, bool draining);
 /* At most NOTE_MAX_BYTES. */
 int cluster_report_note(struct cluster *cluster, enum note note, struct span bytes);

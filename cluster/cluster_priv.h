@@ -114,6 +114,7 @@ struct cluster {
 	struct stale_watch stale;
 	struct heartbeat *heartbeat;         /* a reference; NULL: none was sent yet */
 	bool has_stale_members;              /* in `view` */
+	struct public_ports first_ports;
 	uint8_t authority[CRYPTO_KEY_BYTES]; /* the keyring's, for other threads */
 	struct secrets *secrets;             /* NULL: nothing is for us to keep */
 	struct cluster_keeper keeper;        /* fn NULL: likewise */
@@ -152,6 +153,9 @@ struct swim_self drive_self(const struct cluster *cluster); /* borrows from the 
 void drive_view_changed(struct cluster *cluster);           /* there is something new to show */
 /* Nobody has said anything to us for several probes. */
 bool drive_is_deaf(const struct cluster *cluster);
+/* This member's node fact, into CONTENT_MAX_BYTES at `at`. Any thread. */
+struct span drive_pack_node(const struct cluster *cluster, const struct public_ports *ports,
+			    uint8_t *at);
 void drive_publish(struct cluster *cluster, uint32_t key, struct span bytes);
 /* NULL: he is in no group of ours. */
 const struct certificate *drive_certificate(const struct cluster *cluster,

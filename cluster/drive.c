@@ -651,7 +651,8 @@ static int start_transport(struct cluster *cluster)
 	return r < 0 ? err_pass(r) : 0;
 }
 
-static void say_who_we_are(struct cluster *cluster)
+struct span drive_pack_node(const struct cluster *cluster, const struct public_ports *ports,
+			    uint8_t *at)
 {
 	const struct node_conf *conf = cluster->node;
 	struct content_node node = { .has_location = conf->location.set,
@@ -659,16 +660,23 @@ static void say_who_we_are(struct cluster *cluster)
 				     .longitude = conf->location.longitude,
 				     .capacity_rps = conf->capacity.requests_per_second,
 				     .rescue_addr = cluster->rescue_addr,
+				     .ports = *ports,
 				     .version = MERIDIAN_VERSION };
-	uint8_t bytes[CONTENT_MAX_BYTES];
 
 	node.n_addresses = MIN(conf->n_addresses, (size_t)MEMBER_MAX_ADDRESSES);
 	if (node.n_addresses > 0)
 		memcpy(node.addresses, conf->addresses, node.n_addresses * sizeof(struct addr));
-	drive_publish(cluster, CONTENT_NODE, span_of(bytes, content_pack_node(&node, bytes)));
-	drive_publish(
-		cluster, CONTENT_DRAIN,
-		span_of(bytes, content_pack_drain(cluster->is_draining, REPORT_FRESH, bytes)));
+	return span_of(at, content_pack_node(&node, at));
+}
+
+static void say_who_we_are(struct cluster *cluster)
+{
+	uint8_t bytes[CONTENT_MAX_BYTES];
+
+	drive_publish(cluster, CONTENT_NODE,
+		      drive_pack_node(cluster, &cluster->first_ports, bytes));
+	drive_publish(cluster, CONTENT_DRAIN,
+		      span_of(bytes, content_pack_drain(cluster->is_draining, REPORT_FRESH, bytes)));
 	drive_keys_say(cluster);
 }
 

@@ -127,6 +127,8 @@ void stale_apply(struct view *view)
 			continue;
 		any = true;
 		member->notes[NOTE_SIGHTS] = SPAN_NONE;
+		if (member->roles & ROLE_EDGE)
+			member->notes[NOTE_REACH] = SPAN_NONE;
 		member->notes[NOTE_RESCUE] = SPAN_NONE;
 		member->notes[NOTE_WAYS] = SPAN_NONE;
 	}

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "cluster/public_ports.h"
 #include "cluster/traffic.h"
 #include "core/net/addr.h"
 #include "core/snapshot.h"
@@ -73,6 +74,7 @@ enum note {
 	NOTE_WAYS,   /* no GTM's, but a speaker's to his wards: where they take requests */
 	NOTE_DRILLS, /* drills, and the incident flag */
 	NOTE_ACME,   /* anybody's: certificates that he wants and has, and challenges */
+	NOTE_REACH,  /* any member's: results of per-address probes; a GTM's also requests them */
 	N_NOTES,
 };
 enum { NOTE_MAX_BYTES = 32 * 1024 };
@@ -108,6 +110,7 @@ struct view_member {
 	struct addr
 		addresses[MEMBER_MAX_ADDRESSES]; /* what it claims DNS may answer with; port 0 */
 	size_t n_addresses;
+	struct public_ports ports;
 	uint32_t capacity_rps; /* 0: not said */
 	uint32_t load_rps;
 	uint32_t open_connections;

@@ -29,6 +29,7 @@ static void keep_node(struct view_member *edge, const struct view_member *before
 {
 	memcpy(edge->addresses, before->addresses, sizeof(edge->addresses));
 	edge->n_addresses = before->n_addresses;
+	edge->ports = before->ports;
 	edge->rescue_addr = before->rescue_addr;
 	edge->capacity_rps = before->capacity_rps;
 }

@@ -86,6 +86,7 @@ target_sources(edge-lib PRIVATE
 	conf/check_guards.c
 	conf/check_health.c
 	conf/check_listeners.c
+	conf/public_ports.c
 	conf/check_maps.c
 	conf/check_outliers.c
 	conf/check_polish.c

@@ -94,7 +94,10 @@ void control_report_services(struct control *control)
 		reports[i].capacity_rps =
 			control_drill_capacity_rps(control, &control->plan->edge->services[i]);
 	}
+	const struct public_ports ports = edge_conf_public_ports(control->plan->edge);
 	int r = cluster_report_services(control->cluster, reports, n);
+	if (r == 0) /* a reload may have changed the listeners */
+		r = cluster_report_ports(control->cluster, &ports);
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
 }
@@ -244,11 +247,11 @@ void control_set_drain(struct control *control, enum drain_cause cause, bool hol
 		LOG_WARN("cluster.report", kv_err(r));
 }
 
-static int on_sights(struct span note, void *arg)
+static int on_probe_note(enum note note, struct span bytes, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
-	return err_pass(cluster_report_note(control->cluster, NOTE_SIGHTS, note));
+	return err_pass(cluster_report_note(control->cluster, note, bytes));
 }
 
 json_t *control_probes_json(const struct control *control)
@@ -290,6 +293,7 @@ int control_cluster_start(struct control *control, enum process_exit *ret_exit)
 		.cluster = &edge->cluster.conf,
 		.role = ROLE_EDGE,
 		.rescue_addr = edge_conf_rescue_addr(edge),
+		.ports = edge_conf_public_ports(edge),
 		.socks = control->socks,
 		.is_draining = control_is_draining(control),
 		.doer = &doer,
@@ -304,7 +308,7 @@ int control_cluster_start(struct control *control, enum process_exit *ret_exit)
 	if (r == 0)
 		r = cluster_start(&start, &control->cluster);
 	if (r == 0)
-		r = prober_new(control->loop, on_sights, control, &control->prober);
+		r = prober_new(control->loop, on_probe_note, control, &control->prober);
 	if (r == 0)
 		r = cluster_subscribe(control->cluster, &control->mailbox, on_view, control);
 	if (r < 0) {

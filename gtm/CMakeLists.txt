@@ -1,6 +1,7 @@
 # gtm: the authoritative DNS server. gtm-lib is all of it but main().
 add_library(gtm-lib STATIC)
 target_sources(gtm-lib PRIVATE
+	address_health.c
 	arrival.c
 	control.c
 	control_acme.c

@@ -36,6 +36,8 @@ struct moment control_moment(const struct control *control);
 void control_steer(struct control *control);
 /* What we see of other regions as a vantage point. Owned by the caller. */
 json_t *control_probes_json(const struct control *control);
+/* As reachability_to_json(). */
+json_t *control_addresses_json(const struct control *control);
 /* What a drill does to us, or null. Owned by the caller. */
 json_t *control_fault_json(const struct control *control);
 /* The drill that runs, those before, and the incident flag. Owned by the caller. */

@@ -45,6 +45,7 @@ static void on_status(struct admin_request *request, void *arg)
 		root, "overrides",
 		orders_to_json(pilot_orders(control_pilot(control)), control_moment(control).now));
 	json_object_set_new(root, "probes", control_probes_json(control));
+	json_object_set_new(root, "addresses", control_addresses_json(control));
 	json_object_set_new(root, "drill_fault", control_fault_json(control));
 	json_object_set_new(
 		root, "warnings",

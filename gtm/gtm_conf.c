@@ -253,7 +253,7 @@ static const struct conf_key region_keys[] = {
 	CONF_STRING (struct gtm_region_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "as its edges' certificates call it"),
 	CONF_SECTION_OPTIONAL(struct gtm_region_conf, location, &location_section, "where it is; without it, it is ranked last"),
 	CONF_LIST_OF(struct gtm_region_conf, addresses, n_addresses, CONF_TYPE_PREFIX, CONF_OPTIONAL, "what its edges may claim; no other address of theirs is ever answered"),
-	CONF_LIST_OF(struct gtm_region_conf, static_addresses, n_static_addresses, CONF_TYPE_IP, CONF_OPTIONAL, "servers that are not in the cluster, always held to be up"),
+	CONF_LIST_OF(struct gtm_region_conf, static_addresses, n_static_addresses, CONF_TYPE_IP, CONF_OPTIONAL, "servers that are not in the cluster; each is answered unless it fails its probe"),
 	CONF_END
 };
 static const struct conf_section region_section = {

@@ -7,6 +7,7 @@
 #include "gtm/probe_asks.h"
 
 #include "cluster/notes/asks.h"
+#include "cluster/notes/reach.h"
 #include "core/error.h"
 #include "core/hash.h"
 
@@ -216,7 +217,7 @@ int probe_asks_pack(const struct gtm_conf *gtm, const struct view *view, struct 
 		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++) {
 			const struct gtm_steer_conf *steer = &gtm->dns.zones[i].steer[k];
 
-			if (steer->probe.set)
+			if (steer->probe.set && steer->probe.scheme != PROBE_TCP)
 				add_ask(steer->service, &steer->probe, &asks);
 		}
 	}
@@ -232,4 +233,88 @@ int probe_asks_pack(const struct gtm_conf *gtm, const struct view *view, struct 
 	if (r == 0)
 		*ret_n_left_out = asking.n - n;
 	return err_pass(r);
+}
+
+/* --- the request for per-address probes ------------------------------------------------------ */
+
+_Static_assert((int)STEER_MAX_REGIONS <= (int)REACH_MAX_REGIONS, "a request has all regions");
+
+static void add_check(const struct gtm_steer_conf *steer, struct reach_request *request)
+{
+	const struct probe_conf *probe = &steer->probe;
+
+	if (probe->set && request->n_checks < REACH_MAX_CHECKS)
+		request->checks[request->n_checks++] = (struct reach_check){
+			.service = steer->service,
+			.port = (uint16_t)probe->port,
+			.is_http = probe->scheme != PROBE_TCP,
+			.interval_ms = (uint32_t)probe->interval_ms,
+			.timeout_ms = (uint32_t)probe->timeout_ms,
+			.n_vantage_points = probe->vantage_points,
+		};
+}
+
+static void add_default_port(struct reach_request *request, uint32_t port)
+{
+	for (size_t i = 0; i < request->n_default_ports; i++) {
+		if (request->default_ports[i] == port)
+			return;
+	}
+	if (request->n_default_ports < MAX_PUBLIC_PORTS)
+		request->default_ports[request->n_default_ports++] = (uint16_t)port;
+}
+
+/* A region in which nothing is probed keeps its place, without addresses. Returns true if the name
+ * has something to probe. */
+static bool add_name(const struct gtm_conf *gtm, const struct gtm_steer_conf *steer,
+		     struct reach_request *request)
+{
+	struct reach_check *check = NULL;
+	bool has_targets = false;
+
+	for (size_t i = 0; !check && i < request->n_checks; i++) {
+		if (strcmp(request->checks[i].service, steer->service) == 0)
+			check = &request->checks[i];
+	}
+	if (gtm->steering.default_probe) {
+		add_default_port(request, steer->https.port ?: 443);
+		add_default_port(request, 80);
+	} else if (!check) {
+		return false;
+	}
+	for (size_t i = 0; i < request->n_regions; i++) {
+		const struct gtm_region_conf *from = &gtm->regions[i];
+		struct reach_region *region = &request->regions[i];
+
+		if (!name_goes_to(steer, from->name))
+			continue;
+		region->prefixes = from->addresses;
+		region->n_prefixes = from->n_addresses;
+		region->static_addresses = from->static_addresses;
+		region->n_static_addresses = from->n_static_addresses;
+		region->has_default_static_probe |= !check;
+		if (check)
+			check->regions |= UINT64_C(1) << i;
+		has_targets |= from->n_static_addresses || gtm->cluster.set;
+	}
+	return has_targets;
+}
+
+int probe_request_pack(const struct gtm_conf *gtm, struct buf *out)
+{
+	struct reach_request request = { .n_regions =
+						 MIN(gtm->n_regions, (size_t)REACH_MAX_REGIONS) };
+	bool has_targets = false;
+
+	for (size_t i = 0; i < request.n_regions; i++)
+		request.regions[i].name = gtm->regions[i].name;
+	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
+		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++)
+			add_check(&gtm->dns.zones[i].steer[k], &request);
+	}
+	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
+		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++)
+			has_targets |= add_name(gtm, &gtm->dns.zones[i].steer[k], &request);
+	}
+	return has_targets ? err_pass(reach_request_pack(&request, out)) : 0;
 }

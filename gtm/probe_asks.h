@@ -12,3 +12,7 @@
  * room are left out, the last first. Errors: -ENOMEM. */
 int probe_asks_pack(const struct gtm_conf *gtm, const struct view *view, struct buf *out,
 		    size_t *ret_n_left_out);
+
+/* The request for per-address probes (cluster/notes/reach.h), appended to `out`; nothing if no
+ * address is to be probed. Errors: -ENOMEM, -EMSGSIZE. */
+int probe_request_pack(const struct gtm_conf *gtm, struct buf *out);

@@ -5,19 +5,20 @@
 #include "gtm/probe_conf.h"
 
 #include "cluster/notes/asks.h"
+#include "cluster/notes/reach.h"
 #include "core/error.h"
 #include "core/net/status_set.h"
 #include "core/small_file.h"
-#include "gtm/gtm_conf.h"
+#include "gtm/probe_asks.h"
 
-enum { MAX_PEM_BYTES = 8192, MAX_SERVICES = 256 };
+enum { MAX_PEM_BYTES = 8192, MAX_SERVICES = REACH_MAX_CHECKS };
 
 /* clang-format off */
-static const struct conf_choice schemes[] = { { "https", PROBE_HTTPS }, { "http", PROBE_HTTP }, { NULL, 0 } };
+static const struct conf_choice schemes[] = { { "https", PROBE_HTTPS }, { "http", PROBE_HTTP }, { "tcp", PROBE_TCP }, { NULL, 0 } };
 
 static const struct conf_key probe_keys[] = {
-	CONF_CHOICE  (struct probe_conf, scheme, schemes, "https", "with a handshake of TLS, or without"),
-	CONF_COUNT   (struct probe_conf, port, 1, 65535, CONF_NO_INITIAL, "none: that of the name's `https`, or 443; with `scheme: http`, 80"),
+	CONF_CHOICE  (struct probe_conf, scheme, schemes, "https", "an HTTP request with or without TLS, or a TCP connect for a service that is not HTTP"),
+	CONF_COUNT   (struct probe_conf, port, 1, 65535, CONF_NO_INITIAL, "none: that of the name's `https`, or 443; with `scheme: http`, 80; required with `scheme: tcp`"),
 	CONF_STRING  (struct probe_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "for SNI, the certificate and the request; none: the steered name"),
 	CONF_STRING  (struct probe_conf, path, CONF_OPTIONAL, "/", "what is asked for by GET, with its query if it has one"),
 	{ .name = "statuses", .type = CONF_TYPE_LIST, .offset = offsetof(struct probe_conf, statuses), .n_offset = offsetof(struct probe_conf, n_statuses),
@@ -57,11 +58,26 @@ static void read_authorities(struct conf *conf, struct probe_conf *probe)
 	probe->ca_pem = span_str(text);
 }
 
+static void check_tcp_probe(struct conf *conf, struct probe_conf *probe)
+{
+	if (!probe->port)
+		conf_fault(conf, &probe->scheme, "a probe with `scheme: tcp` needs a `port`");
+	if (probe->host || probe->n_statuses || probe->ca || !probe->verify ||
+	    (probe->path && strcmp(probe->path, "/") != 0))
+		conf_fault(conf, &probe->scheme,
+			   "a probe with `scheme: tcp` sends no request: remove `host`, `path`, "
+			   "`statuses`, `verify` and `ca`");
+}
+
 static void check_probe(struct conf *conf, struct gtm_steer_conf *steer)
 {
 	struct probe_conf *probe = &steer->probe;
 	uint32_t https_port = steer->https.port ? steer->https.port : 443;
 
+	if (probe->scheme == PROBE_TCP) {
+		check_tcp_probe(conf, probe);
+		return;
+	}
 	if (!probe->port)
 		probe->port = probe->scheme == PROBE_HTTPS ? https_port : 80;
 	if (!probe->host)
@@ -104,6 +120,21 @@ static void check_first(struct conf *conf, struct gtm_steer_conf *steer, struct 
 			   MAX_SERVICES);
 }
 
+/* A warning, because such a configuration is valid for release 0.1.0. */
+static void check_request_size(struct conf *conf, const struct gtm_conf *gtm)
+{
+	CLEANUP(buf_fini) struct buf request;
+
+	buf_init(&request, REACH_MAX_REQUEST_BYTES);
+	if (conf_n_errors(conf) == 0 && probe_request_pack(gtm, &request) == -EMSGSIZE)
+		conf_warn(
+			conf, &gtm->regions,
+			"addresses are not probed one by one: the regions' `addresses` and "
+			"`static_addresses` and the services with a `probe` take more than %d KiB "
+			"in gossip; use fewer of them",
+			REACH_MAX_REQUEST_BYTES / 1024);
+}
+
 void probe_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 {
 	struct probed probed = { .n = 0 };
@@ -118,4 +149,5 @@ void probe_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 			check_first(conf, steer, &probed);
 		}
 	}
+	check_request_size(conf, gtm);
 }

@@ -6,7 +6,7 @@
 
 #include "core/conf.h"
 
-enum probe_scheme { PROBE_HTTPS, PROBE_HTTP };
+enum probe_scheme { PROBE_HTTPS, PROBE_HTTP, PROBE_TCP };
 
 struct probe_conf {
 	bool set;
@@ -25,6 +25,6 @@ struct probe_conf {
 extern const struct conf_section probe_section;
 
 /* Of all names; reads `ca`. Afterwards no service has more than one that is `set`, and that
- * has a host and a port. */
+ * has a port and, unless it is a TCP probe, a host. */
 struct gtm_conf;
 void probe_conf_check(struct conf *conf, const struct gtm_conf *gtm);

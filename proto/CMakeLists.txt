@@ -1,7 +1,7 @@
 # proto: what members say to each other, and what they tell their watchers; C made from it by
 # protobuf-c.
 set(generated)
-foreach(name acme cluster dnstap otlp steering)
+foreach(name acme cluster dnstap otlp probes steering)
 	set(made ${CMAKE_CURRENT_BINARY_DIR}/${name}.pb-c.c ${CMAKE_CURRENT_BINARY_DIR}/${name}.pb-c.h)
 	add_custom_command(
 		OUTPUT ${made}

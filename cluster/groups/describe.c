@@ -19,6 +19,7 @@ static void add_node(struct door *door, struct span bytes, struct view *view,
 	out->longitude = node.longitude;
 	memcpy(out->addresses, node.addresses, node.n_addresses * sizeof(struct addr));
 	out->n_addresses = node.n_addresses;
+	out->ports = node.ports;
 	out->rescue_addr = node.rescue_addr;
 	out->capacity_rps = node.capacity_rps;
 	const char *version = view_str(view, node.version);

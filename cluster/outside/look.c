@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "cluster/outside/tcp_probe.h"
 #include "core/error.h"
 #include "core/net/status_set.h"
 #include "core/obj.h"
@@ -32,15 +33,6 @@ struct look {
 	void *arg;
 };
 
-/* "Network is unreachable" may be a far router's word, and then it is what we look for. To connect
- * a datagram socket asks this host's routes alone. */
-static bool has_route(const struct addr *addr)
-{
-	CLEANUP(fd_drop) int fd = socket(addr->any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-
-	return fd >= 0 && connect(fd, &addr->any, addr->len) == 0;
-}
-
 static struct look_result result_of(const struct call *call, enum look_outcome outcome,
 				    const char *reason)
 {
@@ -57,7 +49,8 @@ static struct look_result judge(const struct call *call, const struct fetch_resp
 	const struct look *look = call->look;
 	char status[32];
 
-	if (response->r == -ECONNREFUSED && !has_route(&call->addr))
+	/* "Network is unreachable" from a remote router is a failure of the target. */
+	if (response->r == -ECONNREFUSED && !host_has_route(&call->addr))
 		return result_of(call, LOOK_BLIND,
 				 "this host has no route there, or no descriptor");
 	if (response->r == -ETIMEDOUT && response->took_us / 1000 > look->timeout_ms + STALLED_MS)
@@ -69,6 +62,13 @@ static struct look_result judge(const struct call *call, const struct fetch_resp
 		return result_of(call, LOOK_WORKS, "");
 	snprintf(status, sizeof(status), "status %ld", response->status);
 	return result_of(call, LOOK_FAILS, status);
+}
+
+static enum reach_outcome failure_of(const struct fetch_response *response)
+{
+	if (response->r == -ETIMEDOUT)
+		return REACH_TIMEOUT;
+	return response->r < 0 ? REACH_HTTP_FAILED : REACH_BAD_STATUS;
 }
 
 static void cancel_calls(struct look *look)
@@ -86,6 +86,7 @@ static void on_response(const struct fetch_response *response, void *arg)
 	struct look_result result = judge(call, response);
 
 	call->fetch = NULL;
+	result.detail = result.outcome == LOOK_WORKS ? REACH_OK : failure_of(response);
 	if (look->result.outcome < result.outcome)
 		result = look->result;
 	look->result = result;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "cluster/notes/asks.h"
+#include "cluster/notes/reach.h"
 #include "core/net/fetch.h"
 
 /* Of several addresses, the first in this order counts. */
@@ -18,6 +19,7 @@ enum look_outcome {
 enum { LOOK_REASON_MAX = 160 };
 struct look_result {
 	enum look_outcome outcome;
+	enum reach_outcome detail;    /* unless LOOK_BLIND */
 	struct addr addr;             /* that it was so at */
 	char reason[LOOK_REASON_MAX]; /* printable; "": it works */
 };

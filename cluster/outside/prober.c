@@ -10,6 +10,7 @@
 #include "cluster/outside/prober.h"
 
 #include "cluster/notes/sights.h"
+#include "cluster/outside/address_prober.h"
 #include "cluster/outside/look.h"
 #include "cluster/outside/vantage.h"
 #include "core/error.h"
@@ -83,6 +84,7 @@ struct prober {
 	prober_fn fn;
 	void *arg;
 	struct fetcher *fetcher;
+	struct address_prober *addresses;
 	struct metric_block *metrics;
 	struct rng rng;
 	uint64_t stamp; /* of what the watches were chosen by */
@@ -140,7 +142,7 @@ static void on_say(void *arg)
 	metric_set(prober->metrics, METRIC_FAILING, n_failing);
 	int r = pack(sights, n, &note);
 	if (r == 0)
-		r = prober->fn(buf_span(&note), prober->arg);
+		r = prober->fn(NOTE_SIGHTS, buf_span(&note), prober->arg);
 	if (r < 0) {
 		LOG_WARN("probe.report", kv_err(r));
 		say_within(prober, RETRY_MS);
@@ -390,6 +392,7 @@ void prober_take_view(struct prober *prober, const struct view *view)
 	struct watch *watch, *next;
 
 	MUST(prober->kind == PROBER_KIND);
+	address_prober_take_view(prober->addresses, view);
 	if (stamp == prober->stamp || vantage_new(view, &choosing.vantage) < 0)
 		return;
 	prober->stamp = stamp;
@@ -418,6 +421,11 @@ void prober_take_view(struct prober *prober, const struct view *view)
 	start_waiting(prober);
 }
 
+int prober_set_request(struct prober *prober, struct span request)
+{
+	return err_pass(address_prober_set_request(prober->addresses, request));
+}
+
 /* --- the whole ------------------------------------------------------------------------------ */
 
 int prober_new(struct loop *loop, prober_fn fn, void *arg, struct prober **ret_prober)
@@ -434,6 +442,8 @@ int prober_new(struct loop *loop, prober_fn fn, void *arg, struct prober **ret_p
 	TAILQ_INIT(&prober->waiting);
 	loop_timer_init(&prober->say, loop, on_say, prober);
 	int r = fetcher_new(loop, &prober->fetcher);
+	if (r == 0)
+		r = address_prober_new(loop, prober->fetcher, fn, arg, &prober->addresses);
 	if (r == 0)
 		r = metric_block_new(metric_defs, N_METRICS, NULL, &prober->metrics);
 	if (r < 0) {
@@ -454,6 +464,7 @@ void prober_free(struct prober *prober)
 		watch_free(prober, watch);
 	MUST(prober->n_connections == 0);
 	loop_timer_stop(&prober->say);
+	address_prober_free(prober->addresses);
 	fetcher_free(prober->fetcher);
 	metric_block_free(prober->metrics);
 	arena_fini(&prober->asks);

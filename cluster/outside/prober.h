@@ -13,9 +13,9 @@ enum { PROBER_MAX_CONNECTIONS = 256 };
 
 struct prober;
 
-/* A sight has changed: this is our NOTE_SIGHTS now, borrowed for the call. Never called from inside
- * a function of the prober. After an error it is called again. */
-typedef int (*prober_fn)(struct span note, void *arg);
+/* Publishes this member's new NOTE_SIGHTS or NOTE_REACH; `bytes` is borrowed for the call. Never
+ * called from inside a function of the prober. After an error it is called again. */
+typedef int (*prober_fn)(enum note note, struct span bytes, void *arg);
 
 /* Errors: -ENOMEM. */
 int prober_new(struct loop *loop, prober_fn fn, void *arg, struct prober **ret_prober);
@@ -23,6 +23,10 @@ void prober_free(struct prober *prober); /* NULL is fine */
 
 /* Borrowed for the call. Cheap while the same members live and ask the same. */
 void prober_take_view(struct prober *prober, const struct view *view);
+
+/* A GTM's request for per-address probes (reach_request_pack()), to be published in its NOTE_REACH.
+ * Copied; empty: none. Errors: -ENOMEM. */
+int prober_set_request(struct prober *prober, struct span request);
 
 /* What we look at, and what came of it, for /status. Owned by the caller. NULL is fine. */
 json_t *prober_to_json(const struct prober *prober);

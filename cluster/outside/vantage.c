@@ -40,6 +40,12 @@ static int compare_regions(const void *a, const void *b)
 
 int vantage_new(const struct view *view, struct vantage **ret_vantage)
 {
+	return err_pass(vantage_new_among(view, NULL, ret_vantage));
+}
+
+int vantage_new_among(const struct view *view, bool (*is_able)(const struct view_member *member),
+		      struct vantage **ret_vantage)
+{
 	struct vantage *vantage =
 		calloc(1, sizeof(*vantage) + view->n_members * sizeof(struct point));
 
@@ -47,7 +53,8 @@ int vantage_new(const struct view *view, struct vantage **ret_vantage)
 		return err_new(-ENOMEM);
 	struct point *points = vantage->points;
 	for (size_t i = 0; i < view->n_members; i++) {
-		if (vantage_may_look(view, &view->members[i]))
+		if (vantage_may_look(view, &view->members[i]) &&
+		    (!is_able || is_able(&view->members[i])))
 			points[vantage->n++].member = &view->members[i];
 	}
 	qsort(points, vantage->n, sizeof(*points), compare_regions);
@@ -88,11 +95,16 @@ static void draw(struct vantage *vantage, const char *service, const char *regio
 bool vantage_is_ours(struct vantage *vantage, const char *service, const char *region,
 		     uint32_t n_points)
 {
+	return vantage_rank(vantage, service, region) < n_points;
+}
+
+size_t vantage_rank(struct vantage *vantage, const char *service, const char *region)
+{
 	const struct point *self = vantage->self;
 	size_t n_before = 0;
 
 	if (!self)
-		return false;
+		return SIZE_MAX;
 	draw(vantage, service, region);
 	for (size_t i = 0; i < vantage->n; i++) {
 		const struct point *point = &vantage->points[i];
@@ -100,5 +112,5 @@ bool vantage_is_ours(struct vantage *vantage, const char *service, const char *r
 		n_before += point->round != self->round ? point->round < self->round
 							: point->lot < self->lot;
 	}
-	return self->round != NO_ROUND && n_before < n_points;
+	return self->round == NO_ROUND ? SIZE_MAX : n_before;
 }

@@ -16,7 +16,7 @@ bool content_is_urgent(uint32_t key)
 {
 	return key == CONTENT_DRAIN || key == CONTENT_POST || content_is_services(key) ||
 	       key == CONTENT_NOTES + NOTE_SIGHTS || key == CONTENT_NOTES + NOTE_ORDERS ||
-	       key == CONTENT_NOTES + NOTE_DRILLS;
+	       key == CONTENT_NOTES + NOTE_DRILLS || key == CONTENT_NOTES + NOTE_REACH;
 }
 
 bool content_allowed(uint32_t key, unsigned roles)
@@ -24,7 +24,7 @@ bool content_allowed(uint32_t key, unsigned roles)
 	bool is_of_edges = key == CONTENT_LOAD || key == CONTENT_POST || content_is_services(key) ||
 			   content_is_roster(key);
 
-	if (key == CONTENT_NOTES + NOTE_ACME)
+	if (key == CONTENT_NOTES + NOTE_ACME || key == CONTENT_NOTES + NOTE_REACH)
 		return true;
 	if (key == CONTENT_NOTES + NOTE_WAYS)
 		return (roles & ROLE_EDGE) != 0;
@@ -37,7 +37,7 @@ size_t content_pack_node(const struct content_node *node, uint8_t *at)
 {
 	Meridian__NodeFact fact = MERIDIAN__NODE_FACT__INIT;
 	ProtobufCBinaryData addresses[MEMBER_MAX_ADDRESSES];
-	uint8_t rescue[DOOR_ADDR_BYTES];
+	uint8_t rescue[DOOR_ADDR_BYTES], ports[3 * MAX_PUBLIC_PORTS];
 
 	MUST(node->n_addresses <= MEMBER_MAX_ADDRESSES);
 	for (size_t i = 0; i < node->n_addresses; i++)
@@ -52,6 +52,13 @@ size_t content_pack_node(const struct content_node *node, uint8_t *at)
 	fact.has_rescue_addr = node->rescue_addr.len != 0;
 	if (fact.has_rescue_addr)
 		fact.rescue_addr = door_lend_addr(&node->rescue_addr, rescue);
+	for (size_t i = 0; i < node->ports.n; i++) {
+		ports[3 * i] = (uint8_t)(node->ports.at[i].port >> 8);
+		ports[3 * i + 1] = (uint8_t)node->ports.at[i].port;
+		ports[3 * i + 2] = node->ports.at[i].addresses;
+	}
+	fact.has_public_ports = node->ports.is_published;
+	fact.public_ports = door_lend(span_of(ports, 3 * (size_t)node->ports.n));
 	fact.has_version = true;
 	fact.version = door_lend(span_str(node->version));
 	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
@@ -82,6 +89,12 @@ bool content_unpack_node(struct door *door, struct span bytes, struct content_no
 	}
 	if (fact->has_rescue_addr && !door_read_addr(fact->rescue_addr, &node.rescue_addr))
 		return false;
+	node.ports.is_published = fact->has_public_ports;
+	for (struct span left = door_bytes(&fact->public_ports);
+	     left.len >= 3 && node.ports.n < MAX_PUBLIC_PORTS; left = span_from(left, 3))
+		node.ports.at[node.ports.n++] =
+			(struct public_port){ (uint16_t)(left.at[0] << 8 | left.at[1]),
+					      left.at[2] };
 	node.n_addresses = fact->n_addresses;
 	node.has_location = fact->has_latitude;
 	node.latitude = fact->latitude;

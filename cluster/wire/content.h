@@ -68,6 +68,7 @@ struct content_node {
 	double latitude, longitude;
 	struct addr addresses[MEMBER_MAX_ADDRESSES];
 	size_t n_addresses;
+	struct public_ports ports;
 	uint32_t capacity_rps;
 	struct addr rescue_addr;
 	char version[CONTENT_VERSION_MAX];

@@ -96,6 +96,7 @@ void listeners_check(struct conf *conf, const struct edge_conf *edge)
 			conf_fault(conf, &listener->tls.certificates,
 				   "expected at least one certificate");
 	}
+	public_ports_check(conf, edge);
 	if (edge->n_listeners == 0)
 		conf_fault(conf, &edge->listeners, "expected at least one listener");
 }

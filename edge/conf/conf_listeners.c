@@ -65,6 +65,8 @@ static const struct conf_key listener_keys[] = {
 	CONF_CHOICE(struct listener_section, http, listener_https, "both", "which versions of HTTP: `http1`, `http2` or `both`: by ALPN with TLS, without it by how the client begins"),
 	CONF_LIST_OF(struct listener_section, guards, n_guards, CONF_TYPE_STRING, CONF_OPTIONAL, "names of `guards` that are asked when somebody connects, before TLS; by address and country alone"),
 	CONF_BOOL  (struct listener_section, measure_latency, "true", "in a cluster, GTMs hear how far its clients are. Turn it off behind a balancer that ends TCP and keeps the client's address; trusted proxies are never measured"),
+	CONF_BOOL  (struct listener_section, probe, "true", "in a cluster, other regions probe this port, and an address at which it stops answering leaves DNS. Turn it off for a port that clients do not use. See docs/probes.md"),
+	CONF_COUNT (struct listener_section, public_port, 1, 65535, CONF_NO_INITIAL, "the port that is probed, when NAT or a load balancer forwards another port to this listener; default: the port of `address`"),
 	CONF_SECTION_OPTIONAL(struct listener_section, proxy_protocol, &proxy_protocol_section, "a PROXY header before all else"),
 	CONF_SECTION_OPTIONAL(struct listener_section, tls, &listener_tls_section, "TLS to clients"),
 	CONF_SECTION_OPTIONAL(struct listener_section, tcp, &tcp_section, "pass connections on as they are, and speak no HTTP"),

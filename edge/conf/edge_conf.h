@@ -38,7 +38,8 @@ struct listener_section {
 	int http;            /* enum listener_http */
 	const char **guards; /* by name: whom they refuse does not get in */
 	size_t n_guards;
-	bool measure_latency;
+	bool measure_latency, probe;
+	uint32_t public_port; /* 0: the port of `address` */
 	struct proxy_protocol_conf {
 		bool set;
 		struct prefix *trusted;
@@ -145,6 +146,8 @@ extern const struct conf_section edge_section;
 
 /* Where other edges are to bring requests; len 0: no listener has `rescue`. */
 struct addr edge_conf_rescue_addr(const struct edge_conf *edge);
+/* The ports that the default probe connects to. */
+struct public_ports edge_conf_public_ports(const struct edge_conf *edge);
 /* Adds what it finds to conf's errors. */
 void edge_conf_check(struct conf *conf, const struct edge_conf *edge);
 /* Warns of routes that no request can reach; the table was made of the same document. */

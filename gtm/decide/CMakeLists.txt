@@ -13,9 +13,11 @@ target_sources(gtm-lib PRIVATE
 	pilot_logbook.c
 	pilot_rescue.c
 	recovery.c
+	reachability.c
 	room.c
 	room_lag.c
 	signs.c
 	steer_conf.c
+	unreachable.c
 	verdict.c
 )

@@ -52,6 +52,7 @@ struct course {
 	struct course_crews {
 		struct crew *now, *whole; /* references, as in struct contact_with */
 	} crews[STEER_MAX_REGIONS];
+	struct unreachable *unreachable; /* a reference; NULL: no address is left out */
 	bool is_cut_off;
 	struct standing standings[]; /* of each service, in each region */
 };

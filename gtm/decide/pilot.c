@@ -52,6 +52,7 @@ static void inherit(struct pilot *pilot, const struct pilot *before)
 	uint8_t was[STEER_MAX_REGIONS] = { 0 };
 
 	pilot->orders = before->orders;
+	pilot_set_unreachable(pilot, before->unreachable);
 	pilot->kept_at = before->kept_at;
 	pilot->started_at = before->started_at;
 	pilot->errors_at = before->errors_at;
@@ -130,6 +131,7 @@ void pilot_free(struct pilot *pilot)
 	if (pilot->course)
 		snapshot_unref(&pilot->course->snapshot);
 	contact_fini(&pilot->contact);
+	unreachable_unref(pilot->unreachable);
 	survey_unref(pilot->survey);
 	free(pilot);
 }
@@ -137,6 +139,13 @@ void pilot_free(struct pilot *pilot)
 struct orders *pilot_orders(struct pilot *pilot)
 {
 	return &pilot->orders;
+}
+
+void pilot_set_unreachable(struct pilot *pilot, struct unreachable *unreachable)
+{
+	unreachable_ref(unreachable);
+	unreachable_unref(pilot->unreachable);
+	pilot->unreachable = unreachable;
 }
 
 const struct survey *pilot_survey(const struct pilot *pilot)
@@ -203,10 +212,10 @@ static void find(struct pilot *pilot, struct pilot_service *service, const struc
 		site->signs = (struct signs){
 			.contact = &pilot->contact.regions[i],
 			.inside = signs_inside(last_heard(&pilot->contact.regions[i]),
-					       service->conf->name),
+					       service->conf->name, region, pilot->unreachable),
 			.outside = outsides[i],
-			.has_static = region->n_static_addresses > 0,
 		};
+		site->signs.has_static = site->signs.inside.n_static > 0;
 		site->finding = verdict_find(&site->verdict, &pilot->conf->rules->health,
 					     &site->signs, now);
 		site->ordered = orders_for(&pilot->orders, service->conf->name, region->name, now);
@@ -313,7 +322,8 @@ static int judge_all(struct pilot *pilot, const struct view *view, mono_t now)
 	if (r < 0)
 		return err_pass(r);
 	for (size_t i = 0; i < conf->n_regions; i++) {
-		pilot->usages[i] = signs_usage(last_heard(&pilot->contact.regions[i]));
+		pilot->usages[i] = signs_usage(last_heard(&pilot->contact.regions[i]),
+					       &conf->regions[i], pilot->unreachable);
 		if (conf->regions[i].n_static_addresses)
 			pilot->usages[i].capacity_rps = NO_LIMIT_RPS;
 	}

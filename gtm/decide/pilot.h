@@ -27,6 +27,8 @@ size_t pilot_hear(struct pilot *pilot, const char *region, const struct member_i
 		  const struct digest_row *rows, size_t n, mono_t now);
 /* Borrowed, to be changed and read. */
 struct orders *pilot_orders(struct pilot *pilot);
+/* The addresses to leave out from the next step on. Takes a reference; NULL: none. */
+void pilot_set_unreachable(struct pilot *pilot, struct unreachable *unreachable);
 const struct survey *pilot_survey(const struct pilot *pilot);
 
 enum pilot_outcome { PILOT_SAME_COURSE = 0, PILOT_NEW_COURSE = 1 };

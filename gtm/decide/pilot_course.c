@@ -18,6 +18,7 @@ static void free_course(struct snapshot *snapshot)
 		crew_unref(course->crews[i].whole);
 	}
 	near_map_unref(course->map);
+	unreachable_unref(course->unreachable);
 	free(course);
 }
 
@@ -112,6 +113,7 @@ int pilot_set_course(struct pilot *pilot)
 	snapshot_init(&course->snapshot, free_course);
 	course->conf = conf;
 	course->map = near_map_ref(survey_map(pilot->survey));
+	course->unreachable = unreachable_ref(pilot->unreachable);
 	course->is_cut_off = pilot->contact.is_cut_off;
 	for (size_t i = 0; i < conf->n_regions; i++)
 		course->crews[i] =

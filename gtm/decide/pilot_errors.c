@@ -187,12 +187,18 @@ static void apply(struct pilot *pilot, struct pilot_service *service)
 
 /* ---- a step --------------------------------------------------------------------------------- */
 
+/* A report that has stopped changing would count again in every step. */
+static bool is_current(const struct view_member *edge)
+{
+	return member_is_known_live(edge) && edge->staleness == REPORT_FRESH;
+}
+
 static void gather(const struct pilot *pilot, const struct view *view, struct error_report *reports)
 {
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		const struct view_member *edge = &view->members[i];
 		uint8_t region =
-			edge->errors && member_is_known_live(edge)
+			edge->errors && is_current(edge)
 				? ground_region(pilot->conf->ground, span_str(edge->region))
 				: NO_REGION;
 

@@ -40,7 +40,8 @@ struct pilot {
 	struct survey *survey; /* a reference */
 	struct contact contact;
 	struct orders orders;
-	struct pilot_service *services; /* owned */
+	struct unreachable *unreachable; /* a reference, or NULL */
+	struct pilot_service *services;  /* owned */
 	struct usage usages[STEER_MAX_REGIONS];
 	struct room_whole wholes[STEER_MAX_REGIONS];
 	struct course *course; /* a reference */

@@ -84,11 +84,42 @@ static double total_rps(const struct capacities *sum)
 				       sum->other_load_rps * 1000 / TELLING_PERMILLE);
 }
 
-struct inside signs_inside(const struct crew *crew, const char *service_name)
+static size_t count_static(const struct steer_region_conf *region,
+			   const struct unreachable *unreachable, const char *service)
 {
-	struct inside inside = { .known = false };
+	size_t n = 0;
+
+	for (size_t i = 0; i < region->n_static_addresses; i++)
+		n += !unreachable_has(unreachable, &region->static_addresses[i], service);
+	return n;
+}
+
+/* An edge without an address of its own gets its clients through the static addresses. */
+static bool is_reachable(const struct view_member *edge, const struct steer_region_conf *region,
+			 const struct unreachable *unreachable, const char *service)
+{
+	bool has_address = false;
+
+	if (!unreachable || unreachable->n_left_out == 0)
+		return true;
+	for (size_t i = 0; i < edge->n_addresses; i++) {
+		if (!prefixes_have(region->addresses, region->n_addresses, &edge->addresses[i]))
+			continue;
+		if (!unreachable_has(unreachable, &edge->addresses[i], service))
+			return true;
+		has_address = true;
+	}
+	return !has_address &&
+	       (!region->n_static_addresses || count_static(region, unreachable, service) > 0);
+}
+
+struct inside signs_inside(const struct crew *crew, const char *service_name,
+			   const struct steer_region_conf *region,
+			   const struct unreachable *unreachable)
+{
+	struct inside inside = { .n_static = count_static(region, unreachable, service_name) };
 	struct capacities sum = { 0 };
-	uint64_t live = 0, working = 0;
+	uint64_t live = 0, healthy = 0, working = 0;
 
 	for (size_t i = 0; i < crew->n; i++) {
 		const struct view_member *edge = crew->edges[i];
@@ -114,6 +145,9 @@ struct inside signs_inside(const struct crew *crew, const char *service_name)
 		live += signs_weight(edge);
 		if (!signs_serves(edge, service))
 			continue;
+		healthy += signs_weight(edge);
+		if (!is_reachable(edge, region, unreachable, service_name))
+			continue;
 		inside.n_works++;
 		working += signs_weight(edge);
 		add_capacity(
@@ -121,11 +155,14 @@ struct inside signs_inside(const struct crew *crew, const char *service_name)
 			(struct usage){ service->load_rps, service_capacity_rps(edge, service) });
 	}
 	inside.share_pct = (uint8_t)(live ? working * 100 / live : 0);
+	inside.unreachable_pct = (uint8_t)(live ? healthy * 100 / live - inside.share_pct : 0);
+	inside.all_static_fail = region->n_static_addresses && !inside.n_static;
 	inside.usage.capacity_rps = total_rps(&sum);
 	return inside;
 }
 
-struct usage signs_usage(const struct crew *crew)
+struct usage signs_usage(const struct crew *crew, const struct steer_region_conf *region,
+			 const struct unreachable *unreachable)
 {
 	struct capacities sum = { 0 };
 	double load_rps = 0;
@@ -135,7 +172,7 @@ struct usage signs_usage(const struct crew *crew)
 
 		if (member_is_live(edge->state))
 			load_rps += edge->load_rps + unasked_rps(edge);
-		if (takes_clients(edge))
+		if (takes_clients(edge) && is_reachable(edge, region, unreachable, NULL))
 			add_capacity(&sum, edge,
 				     (struct usage){ edge->load_rps, capacity_rps(edge) });
 	}

@@ -8,6 +8,7 @@
 #include "cluster/notes/sights.h"
 #include "gtm/decide/contact.h"
 #include "gtm/decide/steer_conf.h"
+#include "gtm/decide/unreachable.h"
 
 #define NO_LIMIT_RPS 1e12
 
@@ -24,11 +25,18 @@ struct inside {
 	bool any_starts, any_fails; /* a live edge does not know yet; says that it is down */
 	bool any_stale;             /* a live edge counts as down because its report is stale */
 	uint8_t share_pct;          /* of the live capacity that works */
+	uint8_t unreachable_pct;    /* more of it would work, but fails its probes */
+	bool all_static_fail;       /* the region has static addresses, and all fail their probes */
+	size_t n_static;            /* static addresses that DNS may answer with */
 	struct usage usage;
 };
-struct inside signs_inside(const struct crew *crew, const char *service);
+/* An edge whose addresses are all in `unreachable` does not work, and has no capacity. */
+struct inside signs_inside(const struct crew *crew, const char *service,
+			   const struct steer_region_conf *region,
+			   const struct unreachable *unreachable);
 /* By all services together. */
-struct usage signs_usage(const struct crew *crew);
+struct usage signs_usage(const struct crew *crew, const struct steer_region_conf *region,
+			 const struct unreachable *unreachable);
 
 static inline uint32_t signs_weight(const struct view_member *edge)
 {

@@ -83,6 +83,7 @@ static const struct conf_section pin_section = {
 };
 
 static const struct conf_key rules_keys[] = {
+	CONF_BOOL   (struct steer_rules, default_probe, "true", "probe every address by TCP from other regions, and leave out of DNS an address that has worked and now fails. See docs/probes.md"),
 	CONF_SECTION(struct steer_rules, health,  &health_section,  CONF_OPTIONAL, "when a region is down"),
 	CONF_SECTION(struct steer_rules, room,    &room_section,    CONF_OPTIONAL, "when it is full"),
 	CONF_SECTION(struct steer_rules, errors,  &errors_section,  CONF_OPTIONAL, "when its requests fail"),

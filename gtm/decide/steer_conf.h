@@ -80,6 +80,7 @@ struct steer_service_conf {
 
 /* The section `steering`; its tables have what each means. */
 struct steer_rules {
+	bool default_probe;
 	struct verdict_conf {
 		uint32_t min_share_pct;
 		int64_t return_after_ms, slow_start_ms, flap_half_life_ms;

@@ -95,7 +95,7 @@ enum finding verdict_find(struct verdict *verdict, const struct verdict_conf *co
 {
 	enum finding finding = FINDING_UNKNOWN;
 
-	if (signs->inside.share_pct >= conf->min_share_pct)
+	if (signs->inside.share_pct + signs->inside.unreachable_pct >= (int)conf->min_share_pct)
 		verdict->sound_at = now;
 	else /* also if it was sound in this very moment */
 		verdict->sound_at = mono_min(verdict->sound_at, mono_add_us(now, -1));
@@ -105,10 +105,14 @@ enum finding verdict_find(struct verdict *verdict, const struct verdict_conf *co
 		finding = signs->contact->hearing == HEARING_WELL
 				  ? find_heard(verdict, signs, now)
 				  : find_unheard(verdict, signs, now);
-	if (signs->has_static && !finding_works(finding))
-		return is_unreachable(verdict, &signs->outside, 1) ? FINDING_UNREACHABLE
-								   : FINDING_STATIC;
-	return finding;
+	if (finding_works(finding) && signs->inside.unreachable_pct &&
+	    signs->inside.share_pct < conf->min_share_pct)
+		finding = FINDING_ADDRESSES_FAIL;
+	if (finding_works(finding) || (!signs->has_static && !signs->inside.all_static_fail))
+		return finding;
+	if (is_unreachable(verdict, &signs->outside, 1))
+		return FINDING_UNREACHABLE;
+	return signs->has_static ? FINDING_STATIC : FINDING_ADDRESSES_FAIL;
 }
 
 /* ---- over time ------------------------------------------------------------------------------ */

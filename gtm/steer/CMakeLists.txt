@@ -1,5 +1,6 @@
 target_sources(gtm-lib PRIVATE
 	explain.c
+	explain_unreachable.c
 	hints.c
 	overrides.c
 	report.c

@@ -165,6 +165,7 @@ static void explain_sites(json_t *steps, const struct steer_table *table, size_t
 	for (size_t i = 0; i < conf->n_regions; i++)
 		explain_standing(steps, &table->conf->regions[conf->regions[i]],
 				 &row->standings[conf->regions[i]], draws ? client : NULL);
+	steer_explain_unreachable(steps, table, name);
 	if (table->course->is_cut_off)
 		add_step(steps, "fail-static", "most regions are not heard: as they last were");
 	if (row->fail_open)

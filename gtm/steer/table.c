@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * table: builds a steer table from a course: for each name and each region that is up, the
- * addresses of its working edges that the region may have. If no region is up, the same as if
- * everything worked: an answer that may fail is better than none.
+ * addresses of its working edges that the region may have and that pass their probes. If no region
+ * is up, the same as if everything worked: an answer that may fail is better than none.
  */
 #include "gtm/steer/table.h"
 
@@ -62,19 +62,30 @@ static enum fitness least_fitness(const struct crew *crew, const char *service, 
 
 /* ---- one site ------------------------------------------------------------------------------ */
 
-static int add_edge(struct steer_site *site, const struct steer_edge *edge, uint32_t ttl_s)
+/* One pass over a name's regions. */
+struct filling {
+	enum muster muster;
+	const struct unreachable *unreachable; /* left out; NULL: probes are ignored */
+	bool is_ipv4_only;
+	const char *service;
+	uint32_t ttl_s;
+};
+
+static int add_edge(struct steer_site *site, const struct steer_edge *edge,
+		    const struct filling *filling)
 {
 	bool v4 = addr_ip(&edge->addr).len == 4;
 	struct steer_site_family *family = &site->families[v4 ? STEER_A : STEER_AAAA];
 
-	if (family->n_edges == STEER_MAX_EDGES)
+	if (family->n_edges == STEER_MAX_EDGES || (filling->is_ipv4_only && !v4) ||
+	    unreachable_has(filling->unreachable, &edge->addr, filling->service))
 		return 0;
 	struct steer_edge *edges = reallocarray(family->edges, family->n_edges + 1, sizeof(*edges));
 	if (!edges)
 		return err_new(-ENOMEM);
 	family->edges = edges;
 	edges[family->n_edges] = *edge;
-	edges[family->n_edges].image = image_address(&edge->addr, ttl_s);
+	edges[family->n_edges].image = image_address(&edge->addr, filling->ttl_s);
 	if (!edges[family->n_edges].image)
 		return err_new(-ENOMEM);
 	family->n_edges++;
@@ -82,7 +93,7 @@ static int add_edge(struct steer_site *site, const struct steer_edge *edge, uint
 }
 
 static int add_member(struct steer_site *site, const struct steer_region_conf *region,
-		      const struct view_member *member, uint32_t ttl_s)
+		      const struct view_member *member, const struct filling *filling)
 {
 	struct steer_edge edge = {
 		.name = member->name,
@@ -96,7 +107,7 @@ static int add_member(struct steer_site *site, const struct steer_region_conf *r
 			site->n_refused++;
 			continue;
 		}
-		int r = add_edge(site, &edge, ttl_s);
+		int r = add_edge(site, &edge, filling);
 		if (r < 0)
 			return err_pass(r);
 	}
@@ -104,7 +115,7 @@ static int add_member(struct steer_site *site, const struct steer_region_conf *r
 }
 
 static int add_static(struct steer_site *site, const struct steer_region_conf *region,
-		      uint32_t ttl_s)
+		      const struct filling *filling)
 {
 	for (size_t i = 0; i < region->n_static_addresses; i++) {
 		const struct addr *addr = &region->static_addresses[i];
@@ -114,15 +125,17 @@ static int add_static(struct steer_site *site, const struct steer_region_conf *r
 			.weight = 1,
 			.id_hash = hash_fixed(addr_ip(addr), 0),
 		};
-		int r = add_edge(site, &edge, ttl_s);
+		int r = add_edge(site, &edge, filling);
 		if (r < 0)
 			return err_pass(r);
 	}
 	return 0;
 }
 
-static int fill(struct steer_table *table, size_t name, uint8_t region, enum muster muster)
+static int fill(struct steer_table *table, size_t name, uint8_t region,
+		const struct filling *filling)
 {
+	enum muster muster = filling->muster;
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	struct steer_row *row = &table->rows[name];
 	struct steer_site *site =
@@ -140,11 +153,58 @@ static int fill(struct steer_table *table, size_t name, uint8_t region, enum mus
 	for (size_t i = 0; i < crew->n; i++) {
 		if (fitness_of(crew->edges[i], conf->service, muster) < least)
 			continue;
-		int r = add_member(site, &table->conf->regions[region], crew->edges[i], row->ttl_s);
+		int r = add_member(site, &table->conf->regions[region], crew->edges[i], filling);
 		if (r < 0)
 			return err_pass(r);
 	}
-	return err_pass(add_static(site, &table->conf->regions[region], row->ttl_s));
+	return err_pass(add_static(site, &table->conf->regions[region], filling));
+}
+
+static size_t count_edges(const struct steer_site *site)
+{
+	return site->families[STEER_A].n_edges + site->families[STEER_AAAA].n_edges;
+}
+
+/* A region that an operator has forced up is answered even if all its addresses fail. */
+static int fill_regions(struct steer_table *table, size_t name, const struct filling *filling)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	struct steer_row *row = &table->rows[name];
+	struct filling forced = *filling;
+	int r = 0;
+
+	forced.unreachable = NULL;
+	row->sites[table->everywhere].n_refused = 0;
+	for (size_t i = 0; r == 0 && i < conf->n_regions; i++) {
+		uint8_t region = conf->regions[i];
+		const struct steer_site *site =
+			&row->sites[conf->policy == STEER_ALL ? table->everywhere : region];
+		size_t n_before = count_edges(site);
+
+		r = fill(table, name, region, filling);
+		if (r == 0 && filling->unreachable && row->standings[region].is_forced &&
+		    count_edges(site) == n_before)
+			r = fill(table, name, region, &forced);
+	}
+	return err_pass(r);
+}
+
+/* Probes never leave a name without an address, nor without an IPv4 address if it has one. They may
+ * leave it without IPv6: clients then use IPv4. */
+static int fill_muster(struct steer_table *table, size_t name, enum muster muster)
+{
+	struct steer_row *row = &table->rows[name];
+	struct filling filling = { .muster = muster,
+				   .unreachable = table->course->unreachable,
+				   .service = table->conf->names[name].service,
+				   .ttl_s = row->ttl_s };
+	int r = fill_regions(table, name, &filling);
+
+	if (r < 0 || !filling.unreachable || steer_has_family(table, row, STEER_A))
+		return err_pass(r);
+	filling.unreachable = NULL;
+	filling.is_ipv4_only = steer_has_family(table, row, STEER_AAAA);
+	return err_pass(fill_regions(table, name, &filling));
 }
 
 /* ---- which edge comes first in a bucket ---------------------------------------------------- */
@@ -283,11 +343,10 @@ static int fill_sites(struct steer_table *table, size_t name, const struct steer
 	struct steer_row *row = &table->rows[name];
 	int r = 0;
 
-	for (enum muster muster = 0; row->known && muster <= MUSTER_ALL && is_empty(table, row);
-	     muster++) {
+	for (enum muster muster = 0;
+	     r == 0 && row->known && muster <= MUSTER_ALL && is_empty(table, row); muster++) {
 		row->fail_open = muster > MUSTER_SERVING;
-		for (size_t i = 0; r == 0 && i < conf->n_regions; i++)
-			r = fill(table, name, conf->regions[i], muster);
+		r = fill_muster(table, name, muster);
 	}
 	for (size_t i = 0; i < conf->n_regions; i++)
 		count_excluded(&row->sites[conf->regions[i]],

@@ -101,3 +101,6 @@ struct steer_route steer_route(const struct steer_table *table, size_t name,
 /* Has any region an address of that family? */
 bool steer_has_family(const struct steer_table *table, const struct steer_row *row,
 		      enum steer_family family);
+
+/* Appends a step to `explain` for each of the name's addresses that fails its probe. */
+void steer_explain_unreachable(json_t *steps, const struct steer_table *table, size_t name);

@@ -48,10 +48,11 @@ static void on_sight(const struct sight *sight, void *arg)
 	stage->n_failing += sight->n_failed == SIGHT_MOST_FAILED;
 }
 
-static int on_note(struct span note, void *arg)
+static int on_note(enum note which, struct span note, void *arg)
 {
 	struct stage *stage = arg;
 
+	assert_int_equal(which, NOTE_SIGHTS);
 	stage->n_notes++;
 	stage->n_sights = stage->n_failing = 0;
 	sights_read(note, on_sight, stage);

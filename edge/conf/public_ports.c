@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * public_ports: which listeners serve which of `node.addresses`. A listener serves the address that
+ * it is bound to, and a wildcard listener serves all addresses of its family. An address without
+ * such a listener is behind NAT or a load balancer, and is taken to lead to the listeners that are
+ * bound to no public address.
+ */
+#include "edge/conf/check_priv.h"
+
+/* In the order in which ports are published. */
+enum listener_rank { RANK_HTTPS, RANK_HTTP, RANK_TCP, N_RANKS };
+
+static enum listener_rank rank_of(const struct listener_section *listener)
+{
+	if (listener->tcp.set)
+		return RANK_TCP;
+	return listener->tls.set ? RANK_HTTPS : RANK_HTTP;
+}
+
+static uint16_t port_of(const struct listener_section *listener)
+{
+	return listener->public_port ? (uint16_t)listener->public_port
+				     : addr_port(&listener->address);
+}
+
+static bool is_bound_to(const struct listener_section *listener, const struct addr *address)
+{
+	if (addr_is_any(&listener->address))
+		return addr_ip(&listener->address).len == addr_ip(address).len;
+	return addr_ip_eq(&listener->address, address);
+}
+
+static bool serves(const struct edge_conf *edge, const struct listener_section *listener,
+		   const struct addr *address)
+{
+	if (is_bound_to(listener, address))
+		return true;
+	for (size_t i = 0; i < edge->node.n_addresses; i++) {
+		if (addr_ip_eq(&listener->address, &edge->node.addresses[i]))
+			return false;
+	}
+	if (listener->public_port)
+		return true;
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		if (!edge->listeners[i].rescue && is_bound_to(&edge->listeners[i], address))
+			return false;
+	}
+	return !addr_is_loopback(&listener->address) || addr_is_loopback(address);
+}
+
+/* Returns false if there is no room for the port. */
+static bool add_listener(const struct edge_conf *edge, const struct listener_section *listener,
+			 struct public_ports *ports)
+{
+	uint8_t addresses = 0, at = 0;
+
+	if (listener->rescue || !listener->probe || !port_of(listener))
+		return true;
+	for (size_t i = 0; i < edge->node.n_addresses; i++)
+		addresses |= (uint8_t)(serves(edge, listener, &edge->node.addresses[i]) << i);
+	while (at < ports->n && ports->at[at].port != port_of(listener))
+		at++;
+	if (!addresses || at == MAX_PUBLIC_PORTS)
+		return !addresses;
+	if (at == ports->n)
+		ports->n++;
+	ports->at[at].port = port_of(listener);
+	ports->at[at].addresses |= addresses;
+	return true;
+}
+
+/* Returns a listener that was left out, or NULL. */
+static const struct listener_section *collect(const struct edge_conf *edge,
+					      struct public_ports *ret_ports)
+{
+	const struct listener_section *left_out = NULL;
+
+	*ret_ports = (struct public_ports){ .is_published = true };
+	for (enum listener_rank rank = 0; rank < N_RANKS; rank++) {
+		for (size_t i = 0; i < edge->n_listeners; i++) {
+			const struct listener_section *listener = &edge->listeners[i];
+
+			if (rank_of(listener) == rank && !add_listener(edge, listener, ret_ports))
+				left_out = left_out ?: listener;
+		}
+	}
+	return left_out;
+}
+
+struct public_ports edge_conf_public_ports(const struct edge_conf *edge)
+{
+	struct public_ports ports;
+
+	(void)collect(edge, &ports);
+	return ports;
+}
+
+void public_ports_check(struct conf *conf, const struct edge_conf *edge)
+{
+	struct public_ports ports;
+	const struct listener_section *left_out = edge->cluster.set ? collect(edge, &ports) : NULL;
+
+	if (left_out)
+		conf_warn(conf, &left_out->address,
+			  "port %u is not probed: an edge publishes at most %d ports; set "
+			  "`probe: false` on the listeners that need no probe",
+			  port_of(left_out), MAX_PUBLIC_PORTS);
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		const struct listener_section *listener = &edge->listeners[i];
+
+		if (listener->public_port &&
+		    (listener->rescue || !listener->probe || !edge->cluster.set))
+			conf_fault(conf, &listener->public_port,
+				   "`public_port` is used only by probes, and this listener is not "
+				   "probed: remove it");
+	}
+}

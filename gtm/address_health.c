@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * address_health: the request is read back from its own bytes, so this GTM lists exactly the
+ * targets that the vantage points do.
+ */
+#include "gtm/address_health.h"
+
+#include "core/error.h"
+#include "core/format.h"
+#include "core/log.h"
+#include "core/metrics.h"
+#include "core/obj.h"
+#include "gtm/probe_asks.h"
+
+enum { MAX_LISTED = 100, FILE_MODE = 0600 };
+
+struct address_health {
+	struct reachability *reachability;
+	struct verdict_conf conf;
+	struct buf bytes;
+	struct arena arena;
+	const struct reach_request *request; /* in the arena; NULL: nothing is probed */
+	uint64_t saved_revision;
+	struct metric_source gauges;
+};
+
+static const char *const state_names[N_ADDRESS_STATES] = {
+	[ADDRESS_UNKNOWN] = "unknown",
+	[ADDRESS_UNVERIFIED] = "unverified",
+	[ADDRESS_REACHABLE] = "reachable",
+	[ADDRESS_UNREACHABLE] = "unreachable",
+};
+
+enum { ADDRESSES, ADDRESS_DOWN };
+/* clang-format off */
+static const struct metric_def defs[] = {
+	[ADDRESSES]    = { "meridian_gtm_addresses",    METRIC_GAUGE, "probed addresses by state: reachable, unreachable (left out of DNS), unverified (fails, but is answered) or unknown (no result)" },
+	[ADDRESS_DOWN] = { "meridian_gtm_address_down", METRIC_GAUGE, "1: the address is left out of DNS because this port fails its probe; at most 100 series" },
+};
+/* clang-format on */
+
+static const char *reason_of(const struct unreachable_address *address)
+{
+	return address->state == UNREACHABLE_DAMPED ? "flapping"
+						    : reach_outcome_text(address->outcome);
+}
+
+static void on_gauges(struct metric_sheet *sheet, void *arg)
+{
+	const struct reachability_summary *summary = address_health_summary(arg);
+	const struct unreachable *set = summary->unreachable;
+	char text[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; i < N_ADDRESS_STATES; i++)
+		metric_say(sheet, &defs[ADDRESSES], METRIC_LABELS("state", state_names[i]),
+			   (double)summary->n_addresses[i]);
+	for (size_t i = 0; set && i < MIN(set->n_left_out, (size_t)MAX_LISTED); i++) {
+		const struct unreachable_address *address = &set->all[i];
+
+		metric_say(sheet, &defs[ADDRESS_DOWN],
+			   METRIC_LABELS("region", address->region, "address",
+					 addr_text(&address->addr, text), "service",
+					 address->service ?: "", "reason", reason_of(address)),
+			   1);
+	}
+}
+
+json_t *address_health_to_json(const struct address_health *health)
+{
+	const struct reachability_summary *summary = address_health_summary(health);
+	const struct unreachable *set = summary->unreachable;
+	json_t *failing = json_array(), *root = json_pack("{s:o}", "failing", failing);
+	char addr[ADDR_TEXT_MAX], text[UNREACHABLE_TEXT_MAX];
+
+	for (size_t i = 0; i < N_ADDRESS_STATES; i++)
+		json_object_set_new(root, state_names[i],
+				    json_integer((json_int_t)summary->n_addresses[i]));
+	for (size_t i = 0; root && set && i < MIN(set->n, (size_t)MAX_LISTED); i++) {
+		const struct unreachable_address *address = &set->all[i];
+
+		json_array_append_new(failing,
+				      json_pack("{s:s, s:s, s:s?, s:s?, s:b, s:s, s:s}", "address",
+						addr_text(&address->addr, addr), "region",
+						address->region, "edge", address->edge, "service",
+						address->service, "in_dns", i >= set->n_left_out,
+						"reason", reason_of(address), "message",
+						unreachable_text(address, text)));
+	}
+	return root;
+}
+
+int address_health_configure(struct address_health *health, const struct gtm_conf *gtm)
+{
+	buf_empty(&health->bytes);
+	arena_empty(&health->arena);
+	health->conf = gtm->steering.health;
+	int r = probe_request_pack(gtm, &health->bytes);
+	health->request = reach_request_read(buf_span(&health->bytes), &health->arena);
+	/* The configuration check has warned of a request that is too large. */
+	return r == -EMSGSIZE ? 0 : err_pass(r);
+}
+
+struct span address_health_request(const struct address_health *health)
+{
+	return buf_span(&health->bytes);
+}
+
+int address_health_update(struct address_health *health, const struct view *view, mono_t now)
+{
+	static const struct reach_request nothing;
+
+	return err_pass(reachability_update(health->reachability, health->request ?: &nothing, view,
+					    &health->conf, now));
+}
+
+const struct reachability_summary *address_health_summary(const struct address_health *health)
+{
+	return reachability_summary(health->reachability);
+}
+
+void address_health_save(struct address_health *health, const char *path)
+{
+	uint64_t revision = address_health_summary(health)->memory_revision;
+	CLEANUP(buf_fini) struct buf file;
+
+	buf_init(&file, REACHABILITY_MAX_SAVED_BYTES);
+	if (revision == health->saved_revision)
+		return;
+	health->saved_revision = revision;
+	reachability_save(health->reachability, &file);
+	int r = file.failed ? -ENOMEM
+			    : format_write_soon(&format_plain, path, buf_span(&file), FILE_MODE);
+	if (r < 0)
+		LOG_WARN("steer.unsaved", kv_str("file", path), kv_err(r),
+			 kv_str("then", "after a restart only the other members know which "
+					"addresses have worked"));
+}
+
+static void load(struct address_health *health, const char *path, mono_t now)
+{
+	CLEANUP(buf_fini) struct buf file;
+
+	buf_init(&file, REACHABILITY_MAX_SAVED_BYTES);
+	int r = format_read(&format_plain, path, &file);
+	if (r == 0)
+		reachability_load(health->reachability, buf_span(&file), now);
+	else if (r != -ENOENT)
+		LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
+			 kv_str("then", "it is learned again from the probes"));
+}
+
+int address_health_new(const char *path, mono_t now, struct address_health **ret_health)
+{
+	struct address_health *health = calloc(1, sizeof(*health));
+
+	if (!health || reachability_new(&health->reachability) < 0) {
+		free(health);
+		return err_new(-ENOMEM);
+	}
+	buf_init(&health->bytes, REACH_MAX_REQUEST_BYTES);
+	arena_init(&health->arena, REACH_ARENA_BYTES);
+	health->gauges = (struct metric_source){ .fn = on_gauges, .arg = health };
+	metric_source_add(&health->gauges);
+	if (path)
+		load(health, path, now);
+	*ret_health = health;
+	return 0;
+}
+
+void address_health_free(struct address_health *health)
+{
+	if (!health)
+		return;
+	metric_source_remove(&health->gauges);
+	reachability_free(health->reachability);
+	buf_fini(&health->bytes);
+	arena_fini(&health->arena);
+	free(health);
+}
