@@ -146,6 +146,11 @@ static int fill(struct steer_table *table, size_t name, uint8_t region,
 
 	if (!is_called(standing, muster))
 		return 0;
+	struct filling on_trial = *filling;
+	on_trial.ttl_s = MIN(filling->ttl_s, (uint32_t)ERROR_TRIAL_TTL_S);
+	/* The records of one answer must have the same TTL. */
+	if (standing->errors.is_on_trial && conf->policy != STEER_ALL)
+		filling = &on_trial;
 	site->n_refused = conf->policy == STEER_ALL ? site->n_refused : 0;
 	enum fitness least = muster == MUSTER_SERVING && !standing->is_forced
 				     ? FIT_SERVES
