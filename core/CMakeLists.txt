@@ -47,6 +47,7 @@ target_sources(core PRIVATE
 	small_file.c
 	snapshot.c
 	storage.c
+	state_writer.c
 	syslog.c
 	timeline.c
 	url_user.c

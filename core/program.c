@@ -12,6 +12,7 @@
 #include "core/process_metrics.h"
 #include "core/rights.h"
 #include "core/timeline.h"
+#include "core/watchdog.h"
 
 enum { MAX_TEXT_BYTES = 4 << 20, MAX_FD = 1 << 20 };
 
@@ -169,7 +170,11 @@ int program_main(const struct program *program, int argc, char **argv)
 	if (options.reload && !options.check)
 		return (int)renew(program->section, options.path);
 	rights_set_core_dumps(false); /* keys are read next; the file may allow them later */
+	struct watchdog_startup startup = { 0 };
+	if (!options.check)
+		watchdog_startup_begin(&startup);
 	void *plan = read_plan(program, options.path, &status);
+	watchdog_startup_end(&startup);
 	if (!plan)
 		return status;
 	if (!options.check)

@@ -91,3 +91,20 @@ void watchdog_fini(struct watchdog *dog)
 	SLIST_FOREACH_SAFE(watched, &dog->watched, link, next)
 	free(watched);
 }
+
+/* If there is no thread, the watchdog is first fed when the loop runs. */
+void watchdog_startup_begin(struct watchdog_startup *startup)
+{
+	if (!process_env_number("WATCHDOG_USEC") ||
+	    loop_thread_init(&startup->thread, "startup", NULL, NULL) < 0)
+		return;
+	watchdog_start(&startup->dog, startup->thread.loop);
+	(void)loop_thread_start(&startup->thread);
+}
+
+void watchdog_startup_end(struct watchdog_startup *startup)
+{
+	loop_thread_stop(&startup->thread);
+	watchdog_stop(&startup->dog);
+	loop_thread_fini(&startup->thread);
+}

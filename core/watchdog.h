@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/mailbox.h"
+#include "core/loop_thread.h"
 
 struct watchdog {
 	struct loop *loop;
@@ -22,3 +22,12 @@ int watchdog_watch(struct watchdog *dog, struct mailbox *mailbox);
 void watchdog_stop(struct watchdog *dog);
 /* When the watched mailboxes are closed. */
 void watchdog_fini(struct watchdog *dog);
+
+/* Feeds the watchdog from a thread of its own while the first configuration is loaded, before there
+ * is a loop. A start that hangs is left to the supervisor's start timeout. */
+struct watchdog_startup {
+	struct loop_thread thread;
+	struct watchdog dog;
+};
+void watchdog_startup_begin(struct watchdog_startup *startup); /* of a zeroed one */
+void watchdog_startup_end(struct watchdog_startup *startup);   /* a zeroed one is fine */

@@ -346,6 +346,7 @@ target_sources(edge-lib PRIVATE
 	tcp/tcp_routes.c
 	tcp/tcp_ways.c
 	tcp/tls_hello.c
+	tls/cert_digest.c
 	tls/certs.c
 	tls/expiries.c
 	tls/ocsp.c

@@ -11,6 +11,7 @@
 #include "core/chain.h"
 #include "core/error.h"
 #include "core/obj.h"
+#include "core/state_writer.h"
 #include "edge/control_priv.h"
 #include "edge/edge_admin.h"
 #include "edge/trace/exporter.h"
@@ -21,6 +22,7 @@ enum { RESOLVE_WAIT_MS = 3000, HEIR_LOOK_MS = 100, OWN_FDS = 64 };
 static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 	[CONTROL_METRIC_CERTS]          = { "meridian_certificate_reloads_total",   METRIC_COUNTER, "changed files of certificates that were taken" },
 	[CONTROL_METRIC_CERTS_FAILED]   = { "meridian_certificate_reloads_failed_total", METRIC_COUNTER, "changed files of certificates that were refused" },
+	[CONTROL_METRIC_CERTS_PARSED]   = { "meridian_certificates_parsed_total",   METRIC_COUNTER, "certificates that were parsed and put in use; a reload reuses unchanged ones" },
 	[CONTROL_METRIC_ORIGINS]        = { "meridian_edge_origins",                METRIC_GAUGE,   "origins of all pools" },
 	[CONTROL_METRIC_ORIGINS_UP]     = { "meridian_edge_origins_up",             METRIC_GAUGE,   "origins of all pools that may be used" },
 	[CONTROL_METRIC_POOLS_OLD]      = { "meridian_edge_pools_old",              METRIC_GAUGE,   "pools whose servers may be out of date: their source does not answer, or is not believed" },
@@ -124,7 +126,10 @@ static void on_stop(void *arg, bool at_once)
 
 static void on_heir(void *arg)
 {
-	control_origins_bequeath(OBJ_CAST(struct control, arg, CONTROL_KIND));
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	state_writer_flush(control->state_writer); /* the new process reads these files next */
+	control_origins_bequeath(control);
 }
 
 /* A successor has our sockets and serves. It is the same member of the cluster, so we say nothing
@@ -243,7 +248,6 @@ static int serve(struct control *control, enum process_exit *ret_exit)
 		return err_pass(r);
 	sock_drop_unclaimed(control->socks);
 	process_succeed(TAKE(control->heir));
-	watchdog_start(&control->watchdog, control->loop);
 	control_report_services(control);
 	control_report_start(control);
 	process_ready(control->ready_fd);
@@ -389,6 +393,10 @@ static int process_make(struct control *control)
 	if (r == 0)
 		r = process_new(control->loop, &handlers, &control->process);
 	if (r == 0)
+		r = errands_new(&control->mailbox, &control->readers);
+	if (r == 0)
+		r = state_writer_new(&control->state_writer);
+	if (r == 0)
 		r = control_reload_new(control);
 	process_raise_fd_limit();
 	control_gauges_start(control);
@@ -459,6 +467,7 @@ int control_new(const struct control_setup *setup, struct control **ret_control,
 		control_free(control);
 		return err_pass(r);
 	}
+	watchdog_start(&control->watchdog, control->loop);
 	control_certs_start(control);
 	control_traces_taken(control);
 	phase_wait(control, RESOLVE_WAIT_MS);
@@ -479,6 +488,7 @@ void control_free(struct control *control)
 {
 	if (!control)
 		return;
+	control->loader.is_stopping = true;
 	loop_timer_stop(&control->timer);
 	control_drill_close(control);
 	loop_timer_stop(&control->report);
@@ -491,6 +501,10 @@ void control_free(struct control *control)
 	cluster_stop(TAKE(control->cluster));
 	for (size_t i = 0; i < control->n_workers; i++)
 		worker_stop(control->workers[i]);
+	errands_free(control->loader.thread);
+	errands_free(control->readers);
+	edge_certs_unref(control->loader.certs);
+	edge_certs_unref(control->loader.retired);
 	if (control->mailbox.fd >= 0)
 		mailbox_close(&control->mailbox); /* with what the workers said last */
 	control_events_stop(control);
@@ -504,6 +518,7 @@ void control_free(struct control *control)
 	trace_exporter_free(control->exporter);
 	ejector_free(control->ejector);
 	origin_watch_free(control->watch);
+	state_writer_free(control->state_writer);
 	origin_view_unref(control->watched_before);
 	origin_view_unref(control->origins);
 	origin_stats_table_free(control->stats);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * control_certs: files of certificates are looked at every few seconds; when one has changed, all
- * are read, and the workers get them. A bad file changes nothing but the log. The keys of session
- * tickets are replaced from time to time; authorities are asked about what is served.
+ * control_certs: the loader's thread checks certificate files every few seconds and loads those
+ * that have changed; then the workers get them. A bad file changes nothing but the log. The keys of
+ * session tickets are replaced from time to time; authorities are asked about what is served.
  */
 #include "core/error.h"
 #include "core/obj.h"
@@ -62,7 +62,8 @@ static void certs_watch(struct control *control, const struct edge_certs *certs)
 
 	if (r < 0)
 		LOG_ERROR("certificates.unwatched", kv_err(r));
-	control->certs_stamp = certs->stamp;
+	control->loader.stamp_loaded = certs->stamp;
+	metric_add(control->metrics, CONTROL_METRIC_CERTS_PARSED, certs->n_loaded);
 	certs_staple(control, certs);
 }
 
@@ -75,23 +76,103 @@ static void certs_send(struct control *control, struct edge_certs *certs)
 	}
 }
 
+struct certs_job {
+	struct errand errand;
+	struct control *control;
+	struct edge_plan *plan;            /* a reference */
+	uint64_t stamp_loaded, stamp_seen; /* copies of the loader's, which the job updates */
+	bool reads;
+	struct edge_certs *certs; /* a reference; NULL: unchanged, or refused */
+};
+
+static void certs_load(struct control_loader *loader, struct certs_job *job)
+{
+	const struct edge_certs_reload reload = { loader->certs, &loader->is_stopping };
+	unsigned n_faults = 0;
+	int r = edge_certs_new(job->plan->edge, job->plan->tickets, reload, on_fault, &n_faults,
+			       &job->certs);
+
+	if (r < 0 && r != -ECANCELED)
+		LOG_ERROR("certificates.kept", kv_err(r));
+	if (n_faults)
+		edge_certs_unref(TAKE(job->certs));
+	if (job->certs)
+		control_loader_keep(loader, job->certs);
+}
+
+/* On the loader's thread. */
+static void certs_job_run(struct errand *errand)
+{
+	struct certs_job *job = CONTAINER_OF(errand, struct certs_job, errand);
+	uint64_t stamp = edge_certs_stamp(job->plan->edge);
+
+	edge_certs_unref(TAKE(job->control->loader.retired));
+	/* A certificate and its key are two files: who changes them is given time for both. */
+	job->reads |= stamp != job->stamp_loaded && stamp == job->stamp_seen;
+	job->stamp_seen = stamp;
+	if (!job->reads)
+		return;
+	job->stamp_loaded = stamp;
+	certs_load(&job->control->loader, job);
+}
+
+static void certs_job_finish(struct control *control, const struct certs_job *job)
+{
+	MUST(job->plan ==
+	     control->plan); /* a reload that began after this job also ends after it */
+	control->loader.stamp_loaded = job->stamp_loaded;
+	control->loader.stamp_seen = job->stamp_seen;
+	if (job->certs) {
+		LOG_INFO("certificates.loaded", kv_uint("parsed", job->certs->n_loaded));
+		certs_watch(control, job->certs);
+		certs_send(control, job->certs);
+	}
+	if (job->reads)
+		metric_add(control->metrics,
+			   job->certs ? CONTROL_METRIC_CERTS : CONTROL_METRIC_CERTS_FAILED, 1);
+	if (control->loader.must_read_certs)
+		control_certs_renew(control);
+}
+
+static void on_certs_job_done(struct mail *mail, bool dropped)
+{
+	struct certs_job *job = CONTAINER_OF(mail, struct certs_job, errand.mail);
+
+	job->control->loader.n_jobs--;
+	if (!dropped)
+		certs_job_finish(job->control, job);
+	edge_certs_unref(job->certs);
+	edge_plan_unref(job->plan);
+	free(job);
+}
+
+/* If the loader is busy, or memory is short, the next check tries again. */
+static void certs_check(struct control *control)
+{
+	struct control_loader *loader = &control->loader;
+	struct certs_job *job = loader->n_jobs ? NULL : malloc(sizeof(*job));
+
+	if (!job)
+		return;
+	*job = (struct certs_job){
+		.errand = { .run = certs_job_run, .mail = { .fn = on_certs_job_done } },
+		.control = control,
+		.plan = edge_plan_ref(control->plan),
+		.stamp_loaded = loader->stamp_loaded,
+		.stamp_seen = loader->stamp_seen,
+		.reads = loader->must_read_certs,
+	};
+	loader->n_jobs++;
+	if (errands_send(loader->thread, &job->errand) == 0)
+		loader->must_read_certs = false;
+	else
+		on_certs_job_done(&job->errand.mail, true);
+}
+
 void control_certs_renew(struct control *control)
 {
-	struct edge_certs *certs = NULL;
-	unsigned n_faults = 0;
-	int r = edge_certs_new(control->plan->edge, control->plan->tickets, on_fault, &n_faults,
-			       &certs);
-
-	bool taken = r == 0 && n_faults == 0;
-	if (r < 0)
-		LOG_ERROR("certificates.kept", kv_err(r));
-	metric_add(control->metrics, taken ? CONTROL_METRIC_CERTS : CONTROL_METRIC_CERTS_FAILED, 1);
-	if (taken) {
-		LOG_INFO("certificates.loaded");
-		certs_watch(control, certs);
-		certs_send(control, certs);
-	}
-	edge_certs_unref(certs);
+	control->loader.must_read_certs = true;
+	certs_check(control);
 }
 
 static void on_look(void *arg)
@@ -100,13 +181,8 @@ static void on_look(void *arg)
 
 	if (control->acme)
 		acme_keeper_mend(control->acme);
-	uint64_t stamp = edge_certs_stamp(control->plan->edge);
-	/* A certificate and its key are two files: who changes them is given time for both. */
-	if (stamp != control->certs_stamp && stamp == control->certs_seen) {
-		control->certs_stamp = stamp;
-		control_certs_renew(control);
-	}
-	control->certs_seen = stamp;
+	if (control->phase != CONTROL_STARTING)
+		certs_check(control);
 	loop_timer_set(&control->certs_timer, mono_add_ms(loop_now(control->loop), LOOK_MS));
 }
 

@@ -40,6 +40,7 @@ int control_guards_start(struct control *control)
 	struct kept_care *care = &control->guard_care;
 
 	care->loop = control->loop;
+	care->readers = control->readers;
 	care->outlast = on_outlast;
 	care->arg = control;
 	int r = fetcher_new(control->loop, &care->fetcher);

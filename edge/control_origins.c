@@ -7,7 +7,7 @@
 #include "core/error.h"
 #include "core/format.h"
 #include "core/obj.h"
-#include "core/small_file.h"
+#include "core/state_writer.h"
 #include "edge/control_priv.h"
 #include "edge/origin/origin_memory.h"
 
@@ -104,20 +104,48 @@ int control_save_origins(const struct control *control)
 	return r < 0 ? err_pass(r) : err_pass(origin_edits_save(control->edits, path));
 }
 
+struct memory_write {
+	struct state_write write;
+	struct origin_view *view; /* a reference */
+};
+
+static void memory_write_run(struct state_write *write)
+{
+	const struct memory_write *job = CONTAINER_OF(write, struct memory_write, write);
+	int r = origin_memory_write(job->view, false, write->path);
+
+	if (r < 0)
+		LOG_ERROR("origins.remember", kv_str("file", write->path), kv_err(r));
+}
+
+static void memory_write_free(struct state_write *write)
+{
+	struct memory_write *job = CONTAINER_OF(write, struct memory_write, write);
+
+	origin_view_unref(job->view);
+	free(job);
+}
+
 /* At once, also when the last name has gone: a restart must not bring a removed address back. */
 void control_origins_remember(struct control *control)
 {
 	uint64_t stamp = origin_memory_stamp(control->origins);
-	char path[SMALL_FILE_PATH_MAX];
 
 	if (!control->plan->edge->state_folder || stamp == control->remembered)
 		return;
+	CLEANUP(free_drop) struct memory_write *job = malloc(sizeof(*job));
+	if (!job)
+		return; /* the next change tries again */
+	*job = (struct memory_write){ { .run = memory_write_run, .free = memory_write_free },
+				      control->origins };
 	control->remembered = stamp;
-	int r = state_path(control, memory_name, path);
-	if (r == 0)
-		r = origin_memory_write(control->origins, false, path);
-	if (r < 0)
-		LOG_ERROR("origins.remember", kv_str("file", path), kv_err(r));
+	int r = state_path(control, memory_name, job->write.path);
+	if (r < 0) {
+		LOG_ERROR("origins.remember", kv_str("file", job->write.path), kv_err(r));
+		return;
+	}
+	snapshot_ref(&job->view->snapshot);
+	state_writer_submit(control->state_writer, &TAKE(job)->write);
 }
 
 /* Beside the socket by which he comes: that folder is there, and can be written. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * control_plan: from a configuration to sockets, watched origins and orders to the workers; and
- * from one configuration to the next. A reload makes everything new beside the old, and swaps only
- * when nothing is missing.
+ * from one configuration to the next. A reload builds the new plan on the loader's thread, and
+ * swaps only when nothing is missing.
  */
 #include "core/error.h"
 #include "core/obj.h"
@@ -138,6 +138,8 @@ int control_watch(struct control *control, const struct edge_plan *plan)
 		.edits = control->edits,
 		.zone = plan->edge->node.zone,
 		.state_folder = plan->edge->state_folder,
+		.state_writer = control->state_writer,
+		.readers = control->readers,
 		.secret = span_of(control->secret, sizeof(control->secret)),
 		.before = control->origins,
 		.elder = control->watch,
@@ -211,21 +213,81 @@ static int plan_swap(struct control *control, struct edge_plan *plan)
 	return 0;
 }
 
+struct plan_job {
+	struct errand errand;
+	struct control *control;
+	struct conf *conf;        /* owned, until a plan is made of it */
+	struct edge_plan *before; /* a reference */
+	bool is_trial;
+	int r;
+	struct edge_plan *plan; /* a reference; NULL after a trial or a failure */
+	struct buf errors;
+};
+
+/* On the loader's thread, which also frees the plan of a trial. */
+static void plan_job_run(struct errand *errand)
+{
+	struct plan_job *job = CONTAINER_OF(errand, struct plan_job, errand);
+	struct control_loader *loader = &job->control->loader;
+	const struct edge_certs_reload certs = { loader->certs, &loader->is_stopping };
+
+	job->r = edge_plan_make(TAKE(job->conf), job->before, certs, &job->errors, &job->plan);
+	if (job->is_trial)
+		edge_plan_unref(TAKE(job->plan));
+	if (job->plan)
+		control_loader_keep(loader, job->plan->certs);
+}
+
+static void plan_job_finish(struct control *control, struct plan_job *job)
+{
+	struct edge_plan *plan = job->plan;
+	int r = job->r;
+
+	if (plan)
+		r = sock_offer_has_heir(control->offer) ? -EBUSY : plan_swap(control, plan);
+	if (plan && conf_n_errors(plan->conf))
+		conf_print_errors(plan->conf, &job->errors);
+	reload_end(control->reload, r, buf_span(&job->errors));
+}
+
+static void on_plan_job_done(struct mail *mail, bool dropped)
+{
+	struct plan_job *job = CONTAINER_OF(mail, struct plan_job, errand.mail);
+
+	job->control->loader.n_jobs--;
+	if (!dropped && job->control->phase == CONTROL_SERVING)
+		plan_job_finish(job->control, job);
+	conf_free(job->conf);
+	edge_plan_unref(job->plan);
+	edge_plan_unref(job->before);
+	buf_fini(&job->errors);
+	free(job);
+}
+
 static void begin(struct conf *conf, bool is_trial, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	struct edge_plan *plan = NULL;
-	struct buf errors;
+	struct plan_job *job = malloc(sizeof(*job));
 
-	buf_init(&errors, MAX_ERRORS_BYTES);
-	int r = edge_plan_make(conf, control->plan, &errors, &plan);
-	if (r == EDGE_PLAN_MADE && !is_trial)
-		r = sock_offer_has_heir(control->offer) ? -EBUSY : plan_swap(control, plan);
-	if (plan && conf_n_errors(plan->conf))
-		conf_print_errors(plan->conf, &errors);
-	reload_end(control->reload, r, buf_span(&errors));
-	edge_plan_unref(plan);
-	buf_fini(&errors);
+	if (!job) {
+		conf_free(conf);
+		reload_end(control->reload, -ENOMEM, SPAN_NONE);
+		return;
+	}
+	*job = (struct plan_job){
+		.errand = { .run = plan_job_run, .mail = { .fn = on_plan_job_done } },
+		.control = control,
+		.conf = conf,
+		.before = edge_plan_ref(control->plan),
+		.is_trial = is_trial,
+	};
+	buf_init(&job->errors, MAX_ERRORS_BYTES);
+	control->loader.n_jobs++;
+	int r = errands_send(control->loader.thread, &job->errand);
+	if (r < 0) {
+		job->r = r;
+		on_plan_job_done(&job->errand.mail, false);
+	}
 }
 
 int control_reload_new(struct control *control)
@@ -240,7 +302,11 @@ int control_reload_new(struct control *control)
 		.fixed_key = rescue_key,
 		.begin = begin,
 	};
+	int r = errands_new_toil(&control->mailbox, &control->loader.thread);
 
+	if (r < 0)
+		return err_pass(r);
+	control_loader_keep(&control->loader, control->first->certs);
 	return err_pass(reload_new(control->loop, &program, control->path, control->first->conf,
 				   control, &control->reload));
 }

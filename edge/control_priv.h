@@ -16,6 +16,7 @@
 #include "edge/balance/ejector.h"
 #include "edge/busy.h"
 #include "edge/control.h"
+#include "edge/control_loader.h"
 #include "edge/edge_purge.h"
 #include "edge/origin/origin_watch.h"
 #include "edge/region_share.h"
@@ -34,6 +35,9 @@ struct control {
 	struct process *process;
 	struct watchdog watchdog;
 	struct reload *reload;
+	struct control_loader loader;
+	struct errands *readers;           /* for files of guards and discovery */
+	struct state_writer *state_writer; /* for files in state_folder */
 	struct sock_registry *socks;
 	struct sock_heir *heir;   /* the old process, until we serve; NULL: none */
 	struct sock_offer *offer; /* for the next one; NULL: none */
@@ -100,8 +104,6 @@ struct control {
 	/* TLS: control_certs.c. */
 	struct loop_timer certs_timer, tickets_timer;
 	bool tickets_shared;     /* the keys are those of all edges, which rotate them together */
-	uint64_t certs_stamp;    /* of the files, as they were read last */
-	uint64_t certs_seen;     /* as they were looked at last */
 	struct stapler *stapler; /* NULL: there was no memory for it */
 	struct expiry *expiries;
 	struct acme_keeper *acme; /* NULL: we do not serve yet, or have a successor */
@@ -110,6 +112,7 @@ struct control {
 enum control_metric {
 	CONTROL_METRIC_CERTS,
 	CONTROL_METRIC_CERTS_FAILED,
+	CONTROL_METRIC_CERTS_PARSED,
 	CONTROL_METRIC_ORIGINS,
 	CONTROL_METRIC_ORIGINS_UP,
 	CONTROL_METRIC_POOLS_OLD,
@@ -191,7 +194,7 @@ void control_certs_start(struct control *control);
 /* The keys of session tickets, as the cluster has them. */
 void control_tickets_share(const struct cluster_secrets *secrets, void *control);
 void control_certs_stop(struct control *control);
-/* Reads their files now. */
+/* Reads their files as soon as the loader is free. */
 void control_certs_renew(struct control *control);
 
 /* ---- control_acme.c ------------------------------------------------------------------------- */

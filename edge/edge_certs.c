@@ -4,6 +4,8 @@
  */
 #include "edge/edge_certs.h"
 
+#include <sys/stat.h>
+
 #include "core/error.h"
 #include "core/hash.h"
 #include "core/obj.h"
@@ -84,37 +86,68 @@ static struct cert_set_conf set_conf(const struct edge_conf *edge,
 			    .client_crl_file = client->set ? client->crl : NULL,
 			    .client_depth = (int)client->depth },
 		.strict_sni = tls->strict_sni,
+		.staples = tls->ocsp_stapling,
 	};
 }
 
-static int set_make(const struct cert_set_conf *conf, const struct listener_section *listener,
-		    edge_certs_fault_fn fault, void *arg, struct cert_set **ret_set)
-{
-	const struct certificate_conf *awaited = NULL; /* edge/acme sees to it, and says so */
-	char text[CERT_ERROR_TEXT] = "";
-	int r = cert_set_new(conf, ret_set);
+struct making {
+	struct edge_certs_reload reload;
+	edge_certs_fault_fn fault;
+	void *arg;
+};
 
-	for (size_t i = 0; r != -ENOMEM && i < listener->tls.n_certificates; i++) {
-		const struct certificate_conf *certificate = &listener->tls.certificates[i];
-		if (!certificate->certificate)
-			continue; /* that was said */
-		r = cert_set_add(*ret_set, certificate->certificate, certificate->key, text);
-		if (certificate->acme && (r == -ENOENT || r == -EINVAL))
-			awaited = certificate;
-		else if (r < 0 && r != -ENOMEM)
-			fault(arg, &certificate->certificate, text);
-	}
-	if (r != -ENOMEM && awaited && cert_set_count(*ret_set) == 0) {
-		r = cert_set_add(*ret_set, NULL, NULL, text);
-		if (r < 0 && r != -ENOMEM)
-			fault(arg, &awaited->acme, text);
-	}
+/* Reports a fault at `place`. Only a lack of memory is an error. */
+static int report(const struct making *making, int r, const void *place, const char *text)
+{
+	if (r < 0 && r != -ENOMEM)
+		making->fault(making->arg, place, text);
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
-int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
-		   edge_certs_fault_fn fault, void *arg, struct edge_certs **ret_certs)
+static int set_fill(const struct making *making, const struct listener_tls_conf *tls,
+		    struct cert_set *set)
 {
+	const struct certificate_conf *awaited = NULL; /* edge/acme sees to it, and says so */
+	char text[CERT_ERROR_TEXT] = "";
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && i < tls->n_certificates; i++) {
+		const struct certificate_conf *certificate = &tls->certificates[i];
+		if (making->reload.is_cancelled && *making->reload.is_cancelled)
+			return err_new(-ECANCELED);
+		if (!certificate->certificate)
+			continue; /* that was said */
+		int added = cert_set_add(set, certificate->certificate, certificate->key, text);
+		if (certificate->acme && (added == -ENOENT || added == -EINVAL))
+			awaited = certificate;
+		else
+			r = report(making, added, &certificate->certificate, text);
+	}
+	if (r == 0 && awaited && cert_set_count(set) == 0)
+		r = report(making, cert_set_add(set, NULL, NULL, text), &awaited->acme, text);
+	if (r == 0)
+		r = report(making, cert_set_finish(set, text), &tls->certificates, text);
+	return err_pass(r);
+}
+
+static int set_make(const struct making *making, const struct cert_set_conf *conf,
+		    const struct listener_tls_conf *tls, struct cert_set **ret_set)
+{
+	const struct edge_certs *before = making->reload.before;
+	int r = cert_set_new(conf, ret_set);
+
+	if (r < 0)
+		return err_pass(r);
+	for (size_t i = 0; before && i < before->n_sets; i++)
+		cert_set_reuse(*ret_set, before->sets[i]);
+	return err_pass(set_fill(making, tls, *ret_set));
+}
+
+int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
+		   struct edge_certs_reload reload, edge_certs_fault_fn fault, void *arg,
+		   struct edge_certs **ret_certs)
+{
+	const struct making making = { reload, fault, arg };
 	struct edge_certs *certs =
 		calloc(1, sizeof(*certs) + edge->n_listeners * sizeof(struct cert_set *));
 
@@ -131,15 +164,34 @@ int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 		buf_init(&room, ALPN_MAX_BYTES);
 		const struct cert_set_conf conf = set_conf(edge, listener, tickets, &room);
 		int r = room.failed ? err_new(-ENOMEM)
-				    : set_make(&conf, listener, fault, arg, &certs->sets[i]);
+				    : set_make(&making, &conf, &listener->tls, &certs->sets[i]);
 		buf_fini(&room);
 		if (r < 0) {
 			edge_certs_unref(certs);
 			return err_pass(r);
 		}
+		certs->n_loaded += cert_set_n_loaded(certs->sets[i]);
 	}
 	*ret_certs = certs;
 	return 0;
+}
+
+/* Unlike hash_file_stamp() it uses the status change time, which `cp -p` and `touch` cannot keep.
+ */
+static uint64_t file_stamp(const char *path, uint64_t seed)
+{
+	struct stat st;
+
+	if (!path || stat(path, &st) < 0)
+		st = (struct stat){ 0 };
+	const uint64_t facts[] = { st.st_dev,
+				   st.st_ino,
+				   (uint64_t)st.st_size,
+				   (uint64_t)st.st_mtim.tv_sec,
+				   (uint64_t)st.st_mtim.tv_nsec,
+				   (uint64_t)st.st_ctim.tv_sec,
+				   (uint64_t)st.st_ctim.tv_nsec };
+	return hash_fixed(span_of(facts, sizeof(facts)), seed);
 }
 
 uint64_t edge_certs_stamp(const struct edge_conf *edge)
@@ -149,11 +201,11 @@ uint64_t edge_certs_stamp(const struct edge_conf *edge)
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_tls_conf *tls = &edge->listeners[i].tls;
 		for (size_t k = 0; tls->set && k < tls->n_certificates; k++) {
-			stamp = hash_file_stamp(tls->certificates[k].certificate, stamp);
-			stamp = hash_file_stamp(tls->certificates[k].key, stamp);
+			stamp = file_stamp(tls->certificates[k].certificate, stamp);
+			stamp = file_stamp(tls->certificates[k].key, stamp);
 		}
-		stamp = hash_file_stamp(tls->client_certificate.ca, stamp);
-		stamp = hash_file_stamp(tls->client_certificate.crl, stamp);
+		stamp = file_stamp(tls->client_certificate.ca, stamp);
+		stamp = file_stamp(tls->client_certificate.crl, stamp);
 	}
 	return stamp;
 }

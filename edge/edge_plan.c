@@ -11,6 +11,7 @@
 #include "core/log.h"
 #include "core/net/country_map.h"
 #include "core/obj.h"
+#include "core/table.h"
 #include "edge/exchange/brownout.h"
 #include "edge/report/vars.h"
 #include "edge/rescue/budget.h"
@@ -77,29 +78,85 @@ static struct span pool_alpn(const struct pool_conf *pool)
 	UNREACHABLE();
 }
 
+static int pool_tls_make(struct edge_plan *plan, size_t i)
+{
+	const struct pool_conf *pool = &plan->edge->pools[i];
+	const struct span alpn = pool_alpn(pool);
+	const struct tls_client_conf conf = { .ca_file = pool->tls.ca,
+					      .insecure = !pool->tls.verify,
+					      .alpn = alpn.at,
+					      .alpn_len = alpn.len,
+					      .certificate_file = pool->tls.certificate,
+					      .key_file = pool->tls.key,
+					      .min_version = pool->tls.min_version,
+					      .max_version = pool->tls.max_version };
+	char text[RETERR_BYTES] = "";
+	int r = tls_client_new(&conf, &plan->pool_tls[i], text);
+
+	if (r < 0 && r != -ENOMEM)
+		conf_fault(plan->conf, &pool->tls.ca, "%s", text);
+	return r == -ENOMEM ? err_pass(r) : 0;
+}
+
+struct known_tls {
+	UT_hash_handle hh;
+	struct tls_context *tls; /* borrowed */
+	char *settings;          /* owned */
+};
+
+/* All that pool_tls_make() uses. NULL: out of memory. */
+static char *pool_tls_settings(const struct pool_conf *pool)
+{
+	const struct span ca = span_str(pool->tls.ca), key = span_str(pool->tls.key);
+	char *text;
+
+	if (asprintf(&text, "%d %d %d %d %zu:%s %zu:%s %s", pool->protocol, pool->tls.verify,
+		     pool->tls.min_version, pool->tls.max_version, ca.len,
+		     ca.len ? pool->tls.ca : "", key.len, key.len ? pool->tls.key : "",
+		     pool->tls.certificate ? pool->tls.certificate : "") < 0)
+		return NULL;
+	return text;
+}
+
+/* `entry`: zeroed room for pool i in the table. */
+static int pool_tls_share(struct edge_plan *plan, size_t i, struct known_tls **table,
+			  struct known_tls *entry)
+{
+	struct known_tls *same;
+
+	entry->settings = pool_tls_settings(&plan->edge->pools[i]);
+	if (!entry->settings)
+		return err_new(-ENOMEM);
+	TABLE_FIND(*table, span_str(entry->settings), same);
+	if (same) {
+		plan->pool_tls[i] = tls_ref(same->tls);
+		return 0;
+	}
+	int r = pool_tls_make(plan, i);
+	entry->tls = plan->pool_tls[i];
+	if (entry->tls && !TABLE_ADD(*table, span_str(entry->settings), entry))
+		return err_new(-ENOMEM);
+	return err_pass(r);
+}
+
+/* Pools with the same settings share a context, because each context parses the whole CA bundle. */
 static int pools_tls_make(struct edge_plan *plan)
 {
-	for (size_t i = 0; i < plan->edge->n_pools; i++) {
-		const struct pool_conf *pool = &plan->edge->pools[i];
-		const struct span alpn = pool_alpn(pool);
-		const struct tls_client_conf conf = { .ca_file = pool->tls.ca,
-						      .insecure = !pool->tls.verify,
-						      .alpn = alpn.at,
-						      .alpn_len = alpn.len,
-						      .certificate_file = pool->tls.certificate,
-						      .key_file = pool->tls.key,
-						      .min_version = pool->tls.min_version,
-						      .max_version = pool->tls.max_version };
-		char text[RETERR_BYTES] = "";
-		if (!pool_uses_tls(pool))
-			continue;
-		int r = tls_client_new(&conf, &plan->pool_tls[i], text);
-		if (r == -ENOMEM)
-			return err_pass(r);
-		if (r < 0)
-			conf_fault(plan->conf, &pool->tls.ca, "%s", text);
+	size_t n = plan->edge->n_pools;
+	struct known_tls *entries = calloc(n + 1, sizeof(*entries)), *table = NULL;
+	int r = 0;
+
+	if (!entries)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; r == 0 && i < n; i++) {
+		if (pool_uses_tls(&plan->edge->pools[i]))
+			r = pool_tls_share(plan, i, &table, &entries[i]);
 	}
-	return 0;
+	TABLE_CLEAR(table);
+	for (size_t i = 0; i < n; i++)
+		free(entries[i].settings);
+	free(entries);
+	return err_pass(r);
 }
 
 static int pool_keys_make(struct edge_plan *plan)
@@ -134,11 +191,19 @@ static int tcp_make(struct edge_plan *plan)
 	return err_pass(r);
 }
 
-static struct queue_hall *hall_before(const struct edge_plan *before, const char *pool)
+/* Pools mostly keep their order: the search starts at *from, and leaves it behind the match. */
+static struct queue_hall *hall_before(const struct edge_plan *before, const char *pool,
+				      size_t *from)
 {
-	for (size_t i = 0; before && i < before->edge->n_pools; i++) {
-		if (strcmp(before->edge->pools[i].name, pool) == 0)
+	size_t n = before ? before->edge->n_pools : 0;
+
+	for (size_t k = 0; k < n; k++) {
+		size_t i = (*from + k) % n;
+
+		if (strcmp(before->edge->pools[i].name, pool) == 0) {
+			*from = i + 1;
 			return before->pool_halls[i];
+		}
 	}
 	return NULL;
 }
@@ -146,13 +211,14 @@ static struct queue_hall *hall_before(const struct edge_plan *before, const char
 /* Who waits since before a reload and who came after it wait for the same seats. */
 static int pool_halls_make(struct edge_plan *plan, const struct edge_plan *before)
 {
+	size_t from = 0;
 	int r = 0;
 
 	plan->pool_halls = calloc(plan->edge->n_pools + 1, sizeof(struct queue_hall *));
 	if (!plan->pool_halls)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < plan->edge->n_pools; i++) {
-		struct queue_hall *kept = hall_before(before, plan->edge->pools[i].name);
+		struct queue_hall *kept = hall_before(before, plan->edge->pools[i].name, &from);
 		if (kept)
 			plan->pool_halls[i] = queue_hall_ref(kept);
 		else
@@ -370,7 +436,8 @@ static int doors_make(struct edge_plan *plan)
 	return 0;
 }
 
-static int plan_fill(struct edge_plan *plan, const struct edge_plan *before)
+static int plan_fill(struct edge_plan *plan, const struct edge_plan *before,
+		     struct edge_certs_reload certs)
 {
 	plan->pool_tls = calloc(plan->edge->n_pools + 1, sizeof(struct tls_context *));
 	if (!plan->pool_tls)
@@ -382,7 +449,8 @@ static int plan_fill(struct edge_plan *plan, const struct edge_plan *before)
 	if (r == 0)
 		r = pool_halls_make(plan, before);
 	if (r == 0)
-		r = edge_certs_new(plan->edge, plan->tickets, on_certs_fault, plan, &plan->certs);
+		r = edge_certs_new(plan->edge, plan->tickets, certs, on_certs_fault, plan,
+				   &plan->certs);
 	if (r == 0)
 		r = error_pages_make(plan);
 	if (r == 0 && conf_n_errors(plan->conf) == 0)
@@ -436,15 +504,16 @@ static void key_log_open(struct edge_plan *plan)
 int edge_plan_read(const char *path, const struct edge_plan *before, struct buf *errors,
 		   struct edge_plan **ret_plan)
 {
+	const struct edge_certs_reload certs = { .before = before ? before->certs : NULL };
 	struct conf *conf;
 	void *root;
 	int r = conf_read_file(path, &edge_section, &conf, &root);
 
-	return r < 0 ? err_pass(r) : edge_plan_make(conf, before, errors, ret_plan);
+	return r < 0 ? err_pass(r) : edge_plan_make(conf, before, certs, errors, ret_plan);
 }
 
-int edge_plan_make(struct conf *conf, const struct edge_plan *before, struct buf *errors,
-		   struct edge_plan **ret_plan)
+int edge_plan_make(struct conf *conf, const struct edge_plan *before,
+		   struct edge_certs_reload certs, struct buf *errors, struct edge_plan **ret_plan)
 {
 	struct edge_plan *plan = calloc(1, sizeof(*plan));
 
@@ -459,7 +528,7 @@ int edge_plan_make(struct conf *conf, const struct edge_plan *before, struct buf
 	if (!before)
 		key_log_open(plan);
 	if (r == 0)
-		r = plan_fill(plan, before);
+		r = plan_fill(plan, before, certs);
 	if (r == 0)
 		conf_print_warnings(plan->conf, errors);
 	if (r == 0 && conf_n_errors(plan->conf) > 0) {

@@ -49,9 +49,10 @@ enum edge_plan_outcome {
  * the one `before` (NULL: there is none). One reference is the caller's. Errors: -ENOMEM. */
 int edge_plan_read(const char *path, const struct edge_plan *before, struct buf *errors,
 		   struct edge_plan **ret_plan);
-/* The same of a file that was read, with or without errors. `conf` is moved. */
-int edge_plan_make(struct conf *conf, const struct edge_plan *before, struct buf *errors,
-		   struct edge_plan **ret_plan);
+/* The same of a file that was read, with or without errors. `conf` is moved. Any thread, one at a
+ * time; `before` may be in use. Also -ECANCELED. */
+int edge_plan_make(struct conf *conf, const struct edge_plan *before,
+		   struct edge_certs_reload certs, struct buf *errors, struct edge_plan **ret_plan);
 static inline struct edge_plan *edge_plan_ref(struct edge_plan *plan)
 {
 	snapshot_ref(&plan->snapshot);

@@ -5,14 +5,13 @@
  */
 #include "core/format.h"
 #include "core/hash.h"
-#include "core/small_file.h"
+#include "core/state_writer.h"
 #include "gtm/control_priv.h"
 
 enum { WRITE_MS = 5 * 60 * 1000, GATES_MS = 5000, FILE_MODE = 0600 };
 
 struct entry {
-	struct errand errand;
-	char path[SMALL_FILE_PATH_MAX];
+	struct state_write write;
 	struct buf bytes;
 };
 
@@ -56,44 +55,43 @@ void control_read_logbook(struct control *control)
 	control->logbook_at = mono_add_ms(loop_now(control->loop), WRITE_MS);
 }
 
-static void write_entry(struct errand *errand)
+static void write_entry(struct state_write *write)
 {
-	const struct entry *entry = CONTAINER_OF(errand, struct entry, errand);
+	const struct entry *entry = CONTAINER_OF(write, struct entry, write);
 	int r = entry->bytes.failed ? -ENOMEM
-				    : format_write(&format_plain, entry->path,
+				    : format_write(&format_plain, write->path,
 						   buf_span(&entry->bytes), FILE_MODE);
 
 	if (r < 0)
-		LOG_WARN("steer.unsaved", kv_str("file", entry->path), kv_err(r),
+		LOG_WARN("steer.unsaved", kv_str("file", write->path), kv_err(r),
 			 kv_str("then", "after a restart only the other members know it"));
 }
 
-static void free_entry(struct mail *mail, bool dropped)
+static void free_entry(struct state_write *write)
 {
-	struct entry *entry = CONTAINER_OF(mail, struct entry, errand.mail);
+	struct entry *entry = CONTAINER_OF(write, struct entry, write);
 
-	(void)dropped;
 	buf_fini(&entry->bytes);
 	free(entry);
 }
 
-/* `by` NULL: here and now. */
-static void write_part(struct control *control, enum logbook_part part, struct errands *by)
+static void write_part(struct control *control, enum logbook_part part)
 {
 	struct entry *entry = calloc(1, sizeof(*entry));
 
-	if (!entry || !find_path(control, part, entry->path)) {
+	if (!entry || !find_path(control, part, entry->write.path)) {
 		free(entry);
 		return;
 	}
-	entry->errand = (struct errand){ .run = write_entry, .mail = { .fn = free_entry } };
+	entry->write.run = write_entry;
+	entry->write.free = free_entry;
 	buf_init(&entry->bytes, LOGBOOK_MAX_BYTES);
 	if (pilot_write(control->pilot, part, control_moment(control), &entry->bytes) < 0)
 		entry->bytes.failed = true;
-	if (by && errands_send(by, &entry->errand) == 0)
-		return;
-	write_entry(&entry->errand);
-	free_entry(&entry->errand.mail, false);
+	if (!control->state_writer)
+		(void)state_writer_new(
+			&control->state_writer); /* without one we wait for the disk */
+	state_writer_submit(control->state_writer, &entry->write);
 }
 
 /* Soon after they have moved: a successor reads them before we know of him. */
@@ -104,7 +102,7 @@ static void keep_gates(struct control *control, bool is_time)
 	uint64_t hash = hash_fixed(pilot_note(control->pilot, NOTE_GATES), 0);
 
 	if (is_time || hash != control->gates_saved)
-		write_part(control, LOGBOOK_GATES, control->toil);
+		write_part(control, LOGBOOK_GATES);
 	control->gates_saved = hash;
 	control->gates_at = mono_add_ms(loop_now(control->loop), GATES_MS);
 }
@@ -115,18 +113,21 @@ void control_keep_logbook(struct control *control)
 	bool is_time = !mono_before(loop_now(control->loop), control->logbook_at);
 
 	if (is_time || revision != control->orders_saved)
-		write_part(control, LOGBOOK_ORDERS, NULL);
+		write_part(control, LOGBOOK_ORDERS);
+	if (revision != control->orders_saved)
+		state_writer_flush(control->state_writer);
 	control->orders_saved = revision;
 	keep_gates(control, is_time);
 	if (!is_time)
 		return;
 	control->logbook_at = mono_add_ms(loop_now(control->loop), WRITE_MS);
-	write_part(control, LOGBOOK_LATENCY, control->toil);
+	write_part(control, LOGBOOK_LATENCY);
 }
 
 /* Who has never had a view has learned nothing: he may have failed to start beside one who runs. */
 void control_close_logbook(struct control *control)
 {
 	for (enum logbook_part part = 0; control->view && part < N_LOGBOOK_PARTS; part++)
-		write_part(control, part, NULL);
+		write_part(control, part);
+	state_writer_free(TAKE(control->state_writer));
 }

@@ -73,15 +73,16 @@ struct control {
 	/* Owned: what takes long with zones, one after the other on a thread of its own: reading a
 	 * configuration, zones of primaries, signatures. Who has work for it sends it an errand. */
 	struct errands *toil;
-	_Atomic bool ending;           /* whoever toils gives up */
-	struct zone_changes *changes;  /* owned */
-	struct refresher *refresher;   /* owned */
-	struct notifier *notifier;     /* owned */
-	struct follower *follower;     /* owned */
-	struct parents *parents;       /* owned */
-	struct crowd_counts *counts;   /* owned; of clients' connections */
-	struct control_probes *probes; /* owned */
-	struct control_drill *drill;   /* owned */
+	struct state_writer *state_writer; /* of the logbook */
+	_Atomic bool ending;               /* whoever toils gives up */
+	struct zone_changes *changes;      /* owned */
+	struct refresher *refresher;       /* owned */
+	struct notifier *notifier;         /* owned */
+	struct follower *follower;         /* owned */
+	struct parents *parents;           /* owned */
+	struct crowd_counts *counts;       /* owned; of clients' connections */
+	struct control_probes *probes;     /* owned */
+	struct control_drill *drill;       /* owned */
 	struct acme_board acme_board;
 	struct overlay *overlay; /* a reference: what it asks of us; NULL: nothing */
 	struct worker **workers;
@@ -124,7 +125,7 @@ bool control_state_path(const struct control *control, const char *name, char *r
 void control_read_logbook(struct control *control);
 /* Writes what is due. */
 void control_keep_logbook(struct control *control);
-/* Writes all, when `toil` has ended. */
+/* Writes all, and frees `state_writer`. */
 void control_close_logbook(struct control *control);
 
 /* ---- control_book.c ------------------------------------------------------------------------- */

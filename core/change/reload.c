@@ -2,6 +2,9 @@
  *
  * reload: see the header. What needs a restart is found by comparing with the first configuration,
  * not the last: so it is said at each reload, until the restart or until it is changed back.
+ *
+ * Reading, parsing and comparing run on another thread. Only one attempt is in flight, so the
+ * trees that it is compared with do not change meanwhile.
  */
 #include "core/change/reload_priv.h"
 
@@ -15,6 +18,7 @@
 #include "core/log.h"
 #include "core/metrics.h"
 #include "core/net/crypto.h"
+#include "core/small_file.h"
 
 enum { LOGGED_KEYS_BYTES = 500, MAX_SAID_BYTES = 64 * 1024, NS_PER_USEC = 1000 };
 
@@ -78,12 +82,24 @@ static json_t *restart_keys(const struct reload *reload, const struct attempt *a
 	return keys;
 }
 
+static int read_conf(const struct reload *reload, struct attempt *attempt)
+{
+	const struct conf_section *section = reload->program->section;
+	void *root;
+
+	if (attempt->text.failed)
+		return err_new(-ENOMEM);
+	if (attempt->text.len)
+		return err_pass(conf_read_text(buf_span(&attempt->text), reload->path, section,
+					       &attempt->conf, &root));
+	if (small_file_check_plain(attempt->file) < 0) /* a FIFO would hold up all later reloads */
+		return err_new(-ESPIPE);
+	return err_pass(conf_read_file(attempt->file, section, &attempt->conf, &root));
+}
+
 static int read_and_compare(const struct reload *reload, struct attempt *attempt)
 {
-	void *root;
-	int r = attempt->conf ? 0
-			      : conf_read_file(attempt->file, reload->program->section,
-					       &attempt->conf, &root);
+	int r = read_conf(reload, attempt);
 
 	if (r < 0 || conf_n_errors(attempt->conf))
 		return err_pass(r);
@@ -126,6 +142,8 @@ const char *reload_reason(int r)
 {
 	if (r == -EBUSY)
 		return "a successor is taking over: ask again";
+	if (r == -ESPIPE)
+		return "it is a directory, pipe or device; a reload needs a regular file";
 	if (r == -ECANCELED)
 		return "the process ends, or has a successor";
 	return r > 0 ? "something in it is wrong" : err_text(r);
@@ -208,6 +226,9 @@ static void note_refused(struct reload *reload, const struct attempt *attempt)
 static void attempt_end(struct attempt *attempt)
 {
 	reload_answer(attempt);
+	if (attempt->is_reading) /* on_read() ends it */
+		return;
+	buf_fini(&attempt->text);
 	json_decref(attempt->tree);
 	json_decref(attempt->changes);
 	json_decref(attempt->restart);
@@ -270,6 +291,32 @@ static void end_unbuilt(struct reload *reload, struct conf *conf)
 	conf_free(conf);
 }
 
+static void run_read(struct errand *errand)
+{
+	struct attempt *attempt = CONTAINER_OF(errand, struct attempt, errand);
+
+	attempt->read_r = read_and_compare(attempt->reload, attempt);
+}
+
+static void on_read(struct mail *mail, bool dropped)
+{
+	struct attempt *attempt = CONTAINER_OF(mail, struct attempt, errand.mail);
+	struct reload *reload = attempt->reload;
+
+	attempt->is_reading = false;
+	if (dropped || reload->phase == RELOAD_STOPPED) {
+		conf_free(attempt->conf);
+		attempt_end(attempt);
+	} else if (attempt->read_r < 0) {
+		conf_free(TAKE(attempt->conf));
+		reload_end(reload, attempt->read_r, SPAN_NONE);
+	} else if (attempt->is_from_afar) {
+		end_unbuilt(reload, attempt->conf);
+	} else {
+		reload->program->begin(attempt->conf, attempt->is_trial, reload->arg);
+	}
+}
+
 static void begin_next(void *arg)
 {
 	struct reload *reload = arg;
@@ -279,16 +326,12 @@ static void begin_next(void *arg)
 	struct attempt *attempt = reload->begun = dequeue(reload);
 	if (!attempt->is_trial)
 		announce(reload);
-	int r = read_and_compare(reload, attempt);
-	if (r < 0) {
-		conf_free(TAKE(attempt->conf));
+	attempt->errand = (struct errand){ .run = run_read, .mail = { .fn = on_read } };
+	attempt->reload = reload;
+	int r = errands_send(reload->reader, &attempt->errand);
+	attempt->is_reading = r == 0;
+	if (r < 0)
 		reload_end(reload, r, SPAN_NONE);
-		return;
-	}
-	if (attempt->is_from_afar)
-		end_unbuilt(reload, attempt->conf);
-	else
-		reload->program->begin(attempt->conf, attempt->is_trial, reload->arg);
 }
 
 struct attempt *reload_enqueue(struct reload *reload, const char *suffix)
@@ -344,7 +387,12 @@ int reload_new(struct loop *loop, const struct reload_program *program, const ch
 	loop_timer_init(&reload->next, loop, begin_next, reload);
 	loop_timer_init(&reload->look, loop, on_look, reload);
 	quiet_init(&reload->quiet);
-	int r = crypto_random(reload->salt, sizeof(reload->salt));
+	reload->mailbox.fd = -1;
+	int r = mailbox_open(&reload->mailbox, loop);
+	if (r == 0)
+		r = errands_new(&reload->mailbox, &reload->reader);
+	if (r == 0)
+		r = crypto_random(reload->salt, sizeof(reload->salt));
 	if (r == 0)
 		r = metric_block_new(metric_defs, N_METRICS, NULL, &reload->metrics);
 	reload->first_tree = conf_tree(first, reload->salt);
@@ -380,11 +428,8 @@ void reload_stop(struct reload *reload)
 	loop_timer_stop(&reload->look);
 	if (reload->begun)
 		cancel(TAKE(reload->begun));
-	while (reload->n_waiting) {
-		struct attempt *attempt = dequeue(reload);
-		conf_free(attempt->conf);
-		cancel(attempt);
-	}
+	while (reload->n_waiting)
+		cancel(dequeue(reload));
 }
 
 void reload_free(struct reload *reload)
@@ -392,6 +437,9 @@ void reload_free(struct reload *reload)
 	if (!reload)
 		return;
 	reload_stop(reload);
+	errands_free(reload->reader);
+	if (reload->mailbox.fd >= 0)
+		mailbox_close(&reload->mailbox);
 	quiet_fini(&reload->quiet);
 	metric_block_free(reload->metrics);
 	json_decref(reload->first_tree);

@@ -77,22 +77,15 @@ static struct attempt *attempt_for(struct reload *reload, struct admin_request *
 static void on_check(struct admin_request *request, void *arg)
 {
 	struct reload *reload = arg;
-	struct conf *sent = NULL;
-	void *root;
+	struct attempt *attempt;
 
 	request->is_routine = true;
-	if (request->body.len && conf_read_text(request->body, reload->path,
-						reload->program->section, &sent, &root) < 0) {
-		admin_say(request, NULL);
+	attempt = attempt_for(reload, request, "", true);
+	if (!attempt || !request->body.len)
 		return;
-	}
-	struct attempt *attempt = attempt_for(reload, request, "", true);
-	if (!attempt) {
-		conf_free(sent);
-		return;
-	}
-	attempt->conf = sent;
-	attempt->is_from_afar = sent && !request->caller.is_at_socket;
+	buf_init(&attempt->text, request->body.len);
+	buf_add(&attempt->text, request->body);
+	attempt->is_from_afar = !request->caller.is_at_socket;
 }
 
 static void on_apply(struct admin_request *request, void *arg)

@@ -6,12 +6,18 @@
 
 #include "core/change/reload.h"
 #include "core/conf_tree.h"
+#include "core/errands.h"
 
 /* One configuration, from the wish to the verdict. */
 struct attempt {
 	STAILQ_ENTRY(attempt) link;
 	char file[PATH_MAX];
-	struct conf *conf; /* owned until it begins; NULL: to be read from `file` then */
+	struct buf text;      /* what was sent; empty: `file` is read */
+	struct conf *conf;    /* owned until the program gets it */
+	struct errand errand; /* reads, parses and compares it */
+	struct reload *reload;
+	bool is_reading; /* the errand has it */
+	int read_r;
 	bool is_trial;
 	bool is_from_afar;         /* a trial of a text whose sender has no right to our files */
 	struct admin_later *later; /* NULL: nobody waits */
@@ -38,6 +44,8 @@ struct reload {
 	size_t n_waiting;
 	struct loop_timer next, look;
 	struct quiet quiet;
+	struct mailbox mailbox;
+	struct errands *reader;
 	struct metric_block *metrics;
 };
 

@@ -12,6 +12,7 @@
 #include "core/error.h"
 #include "core/log.h"
 #include "core/obj.h"
+#include "core/state_writer.h"
 #include "core/url_user.h"
 #include "edge/discover/discover_memory.h"
 #include "edge/discover/discover_source.h"
@@ -50,22 +51,64 @@ static const struct discover_kind *kind_of(const struct discover_conf *conf)
 /* ---- the saved list ----------------------------------------------------------------------------
  */
 
+struct list_write {
+	struct state_write write;
+	struct server_list list;
+	char pool[];
+};
+
+static void log_unsaved(const char *pool, struct span folder, int r)
+{
+	LOG_ERROR("discover.save", kv_str("pool", pool), kv_span("folder", folder), kv_err(r));
+}
+
+static void list_write_run(struct state_write *write)
+{
+	const struct list_write *job = CONTAINER_OF(write, struct list_write, write);
+	const char *path = write->path;
+	int r = discover_memory_write(path, job->list.servers, job->list.n, write->must_sync);
+
+	if (r < 0)
+		log_unsaved(job->pool, span_of(path, (size_t)(strrchr(path, '/') - path)), r);
+}
+
+static void list_write_free(struct state_write *write)
+{
+	struct list_write *job = CONTAINER_OF(write, struct list_write, write);
+
+	server_list_fini(&job->list);
+	free(job);
+}
+
+static int save(const struct discover *discover)
+{
+	const struct discover_setup *setup = &discover->setup;
+	size_t pool_bytes = strlen(setup->pool) + 1;
+	CLEANUP(free_drop) struct list_write *job = calloc(1, sizeof(*job) + pool_bytes);
+
+	if (!job)
+		return err_new(-ENOMEM);
+	job->write = (struct state_write){ .must_sync = discover->unsaved_removal,
+					   .run = list_write_run,
+					   .free = list_write_free };
+	memcpy(job->pool, setup->pool, pool_bytes);
+	int r = discover_memory_path(setup->state_folder, setup->pool, job->write.path);
+	if (r == 0)
+		r = server_list_make(discover->list.servers, discover->list.n, &job->list);
+	if (r == 0)
+		state_writer_submit(setup->state_writer, &TAKE(job)->write);
+	return err_pass(r);
+}
+
 static void on_save(void *arg)
 {
 	struct discover *discover = OBJ_CAST(struct discover, arg, DISCOVER_KIND);
-	const struct discover_setup *setup = &discover->setup;
-	bool has_removal = discover->unsaved_removal;
-	char path[SMALL_FILE_PATH_MAX];
-	int r = discover_memory_path(setup->state_folder, setup->pool, path);
+	int r = save(discover);
 
 	loop_timer_stop(&discover->save);
 	discover->unsaved = discover->unsaved_removal = false;
-	if (r == 0)
-		r = discover_memory_write(path, discover->list.servers, discover->list.n,
-					  has_removal);
 	if (r < 0)
-		LOG_ERROR("discover.save", kv_str("pool", setup->pool),
-			  kv_str("folder", setup->state_folder), kv_err(r));
+		log_unsaved(discover->setup.pool, span_str(discover->setup.state_folder), r);
 }
 
 static void save_soon(struct discover *discover)
@@ -102,9 +145,9 @@ static void on_task(void *arg)
 {
 	struct discover *discover = OBJ_CAST(struct discover, arg, DISCOVER_KIND);
 
-	discover->setup.on_change(discover->setup.arg);
-	if (discover->unsaved_removal) /* not even a crash may bring the server back */
+	if (discover->unsaved_removal) /* at once: a restart must not bring the server back */
 		on_save(discover);
+	discover->setup.on_change(discover->setup.arg);
 }
 
 static void change(struct discover *discover)

@@ -20,6 +20,7 @@ static const struct registry_kind etcd_kind = {
 	.ask = etcd_ask,
 	.relist = etcd_relist,
 	.hear = etcd_hear,
+	.hear_json = etcd_hear_json,
 	.server = server_of,
 	.tls = tls_of,
 	/* Without it, a member that is cut off from the others keeps a watch open and silent. */

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "core/errands.h"
 #include "core/error.h"
 #include "core/file_watch.h"
 #include "core/hash.h"
@@ -39,6 +40,17 @@ struct file_source {
 	struct files files;
 	struct file_age age;
 	bool told;
+	struct errands *readers;
+	struct read_job *job; /* NULL: none is in flight */
+};
+
+/* Reads and parses the files that have changed. */
+struct read_job {
+	struct errand errand;
+	struct file_source *source; /* only for the loop's thread; NULL: it has stopped */
+	struct files before, files;
+	int r;
+	char reason[REASON_BYTES];
 };
 
 static void files_fini(struct files *files)
@@ -185,15 +197,16 @@ static struct listed *file_before(const struct files *files, const char *path, s
 	return found ? &files->at[*from] : NULL;
 }
 
-static int files_read(struct file_source *source, struct files *files, char *ret_reason)
+static void files_read(struct errand *errand)
 {
+	struct read_job *job = CONTAINER_OF(errand, struct read_job, errand);
 	size_t from = 0;
-	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < files->n; i++)
-		r = file_read(&files->at[i], file_before(&source->files, files->at[i].path, &from),
-			      ret_reason);
-	return err_pass(r);
+	for (size_t i = 0; job->r == 0 && i < job->files.n; i++) {
+		struct listed *file = &job->files.at[i];
+
+		job->r = file_read(file, file_before(&job->before, file->path, &from), job->reason);
+	}
 }
 
 /* All that the files list, in their order; NULL without memory. */
@@ -246,20 +259,50 @@ static void files_tell(struct file_source *source, const char *reason)
 /* ---- when to look ------------------------------------------------------------------------------
  */
 
-static void files_take(struct file_source *source, struct files *files)
+static void files_take(struct file_source *source, struct read_job *job)
 {
-	char reason[REASON_BYTES] = "";
-	int r = files_read(source, files, reason);
+	struct files *kept = job->r < 0 ? &job->before : &job->files;
 
-	if (r < 0) {
-		discover_fail(source->discover, "%s", err_text(r));
+	source->files = *kept;
+	*kept = (struct files){ .n = 0 };
+	if (job->r < 0) {
+		discover_fail(source->discover, "%s", err_text(job->r));
 		return; /* its stamp is not taken: the next look tries again */
 	}
 	source->age.taken = source->age.seen;
-	files_fini(&source->files);
-	source->files = *files;
-	*files = (struct files){ .n = 0 };
-	files_tell(source, reason);
+	files_tell(source, job->reason);
+}
+
+static void on_read(struct mail *mail, bool dropped)
+{
+	struct read_job *job = CONTAINER_OF(mail, struct read_job, errand.mail);
+
+	if (job->source)
+		job->source->job = NULL;
+	if (job->source && !dropped)
+		files_take(job->source, job);
+	files_fini(&job->before);
+	files_fini(&job->files);
+	free(job);
+}
+
+/* `files` is moved. Without memory the next look tries again. */
+static void read_begin(struct file_source *source, struct files *files)
+{
+	struct read_job *job = malloc(sizeof(*job));
+
+	if (!job)
+		return;
+	*job = (struct read_job){ .errand = { .run = files_read, .mail = { .fn = on_read } },
+				  .source = source,
+				  .before = source->files,
+				  .files = *files };
+	source->files = *files = (struct files){ .n = 0 };
+	source->job = job;
+	if (source->readers && errands_send(source->readers, &job->errand) == 0)
+		return;
+	files_read(&job->errand);
+	on_read(&job->errand.mail, false);
 }
 
 static bool on_look(void *arg)
@@ -267,6 +310,8 @@ static bool on_look(void *arg)
 	struct file_source *source = OBJ_CAST(struct file_source, arg, FILE_KIND);
 	struct files files = { .n = 0 };
 
+	if (source->job)
+		return true;
 	file_watch_path(source->watch,
 			source->path); /* first: what changes while we look is said */
 	int r = files_list(source, &files);
@@ -278,7 +323,7 @@ static bool on_look(void *arg)
 	}
 	enum file_news news = file_news(&source->age, files_stamp(&files));
 	if (news == FILE_NEWS_READY)
-		files_take(source, &files);
+		read_begin(source, &files);
 	files_fini(&files);
 	return news == FILE_NEWS_UNSTEADY;
 }
@@ -290,6 +335,8 @@ static void file_stop(void *arg)
 {
 	struct file_source *source = OBJ_CAST(struct file_source, arg, FILE_KIND);
 
+	if (source->job)
+		source->job->source = NULL;
 	file_watch_free(source->watch);
 	files_fini(&source->files);
 	OBJ_FREE(source);
@@ -309,7 +356,10 @@ static int file_start(struct discover *discover, const struct discover_setup *se
 		OBJ_FREE(source);
 		return err_pass(r);
 	}
+	/* A new pool needs its servers before its first request, so that read is not deferred. */
+	source->readers = setup->known ? setup->readers : NULL;
 	on_look(source);
+	source->readers = setup->readers;
 	*ret_source = source;
 	return 0;
 }

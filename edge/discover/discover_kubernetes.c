@@ -37,6 +37,7 @@ static const struct registry_kind kubernetes_kind = {
 	.ask = kubernetes_ask,
 	.relist = kubernetes_relist,
 	.hear = kubernetes_hear,
+	.hear_json = kubernetes_hear_json,
 	.server = server_of,
 	.tls = tls_of,
 	.tells_unready = true,

@@ -54,7 +54,9 @@ int discover_memory_write(const char *path, const struct origin_conf *servers, s
 	for (size_t i = 0; i < n; i++)
 		json_array_append_new(origins, server_json(&servers[i]));
 	json_object_set_new(root, "origins", origins);
-	int r = saved_write(path, root, has_removal);
+	int r = saved_write(path, root, false); /* first, to be in place if the process crashes */
+	if (r == 0 && has_removal)
+		r = saved_write(path, root, true);
 	if (r < 0 && r != -FORMAT_ENEWER && has_removal)
 		(void)unlink(path);
 	return err_pass(r);

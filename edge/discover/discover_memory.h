@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * discover_memory: the last list of a source on disk, so that an edge that starts while the
- * registry is away begins with the servers that it had. The control thread's; all block for a
+ * registry is away begins with the servers that it had. Any thread; all block for a
  * file's time.
  */
 #pragma once

@@ -267,16 +267,10 @@ static enum registry_outcome token_hear(struct etcd_state *state, const json_t *
 	return REGISTRY_HEARD;
 }
 
-enum registry_outcome etcd_hear(void *arg, long status, struct span text, char *reterr)
+enum registry_outcome etcd_hear_json(void *arg, const json_t *answer, char *reterr)
 {
 	struct etcd_state *state = arg;
-	char error[160];
-	CLEANUP(json_drop) json_t *answer = json_from(text, MAX_JSON_BYTES, error, sizeof(error));
 
-	if (status != 200)
-		return refusal_hear(state, status, answer, reterr);
-	if (!answer)
-		return wrong(reterr, error);
 	switch (state->phase) {
 	case ETCD_LOG_IN:
 		return token_hear(state, answer, reterr);
@@ -286,4 +280,14 @@ enum registry_outcome etcd_hear(void *arg, long status, struct span text, char *
 		return watch_hear(state, answer, reterr);
 	}
 	UNREACHABLE();
+}
+
+enum registry_outcome etcd_hear(void *arg, long status, struct span text, char *reterr)
+{
+	char error[160];
+	CLEANUP(json_drop) json_t *answer = json_from(text, MAX_JSON_BYTES, error, sizeof(error));
+
+	if (status != 200)
+		return refusal_hear(arg, status, answer, reterr);
+	return answer ? etcd_hear_json(arg, answer, reterr) : wrong(reterr, error);
 }

@@ -21,4 +21,5 @@ struct etcd_state {
 void etcd_init(void *state, const struct discover_conf *conf, struct registry_book *book);
 void etcd_ask(void *state, struct registry_ask *ask);
 enum registry_outcome etcd_hear(void *state, long status, struct span text, char *reterr);
+enum registry_outcome etcd_hear_json(void *state, const json_t *answer, char *reterr);
 void etcd_relist(void *state);

@@ -250,6 +250,14 @@ static enum registry_outcome event_hear(struct kubernetes_state *state, const js
 	return REGISTRY_CHANGED;
 }
 
+enum registry_outcome kubernetes_hear_json(void *arg, const json_t *answer, char *reterr)
+{
+	struct kubernetes_state *state = arg;
+
+	return state->watches ? event_hear(state, answer, reterr)
+			      : list_hear(state, answer, reterr);
+}
+
 enum registry_outcome kubernetes_hear(void *arg, long status, struct span text, char *reterr)
 {
 	struct kubernetes_state *state = arg;
@@ -258,8 +266,5 @@ enum registry_outcome kubernetes_hear(void *arg, long status, struct span text, 
 
 	if (status != 200)
 		return refusal_hear(state, status, answer, reterr);
-	if (!answer)
-		return wrong(state, reterr, error);
-	return state->watches ? event_hear(state, answer, reterr)
-			      : list_hear(state, answer, reterr);
+	return answer ? kubernetes_hear_json(state, answer, reterr) : wrong(state, reterr, error);
 }

@@ -21,4 +21,5 @@ struct kubernetes_state {
 void kubernetes_init(void *state, const struct discover_conf *conf, struct registry_book *book);
 void kubernetes_ask(void *state, struct registry_ask *ask);
 enum registry_outcome kubernetes_hear(void *state, long status, struct span text, char *reterr);
+enum registry_outcome kubernetes_hear_json(void *state, const json_t *answer, char *reterr);
 void kubernetes_relist(void *state);

@@ -5,6 +5,7 @@
  */
 #include "edge/discover/registry.h"
 
+#include "core/errands.h"
 #include "core/error.h"
 #include "core/obj.h"
 #include "core/rng.h"
@@ -13,6 +14,7 @@
 
 enum {
 	MAX_TEXT_BYTES = 8 << 20, /* of an answer, and of a line */
+	LARGE_BYTES = 64 * 1024,  /* a larger answer is parsed in the background */
 	MAX_ASK_BYTES = 16 * 1024,
 	MAX_URL_BYTES = 4096,
 	ANSWER_MS = 10000,
@@ -30,6 +32,7 @@ struct registry {
 	struct registry_book book, unready;
 	struct registry_ask ask;
 	struct http_fetch *fetch; /* NULL: none is under way */
+	struct parse_job *job;    /* likewise */
 	struct buf line;          /* of a stream: what has come of it */
 	size_t server;            /* number of the one that is asked */
 	struct buf url;
@@ -160,6 +163,62 @@ static enum registry_outcome stream_end(struct registry *registry, long status)
 /* ---- asking ------------------------------------------------------------------------------------
  */
 
+struct parse_job {
+	struct errand errand;
+	struct registry *registry; /* only for the loop's thread; NULL: it has stopped */
+	json_t *answer;            /* owned; NULL: `error` says why */
+	char error[REGISTRY_TEXT];
+	size_t len;
+	uint8_t text[];
+};
+
+static void parse_job_run(struct errand *errand)
+{
+	struct parse_job *job = CONTAINER_OF(errand, struct parse_job, errand);
+
+	job->answer = json_from(span_of(job->text, job->len), MAX_TEXT_BYTES, job->error,
+				sizeof(job->error));
+}
+
+static void on_parsed(struct mail *mail, bool dropped)
+{
+	struct parse_job *job = CONTAINER_OF(mail, struct parse_job, errand.mail);
+	struct registry *registry = job->registry;
+
+	if (registry)
+		registry->job = NULL;
+	if (registry && !dropped && job->answer)
+		go_on(registry,
+		      registry->type->hear_json(registry->state, job->answer, registry->reason));
+	else if (registry && !dropped)
+		fail(registry, job->error);
+	json_decref(job->answer);
+	free(job);
+}
+
+/* False: the caller has to parse it. */
+static bool parse_in_background(struct registry *registry, const struct fetch_response *response)
+{
+	struct errands *readers = registry->setup->readers;
+	const struct span text = response->body;
+
+	if (!readers || response->status != 200 || text.len <= LARGE_BYTES)
+		return false;
+	struct parse_job *job = malloc(sizeof(*job) + text.len);
+	if (!job)
+		return false;
+	*job = (struct parse_job){ .errand = { .run = parse_job_run, .mail = { .fn = on_parsed } },
+				   .registry = registry,
+				   .len = text.len };
+	memcpy(job->text, text.at, text.len);
+	if (errands_send(readers, &job->errand) < 0) {
+		free(job);
+		return false;
+	}
+	registry->job = job;
+	return true;
+}
+
 static void on_answer(const struct fetch_response *response, void *arg)
 {
 	struct registry *registry = OBJ_CAST(struct registry, arg, REGISTRY_KIND);
@@ -169,7 +228,7 @@ static void on_answer(const struct fetch_response *response, void *arg)
 		go_on(registry, stream_end(registry, response->status));
 	else if (response->r < 0)
 		fail(registry, response->error);
-	else
+	else if (!parse_in_background(registry, response))
 		go_on(registry, registry->type->hear(registry->state, response->status,
 						     response->body, registry->reason));
 }
@@ -264,6 +323,8 @@ void registry_stop(void *source)
 {
 	struct registry *registry = OBJ_CAST(struct registry, source, REGISTRY_KIND);
 
+	if (registry->job)
+		registry->job->registry = NULL;
 	if (registry->fetch)
 		fetch_cancel(registry->fetch);
 	loop_timer_stop(&registry->timer);

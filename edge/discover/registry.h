@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "core/json.h"
 #include "edge/discover/discover_source.h"
 #include "edge/discover/registry_book.h"
 
@@ -37,6 +38,8 @@ struct registry_kind {
 	void (*relist)(void *state);
 	/* A whole answer, or a line of a stream. */
 	enum registry_outcome (*hear)(void *state, long status, struct span text, char *reterr);
+	/* Like hear(), for an answer with status 200 that is already parsed. */
+	enum registry_outcome (*hear_json)(void *state, const json_t *answer, char *reterr);
 	/* Where the server of that number is: an URL without a slash at its end. */
 	void (*server)(const struct discover_conf *conf, size_t number, struct buf *url);
 	const struct registry_tls_conf *(*tls)(const struct discover_conf *conf);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * kept: all that takes time is the control thread's, which frees what it has replaced when no
+ * kept: files are read on background threads. The control thread frees what was replaced when no
  * worker can be looking at it any more.
  */
 #include "edge/guard/kept.h"
@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "core/errands.h"
 #include "core/error.h"
 #include "core/hash.h"
 #include "core/log.h"
@@ -24,17 +25,26 @@ struct kept {
 	struct kept_setup setup;       /* of these texts: */
 	char *file, *url, *ca_file;    /* owned */
 	struct kept_text *_Atomic now; /* a reference; NULL: nothing yet */
-	pthread_mutex_t lock;          /* for the next four: */
+	pthread_mutex_t lock;          /* for setup.refresh_ms, and these: */
 	uint64_t n_answers;
 	bool wanted, fetching;
-	mono_t asked_at; /* MONO_ZERO: never */
+	mono_t asked_at;       /* MONO_ZERO: never */
+	struct kept_text *old; /* references: workers may be looking at them */
+	struct file_age age;   /* of the file */
+
+	/* For a file, under read_lock; for a URL, the control thread's. */
+	pthread_mutex_t read_lock;
+	uint64_t n_versions;
+	uint64_t hash; /* of the text that `now` was made of */
 
 	/* The control thread's. */
-	struct kept_text *old; /* references: workers may be looking at them */
-	uint64_t n_versions;
-	uint64_t hash;       /* of the text that `now` was made of */
-	struct file_age age; /* of the file */
-	mono_t next_at;      /* of the URL */
+	bool is_reading; /* a read_job is in flight */
+	mono_t next_at;  /* of the URL */
+};
+
+struct read_job {
+	struct errand errand;
+	struct kept *kept; /* a reference */
 };
 
 struct kept_fetch {
@@ -80,8 +90,10 @@ static int take(struct kept *kept, struct span text, char *reterr)
 	kept->hash = hash;
 	atomic_store_explicit(&kept->now, made, memory_order_release);
 	if (before) {
+		pthread_mutex_lock(&kept->lock);
 		before->older = kept->old;
 		kept->old = before;
+		pthread_mutex_unlock(&kept->lock);
 	}
 	return 0;
 }
@@ -89,10 +101,12 @@ static int take(struct kept *kept, struct span text, char *reterr)
 /* `care` NULL: no worker has the rule any more. */
 static void old_let_go(struct kept *kept, const struct kept_care *care)
 {
-	struct kept_text *old;
+	pthread_mutex_lock(&kept->lock);
+	struct kept_text *next = TAKE(kept->old), *old;
+	pthread_mutex_unlock(&kept->lock);
 
-	while ((old = kept->old)) {
-		kept->old = old->older;
+	while ((old = next)) {
+		next = old->older;
 		if (care && care->outlast)
 			care->outlast(&old->snapshot, care->arg);
 		snapshot_unref(&old->snapshot);
@@ -145,33 +159,77 @@ static int file_text(const char *path, struct buf *text, char *reterr)
 
 static int file_read(struct kept *kept, char *reterr)
 {
-	struct buf text;
+	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, kept->setup.max_bytes);
+	pthread_mutex_lock(&kept->read_lock);
+	uint64_t stamp = hash_file_stamp(kept->setup.file, 0);
 	int r = file_text(kept->setup.file, &text, reterr);
 	if (r == 0)
 		r = take(kept, buf_span(&text), reterr);
+	pthread_mutex_lock(&kept->lock);
 	if (r != -ENOMEM)
-		kept->age.taken = kept->age.seen;
-	buf_fini(&text);
+		kept->age.taken = kept->age.seen = stamp;
+	pthread_mutex_unlock(&kept->lock);
+	pthread_mutex_unlock(&kept->read_lock);
 	return err_pass(r);
 }
 
-static bool file_look(struct kept *kept, struct file_watch *watch)
+static void file_reload(struct kept *kept)
 {
 	char reterr[KEPT_ERROR_BYTES] = "";
-
-	file_watch_path(watch, kept->setup.file);
-	enum file_news news = file_news(&kept->age, hash_file_stamp(kept->setup.file, 0));
-	if (news != FILE_NEWS_READY)
-		return news == FILE_NEWS_UNSTEADY;
 	int r = file_read(kept, reterr);
+
 	if (r < 0)
 		LOG_ERROR("guard.file-kept", kv_str("file", kept->setup.file),
 			  kv_str("reason", r == -EINVAL ? reterr : err_text(r)));
 	else
 		LOG_INFO("guard.file-loaded", kv_str("file", kept->setup.file));
-	return false;
+}
+
+static void read_job_run(struct errand *errand)
+{
+	file_reload(CONTAINER_OF(errand, struct read_job, errand)->kept);
+}
+
+static void on_read_job_done(struct mail *mail, bool dropped)
+{
+	struct read_job *job = CONTAINER_OF(mail, struct read_job, errand.mail);
+
+	(void)dropped;
+	job->kept->is_reading = false;
+	kept_unref(job->kept);
+	free(job);
+}
+
+static bool read_job_send(struct kept *kept, struct errands *readers)
+{
+	struct read_job *job = readers ? malloc(sizeof(*job)) : NULL;
+
+	if (!job)
+		return false;
+	*job = (struct read_job){ { .run = read_job_run, .mail = { .fn = on_read_job_done } },
+				  kept };
+	if (errands_send(readers, &job->errand) < 0) {
+		free(job);
+		return false;
+	}
+	kept_ref(kept)->is_reading = true;
+	return true;
+}
+
+static bool file_look(struct kept *kept, const struct kept_care *care)
+{
+	if (kept->is_reading)
+		return true;
+	file_watch_path(care->watch, kept->setup.file);
+	uint64_t stamp = hash_file_stamp(kept->setup.file, 0);
+	pthread_mutex_lock(&kept->lock);
+	enum file_news news = file_news(&kept->age, stamp);
+	pthread_mutex_unlock(&kept->lock);
+	if (news == FILE_NEWS_READY && !read_job_send(kept, care->readers))
+		file_reload(kept);
+	return news == FILE_NEWS_UNSTEADY || kept->is_reading;
 }
 
 /* ---- a URL -------------------------------------------------------------------------------------
@@ -205,8 +263,10 @@ static void on_answer(const struct fetch_response *response, void *arg)
 	struct kept *kept = fetch->kept;
 	char reterr[KEPT_ERROR_BYTES] = "";
 	int r = answer_take(kept, response, reterr);
-	int64_t wait_ms = r < 0 ? PAUSE_MS : kept->setup.refresh_ms;
 
+	pthread_mutex_lock(&kept->lock);
+	int64_t wait_ms = r < 0 ? PAUSE_MS : kept->setup.refresh_ms;
+	pthread_mutex_unlock(&kept->lock);
 	if (r < 0)
 		LOG_ERROR("guard.url-kept", kv_str("url", kept->setup.url),
 			  kv_str("reason", r == -EINVAL ? reterr : err_text(r)));
@@ -260,7 +320,7 @@ bool kept_tend(struct kept *kept, struct kept_care *care)
 	bool soon = false;
 
 	if (kept->setup.file)
-		soon = file_look(kept, care->watch);
+		soon = file_look(kept, care);
 	else
 		url_look(kept, care);
 	old_let_go(kept, care);
@@ -296,6 +356,7 @@ void kept_unref(struct kept *kept)
 	if (kept->now)
 		snapshot_unref(&kept->now->snapshot);
 	pthread_mutex_destroy(&kept->lock);
+	pthread_mutex_destroy(&kept->read_lock);
 	free(kept->file);
 	free(kept->url);
 	free(kept->ca_file);
@@ -317,6 +378,7 @@ static struct kept *kept_make(const struct kept_setup *setup)
 		return NULL;
 	atomic_init(&kept->n_refs, 1);
 	pthread_mutex_init(&kept->lock, NULL);
+	pthread_mutex_init(&kept->read_lock, NULL);
 	if (!text_copy(setup->file, &kept->file) || !text_copy(setup->url, &kept->url) ||
 	    !text_copy(setup->ca_file, &kept->ca_file)) {
 		kept_unref(kept);
@@ -337,9 +399,9 @@ int kept_new(const struct kept_setup *setup, struct kept *before, struct kept **
 
 	if (!kept)
 		return err_new(-ENOMEM);
+	pthread_mutex_lock(&kept->lock);
 	kept->setup.refresh_ms = setup->refresh_ms;
-	if (setup->file)
-		kept->age.seen = hash_file_stamp(setup->file, 0);
+	pthread_mutex_unlock(&kept->lock);
 	int r = setup->file ? file_read(kept, text) : 0;
 	if (r < 0) {
 		snprintf(reterr, KEPT_ERROR_BYTES, "%.60s: %.90s", place(kept), text);

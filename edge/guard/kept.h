@@ -22,7 +22,7 @@ struct kept_text {
 enum { KEPT_ERROR_BYTES = 160 };
 
 struct kept_setup {
-	/* Makes one reference of a text. Control thread. Errors: -ENOMEM; -EINVAL: `reterr`
+	/* Makes one reference of a text. Any thread. Errors: -ENOMEM; -EINVAL: `reterr`
 	 * (KEPT_ERROR_BYTES) says what is wrong, and nothing that is secret. */
 	int (*read)(struct span text, int arg, struct kept_text **ret_made, char *reterr);
 	int arg;          /* for it: another makes another place */
@@ -41,6 +41,7 @@ struct kept_care {
 	struct loop *loop;
 	struct file_watch *watch;
 	struct fetcher *fetcher;
+	struct errands *readers; /* read and parse files; NULL: the control thread does */
 	/* Takes a reference until each worker is in another turn than now. NULL: there are none. */
 	void (*outlast)(struct snapshot *snapshot, void *arg);
 	void *arg;
@@ -48,7 +49,8 @@ struct kept_care {
 };
 
 /* A file is read at once; a URL is fetched when it is tended. `before` (NULL: none) is shared when
- * it is of the same place. One reference. Errors: -ENOMEM; -EINVAL: `reterr` says it. */
+ * it is of the same place. One reference. Any thread. Errors: -ENOMEM; -EINVAL: `reterr` says it.
+ */
 int kept_new(const struct kept_setup *setup, struct kept *before, struct kept **ret_kept,
 	     char *reterr);
 struct kept *kept_ref(struct kept *kept);
@@ -65,6 +67,6 @@ uint64_t kept_answers(struct kept *kept); /* of the URL, good and bad; any threa
  */
 
 /* When `care->watch` says so: reads a file that has changed, fetches what has grown old. True: the
- * file is being written. */
+ * file is being written or read. */
 bool kept_tend(struct kept *kept, struct kept_care *care);
 void kept_care_end(struct kept_care *care); /* before the fetcher is freed */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * origin_memory: the addresses that names of servers had last, on disk, so that an edge that starts
- * while no name server answers still finds them. The control thread's; it blocks for a file's time.
+ * while no name server answers still finds them. Any thread; it blocks for a file's time.
  */
 #pragma once
 

@@ -2,6 +2,9 @@
  *
  * certs: a table from names to TLS contexts. A wildcard stands in it without its asterisk
  * (".example.com"), so that a lookup is two finds: the name, and what follows its first label.
+ *
+ * A context that is shared with an earlier set is in use, and is never changed. The first context
+ * of a set is never shared, because its SNI callback points to the set.
  */
 #include "edge/tls/certs.h"
 
@@ -11,30 +14,47 @@
 #include "core/error.h"
 #include "core/obj.h"
 #include "core/table.h"
+#include "edge/tls/cert_digest.h"
 
 #define CERT_SET_KIND OBJ_KIND('c', 'e', 'r', 't')
 
 struct cert_name {
 	UT_hash_handle hh;
-	struct tls_context *tls; /* borrowed from the set */
+	const struct context *context;
 	size_t len;
 	uint8_t text[];
 };
 
+/* One certificate with its key. */
+struct source {
+	UT_hash_handle hh;
+	struct cert_digest digest;
+	const char *certificate_file, *key_file; /* borrowed while the set is built */
+	enum tls_key_type key_type;
+	struct context *context;
+};
+
 /* One certificate, or two with different keys for the same names. */
 struct context {
-	struct tls_context *tls; /* owned */
+	UT_hash_handle hh;
+	struct tls_context *tls; /* a reference */
 	uint64_t names_hash;     /* of all its names, whatever their order */
-	bool paired;
+	struct source sources[2];
+	size_t n_sources;
+	const struct context *shared; /* while the set is built: the earlier set's that has `tls` */
 };
 
 struct cert_set {
 	uint32_t kind;
 	_Atomic uint32_t n_refs;
 	struct cert_set_conf conf;
-	struct context *contexts; /* in order of their adding */
-	size_t n_contexts;
+	struct cert_digest settings;
+	struct context **contexts; /* owned; in order of their adding */
+	size_t n_contexts, max_contexts, n_loaded;
 	struct cert_name *names;
+	struct source *sources;        /* by digest: those that a later set may share */
+	struct context *unpaired;      /* by names_hash */
+	const struct cert_set *before; /* while the set is built; NULL: nothing is shared */
 };
 
 static void set_free(struct cert_set *set)
@@ -45,8 +65,12 @@ static void set_free(struct cert_set *set)
 		TABLE_DELETE(set->names, name);
 		free(name);
 	}
-	for (size_t i = 0; i < set->n_contexts; i++)
-		tls_unref(set->contexts[i].tls);
+	TABLE_CLEAR(set->sources);
+	TABLE_CLEAR(set->unpaired);
+	for (size_t i = 0; i < set->n_contexts; i++) {
+		tls_unref(set->contexts[i]->tls);
+		free(set->contexts[i]);
+	}
 	free(set->contexts);
 	OBJ_FREE(set);
 }
@@ -63,6 +87,7 @@ int cert_set_new(const struct cert_set_conf *conf, struct cert_set **ret_set)
 		set->conf.server.min_version = 0x0303;
 	if (!conf->server.max_version)
 		set->conf.server.max_version = 0x0304;
+	set->settings = cert_digest_of_settings(&set->conf);
 	*ret_set = set;
 	return 0;
 }
@@ -87,7 +112,7 @@ void cert_set_unref(struct cert_set *set)
 
 struct naming {
 	struct cert_set *set;
-	struct tls_context *tls;
+	const struct context *context;
 	bool failed;
 };
 
@@ -114,7 +139,7 @@ static void on_name(struct span text, void *arg)
 		naming->failed = true;
 		return;
 	}
-	name->tls = naming->tls;
+	name->context = naming->context;
 	name->len = text.len;
 	memcpy(name->text, text.at, text.len);
 	if (!TABLE_ADD(naming->set->names, span_of(name->text, name->len), name)) {
@@ -123,12 +148,12 @@ static void on_name(struct span text, void *arg)
 	}
 }
 
-static void names_forget(struct cert_set *set, const struct tls_context *tls)
+static void names_forget(struct cert_set *set, const struct context *context)
 {
 	struct cert_name *name, *next;
 
 	TABLE_FOREACH (set->names, name, next) {
-		if (name->tls != tls)
+		if (name->context != context)
 			continue;
 		TABLE_DELETE(set->names, name);
 		free(name);
@@ -155,69 +180,221 @@ static uint64_t names_hash(const struct tls_context *tls)
 	return hash;
 }
 
-/* The context is moved. */
-static int context_add(struct cert_set *set, struct tls_context *tls)
+static bool contexts_grow(struct cert_set *set)
 {
-	struct naming naming = { .set = set, .tls = tls };
-	struct context *contexts =
-		realloc(set->contexts, (set->n_contexts + 1) * sizeof(*contexts));
+	size_t max = 2 * set->max_contexts + 1;
 
-	if (contexts)
-		set->contexts = contexts;
-	else
-		naming.failed = true;
-	tls_server_names(tls, on_name, &naming);
-	if (naming.failed) {
-		names_forget(set, tls);
-		tls_unref(tls);
-		return err_new(-ENOMEM);
-	}
-	set->contexts[set->n_contexts++] =
-		(struct context){ .tls = tls, .names_hash = names_hash(tls) };
-	if (set->n_contexts == 1)
-		tls_server_set_sni(tls, on_sni, set);
-	return 0;
+	if (set->n_contexts < set->max_contexts)
+		return true;
+	struct context **contexts = reallocarray(set->contexts, max, sizeof(struct context *));
+	if (!contexts)
+		return false;
+	set->contexts = contexts;
+	set->max_contexts = max;
+	return true;
+}
+
+static struct context *unpaired_find(const struct cert_set *set, uint64_t hash)
+{
+	struct context *context;
+
+	TABLE_FIND(set->unpaired, span_of(&hash, sizeof(hash)), context);
+	return context;
 }
 
 /* A context with the same names, which has no key of this type. NULL: none. */
-static struct context *partner_find(const struct cert_set *set, const struct tls_context *tls)
+static struct context *partner_find(const struct cert_set *set, uint64_t hash,
+				    enum tls_key_type key_type)
 {
-	uint64_t hash = names_hash(tls);
+	struct context *context = unpaired_find(set, hash);
 
-	for (size_t i = 0; i < set->n_contexts; i++) {
-		struct context *context = &set->contexts[i];
-		if (context->names_hash == hash && !context->paired &&
-		    tls_server_key_type(context->tls) != tls_server_key_type(tls))
-			return context;
+	return context && context->sources[0].key_type != key_type ? context : NULL;
+}
+
+static void source_add(struct cert_set *set, struct context *context, const struct source *source)
+{
+	MUST(context->n_sources < ARRAY_LEN(context->sources));
+	context->sources[context->n_sources] = *source;
+	context->sources[context->n_sources++].context = context;
+	if (context->n_sources == ARRAY_LEN(context->sources))
+		TABLE_DELETE(set->unpaired, context);
+}
+
+static bool context_index(struct cert_set *set, struct context *context)
+{
+	struct naming naming = { .set = set, .context = context };
+	struct span hash = span_of(&context->names_hash, sizeof(context->names_hash));
+
+	tls_server_names(context->tls, on_name, &naming);
+	if (!naming.failed &&
+	    (unpaired_find(set, context->names_hash) || TABLE_ADD(set->unpaired, hash, context)))
+		return true;
+	names_forget(set, context);
+	return false;
+}
+
+/* The reference to draft->tls is moved. */
+static int context_add(struct cert_set *set, const struct context *draft,
+		       const struct source *source, char *reterr)
+{
+	struct context *context = contexts_grow(set) ? malloc(sizeof(*context)) : NULL;
+
+	if (context)
+		*context = *draft;
+	if (!context || !context_index(set, context)) {
+		free(context);
+		tls_unref(draft->tls);
+		snprintf(reterr, CERT_ERROR_TEXT, "%s", err_text(-ENOMEM));
+		return err_new(-ENOMEM);
 	}
-	return NULL;
+	source_add(set, context, source);
+	set->contexts[set->n_contexts++] = context;
+	if (set->n_contexts == 1)
+		tls_server_set_sni(context->tls, on_sni, set);
+	return 0;
+}
+
+/* Files that changed while they were loaded must not be shared under their old digest. */
+static void source_verify(struct source *source)
+{
+	struct cert_digest now = cert_digest_of_files(source->certificate_file, source->key_file);
+
+	source->digest.is_valid = cert_digest_equal(&now, &source->digest);
+}
+
+static int source_load(struct cert_set *set, struct source *source, struct tls_context **ret_tls,
+		       char *reterr)
+{
+	struct tls_server_conf conf = set->conf.server;
+
+	conf.certificate_file = source->certificate_file;
+	conf.key_file = source->key_file;
+	int r = tls_server_new(&conf, ret_tls, reterr);
+	if (r < 0)
+		return err_pass(r);
+	source->key_type = conf.certificate_file ? tls_server_key_type(*ret_tls) : TLS_KEY_OTHER;
+	source_verify(source);
+	set->n_loaded++;
+	return 0;
+}
+
+/* Replaces a shared context by a private one with only the first certificate. */
+static int unshare_context(struct cert_set *set, struct context *context, char *reterr)
+{
+	struct tls_context *tls;
+	int r = source_load(set, &context->sources[0], &tls, reterr);
+
+	if (r < 0)
+		return err_pass(r);
+	tls_unref(context->tls);
+	context->tls = tls;
+	context->shared = NULL;
+	return 0;
+}
+
+static int load(struct cert_set *set, struct source *source, char *reterr)
+{
+	struct context draft = { .tls = NULL };
+	int r = source_load(set, source, &draft.tls, reterr);
+
+	if (r < 0)
+		return err_pass(r);
+	draft.names_hash = names_hash(draft.tls);
+	struct context *partner = partner_find(set, draft.names_hash, source->key_type);
+	if (!partner)
+		return err_pass(context_add(set, &draft, source, reterr));
+	tls_unref(draft.tls);
+	r = partner->shared ? unshare_context(set, partner, reterr) : 0;
+	if (r == 0)
+		r = tls_server_add(partner->tls, source->certificate_file, source->key_file,
+				   reterr);
+	if (r < 0)
+		return err_pass(r);
+	source_verify(source);
+	source_add(set, partner, source);
+	return 0;
+}
+
+static const struct source *source_find(const struct cert_set *set,
+					const struct cert_digest *digest)
+{
+	struct source *source = NULL;
+
+	if (set && digest->is_valid)
+		TABLE_FIND(set->sources, span_of(digest->bytes, sizeof(digest->bytes)), source);
+	return source;
 }
 
 int cert_set_add(struct cert_set *set, const char *certificate_file, const char *key_file,
 		 char *reterr)
 {
-	struct tls_server_conf conf = set->conf.server;
-	struct tls_context *tls;
+	struct source source = { .digest = cert_digest_of_files(certificate_file, key_file),
+				 .certificate_file = certificate_file,
+				 .key_file = key_file };
 
 	MUST(set->kind == CERT_SET_KIND);
-	conf.certificate_file = certificate_file;
-	conf.key_file = key_file;
-	int r = tls_server_new(&conf, &tls, reterr);
-	if (r < 0)
-		return err_pass(r);
-	struct context *partner = partner_find(set, tls);
-	if (partner) {
-		tls_unref(tls);
-		partner->paired = true;
-		return err_pass(tls_server_add(partner->tls, certificate_file, key_file, reterr));
+	const struct source *old = source_find(set->before, &source.digest);
+	if (!old || set->n_contexts == 0)
+		return err_pass(load(set, &source, reterr));
+	const struct context *shared = old->context;
+	struct context *partner = partner_find(set, shared->names_hash, old->key_type);
+	source.key_type = old->key_type;
+	if (partner && partner->shared == shared) {
+		source_add(set, partner, &source);
+		return 0;
 	}
-	r = context_add(set, tls);
-	if (r < 0)
-		snprintf(reterr, CERT_ERROR_TEXT, "%s", err_text(r));
-	return r < 0 ? err_pass(r) : 0;
+	if (partner || old != &shared->sources[0])
+		return err_pass(load(set, &source, reterr));
+	const struct context draft = { .tls = tls_ref(shared->tls),
+				       .names_hash = shared->names_hash,
+				       .shared = shared };
+	return err_pass(context_add(set, &draft, &source, reterr));
+}
+
+void cert_set_reuse(struct cert_set *set, const struct cert_set *before)
+{
+	if (before && cert_digest_equal(&set->settings, &before->settings))
+		set->before = before;
+}
+
+/* Without memory, a later set loads the certificates again. */
+static void offer_sources(struct cert_set *set, struct context *context)
+{
+	for (size_t i = 0; i < context->n_sources; i++) {
+		struct source *source = &context->sources[i];
+		struct span key = span_of(source->digest.bytes, sizeof(source->digest.bytes));
+
+		if (source->digest.is_valid && !source_find(set, &source->digest))
+			(void)TABLE_ADD(set->sources, key, source);
+	}
+}
+
+int cert_set_finish(struct cert_set *set, char *reterr)
+{
+	for (size_t i = 1; i < set->n_contexts; i++) {
+		struct context *context = set->contexts[i];
+		bool lost_partner =
+			context->shared && context->shared->n_sources > context->n_sources;
+		int r = lost_partner ? unshare_context(set, context, reterr) : 0;
+
+		if (r < 0)
+			return err_pass(r);
+		context->shared = NULL;
+		offer_sources(set, context);
+	}
+	/* The files for client certificates may have changed meanwhile. */
+	const struct cert_digest settings = cert_digest_of_settings(&set->conf);
+	set->settings.is_valid = cert_digest_equal(&settings, &set->settings);
+	set->before = NULL;
+	return 0;
 }
 
 /* ---- asking ---- */
+
+size_t cert_set_n_loaded(const struct cert_set *set)
+{
+	return set->n_loaded;
+}
 
 size_t cert_set_count(const struct cert_set *set)
 {
@@ -227,12 +404,12 @@ size_t cert_set_count(const struct cert_set *set)
 struct tls_context *cert_set_at(const struct cert_set *set, size_t i)
 {
 	MUST(i < set->n_contexts);
-	return set->contexts[i].tls;
+	return set->contexts[i]->tls;
 }
 
 struct tls_context *cert_set_context(const struct cert_set *set)
 {
-	return set->n_contexts ? set->contexts[0].tls : NULL;
+	return set->n_contexts ? set->contexts[0]->tls : NULL;
 }
 
 struct tls_context *cert_set_find(const struct cert_set *set, struct span text)
@@ -247,6 +424,6 @@ struct tls_context *cert_set_find(const struct cert_set *set, struct span text)
 	if (!name && dot > 0 && dot < text.len)
 		name = name_find(set, span_from(text, dot));
 	if (name)
-		return name->tls;
+		return name->context->tls;
 	return set->conf.strict_sni ? NULL : cert_set_context(set);
 }

@@ -3,7 +3,7 @@
  * certs: the certificates of one listener, and which of them a client gets by SNI.
  *
  * A set is built once, from files, while a configuration is read; then it is immutable and counted,
- * shared by all workers. A reload builds another and gives it to the listeners.
+ * shared by all workers. A reload builds another, which shares the unchanged certificates.
  */
 #pragma once
 
@@ -13,11 +13,12 @@ enum { CERT_ERROR_TEXT = 256 };
 
 struct cert_set;
 
-/* All strings are borrowed until the last cert_set_add(). Those of `server` about a certificate are
+/* All strings are borrowed until the set is complete. Those of `server` about a certificate are
  * left out. */
 struct cert_set_conf {
 	struct tls_server_conf server; /* versions of 0: TLS 1.2 and 1.3 */
 	bool strict_sni; /* refuse a name that no certificate has, and a client without SNI */
+	bool staples;    /* the caller gives its contexts OCSP responses, which stay when shared */
 };
 
 /* One reference, the caller's. `conf` is copied. Errors: -ENOMEM. */
@@ -31,6 +32,15 @@ int cert_set_new(const struct cert_set_conf *conf, struct cert_set **ret_set);
  * -EACCES, -ENOMEM: the set is as it was. */
 int cert_set_add(struct cert_set *set, const char *certificate_file, const char *key_file,
 		 char *reterr);
+/* Before the first cert_set_add(): if `before` has the same settings, certificates whose files have
+ * the same content are shared with it instead of loaded. The first certificate is always loaded.
+ * `before` and the names of files are borrowed until cert_set_finish(). */
+void cert_set_reuse(struct cert_set *set, const struct cert_set *before);
+/* After the last cert_set_add(); needed for reuse, in either role. Errors: as cert_set_add(), but
+ * the set must not be used then. */
+int cert_set_finish(struct cert_set *set, char *reterr);
+size_t cert_set_n_loaded(const struct cert_set *set); /* certificates that were not shared */
+
 /* Any thread. */
 struct cert_set *cert_set_ref(struct cert_set *set);
 void cert_set_unref(struct cert_set *set); /* NULL is fine */

@@ -47,6 +47,8 @@ struct entry {
 	unsigned n_failures; /* in a row */
 	struct http_fetch *fetch;
 	struct loop_timer timer;
+	TAILQ_ENTRY(entry) link;
+	bool is_queued;
 };
 
 struct stapler {
@@ -54,6 +56,9 @@ struct stapler {
 	struct loop *loop;
 	struct fetcher *fetcher;
 	struct entry *entries;
+	unsigned n_fetches;
+	TAILQ_HEAD(, entry) queue; /* due, and waiting for a free slot */
+	struct loop_timer queue_timer;
 };
 
 int64_t stapler_refresh_s(int64_t now_s, int64_t until_s)
@@ -78,10 +83,23 @@ static void uses_forget(struct entry *entry)
 	entry->n_uses = 0;
 }
 
+static void fetch_ended(struct entry *entry)
+{
+	struct stapler *stapler = entry->stapler;
+
+	entry->fetch = NULL;
+	stapler->n_fetches--;
+	loop_timer_set(&stapler->queue_timer, loop_now(stapler->loop));
+}
+
 static void entry_free(struct entry *entry)
 {
-	if (entry->fetch)
+	if (entry->fetch) {
 		fetch_cancel(entry->fetch);
+		fetch_ended(entry);
+	}
+	if (entry->is_queued)
+		TAILQ_REMOVE(&entry->stapler->queue, entry, link);
 	loop_timer_stop(&entry->timer);
 	uses_forget(entry);
 	buf_fini(&entry->request);
@@ -161,7 +179,7 @@ static void on_answer(const struct fetch_response *response, void *arg)
 	struct entry *entry = OBJ_CAST(struct entry, arg, ENTRY_KIND);
 	struct ocsp_validity validity;
 
-	entry->fetch = NULL;
+	fetch_ended(entry);
 	if (response->r < 0 || response->status != 200) {
 		failed(entry, response->r < 0 ? response->error : "the status is not 200");
 		return;
@@ -184,10 +202,9 @@ static void on_answer(const struct fetch_response *response, void *arg)
 	UNREACHABLE();
 }
 
-static void on_timer(void *arg)
+static void ask(struct entry *entry)
 {
 	static const char *const headers[] = { "Content-Type: application/ocsp-request", NULL };
-	struct entry *entry = OBJ_CAST(struct entry, arg, ENTRY_KIND);
 	const struct fetch_request request = {
 		.url = entry->url,
 		.method = "POST",
@@ -202,6 +219,29 @@ static void on_timer(void *arg)
 	int r = fetch_start(entry->stapler->fetcher, &request, on_answer, entry, &entry->fetch);
 	if (r < 0)
 		failed(entry, err_text(r));
+	else
+		entry->stapler->n_fetches++;
+}
+
+static void on_queue_timer(void *arg)
+{
+	struct stapler *stapler = OBJ_CAST(struct stapler, arg, STAPLER_KIND);
+	struct entry *entry;
+
+	while (stapler->n_fetches < STAPLER_MAX_FETCHES && (entry = TAILQ_FIRST(&stapler->queue))) {
+		TAILQ_REMOVE(&stapler->queue, entry, link);
+		entry->is_queued = false;
+		ask(entry);
+	}
+}
+
+static void on_timer(void *arg)
+{
+	struct entry *entry = OBJ_CAST(struct entry, arg, ENTRY_KIND);
+
+	TAILQ_INSERT_TAIL(&entry->stapler->queue, entry, link);
+	entry->is_queued = true;
+	on_queue_timer(entry->stapler);
 }
 
 /* ---- what there is ---- */
@@ -300,6 +340,8 @@ int stapler_new(struct loop *loop, struct stapler **ret_stapler)
 	if (!stapler)
 		return err_new(-ENOMEM);
 	stapler->loop = loop;
+	TAILQ_INIT(&stapler->queue);
+	loop_timer_init(&stapler->queue_timer, loop, on_queue_timer, stapler);
 	int r = fetcher_new(loop, &stapler->fetcher);
 	if (r < 0) {
 		OBJ_FREE(stapler);
@@ -314,6 +356,7 @@ void stapler_free(struct stapler *stapler)
 	if (!stapler)
 		return;
 	stapler_set(stapler, NULL, 0);
+	loop_timer_stop(&stapler->queue_timer);
 	fetcher_free(stapler->fetcher);
 	OBJ_FREE(stapler);
 }

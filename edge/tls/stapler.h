@@ -12,6 +12,8 @@
 
 struct stapler;
 
+enum { STAPLER_MAX_FETCHES = 32 }; /* OCSP requests in flight; the others wait */
+
 int stapler_new(struct loop *loop, struct stapler **ret_stapler);
 void stapler_free(struct stapler *stapler); /* NULL is fine */
 /* These contexts serve from now on; references are taken. Certificates without an issuer beside

@@ -37,17 +37,21 @@ def stalled(*programs: Program):
         yield
 
 
+def _has_waiting_reader(file) -> bool:
+    inode = f":{os.fstat(file.fileno()).st_ino} "
+    return any("BREAKING" in line and inode in line for line in pathlib.Path("/proc/locks").read_text().splitlines())
+
+
 @contextlib.contextmanager
-def slow_file(path: pathlib.Path | str, text: str | None = None):
+def slow_file(path: pathlib.Path):
     """Replaces the file with one whose open() blocks, as on a hung disk: this process holds a write lease on it.
-    Yields a function that tells whether another process is waiting."""
-    path = pathlib.Path(path)
+    Yields a function that tells whether a reader is waiting. The kernel ends the wait after 45 s."""
     new = path.with_name(f".{path.name}.slow")
     signal.signal(signal.SIGIO, signal.SIG_IGN)
     with open(new, "w") as file:
-        file.write(path.read_text() if text is None else text)
+        file.write(path.read_text())
         file.flush()
         new.chmod(0o600)
         fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
         new.rename(path)
-        yield lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK
+        yield lambda: _has_waiting_reader(file)

@@ -148,6 +148,16 @@ def test_a_deletion_that_the_watch_missed_is_found_by_the_next_list(pods):
     assert_emptied(pods.site, server)
 
 
+def test_a_list_that_is_parsed_in_the_background_replaces_the_pods(pods):
+    pods.add()
+    server = pods.site.server()
+    pods.api.slices.clear()
+    pods.api.event("ADDED", endpoint_slice("b", pods.api.version + 1, server.address) | {"padding": "x" * 100_000})
+    pods.api.send(json.dumps({"type": "ERROR", "object": {"kind": "Status", "code": 410}}) + "\n")
+    pods.site.knows(server)
+    assert_served(pods.site, pods.add("c"))
+
+
 def test_an_unreachable_api_leaves_the_pods_in_use_until_it_answers(pods):
     server = pods.add()
     pods.api.down = True
@@ -170,6 +180,8 @@ def test_the_saved_list_does_not_bring_a_deleted_pod_back(pods, how):
     if how == "reload":
         pods.reload()
     elif how == "crash":
+        saved = pods.site.cluster.folder / "discovered-app.json"
+        until(lambda: server.address not in saved.read_text(), "the removal is saved", 60)
         pods.crash()
         pods.site.program.start()
     else:

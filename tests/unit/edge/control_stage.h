@@ -66,6 +66,21 @@ static inline void control_stage_open(struct control_stage *stage, const char *t
 	EDGE_LOOP_UNTIL(stage->loop, stage->control->phase == CONTROL_SERVING);
 }
 
+static inline int64_t control_stage_n_reloads(void)
+{
+	return metric_read("meridian_config_reloads_total", NULL) +
+	       metric_read("meridian_config_reloads_failed_total", NULL);
+}
+
+/* Returns when the file was taken or refused. */
+static inline void control_stage_reload(struct control_stage *stage)
+{
+	int64_t before = control_stage_n_reloads();
+
+	reload_ask(stage->control->reload);
+	EDGE_LOOP_UNTIL(stage->loop, control_stage_n_reloads() > before);
+}
+
 static inline void control_stage_close(struct control_stage *stage)
 {
 	control_free(stage->control);

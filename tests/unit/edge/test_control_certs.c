@@ -64,9 +64,9 @@ static void ticket_keys_are_replaced_in_time_and_outlive_a_reload(void **state)
 	(void)state;
 	stage_open(&stage, &folder);
 	assert_true(tls_tickets_find(stage.plan->tickets, NULL, &first, &old));
-	reload_ask(stage.control->reload);
-	assert_ptr_equal(control_plan(stage.control)->tickets, stage.plan->tickets);
 	assert_true(opens(&stage, &first));
+	control_stage_reload(&stage);
+	assert_ptr_equal(control_plan(stage.control)->tickets, stage.plan->tickets);
 	EDGE_LOOP_UNTIL(stage.loop, !opens(&stage, &first));
 	control_stage_close(&stage);
 	test_folder_remove(&folder, files);

@@ -20,7 +20,7 @@ static void good_file_is_taken(void **state)
 			"pools: [{name: two, origins: [{address: '127.0.0.1:3'}]}]\n"
 			"services: [{name: new, hosts: ['*'], routes: [{path: {prefix: /}, proxy: "
 			"{pool: two}}]}]\n");
-	reload_ask(stage.control->reload);
+	control_stage_reload(&stage);
 	assert_int_equal(metric_read("meridian_config_reloads_total", NULL), 1);
 	assert_int_equal(n_failed(), 0);
 	assert_string_equal(control_plan(stage.control)->edge->services[0].name, "new");
@@ -37,11 +37,11 @@ static void bad_file_changes_nothing_and_is_counted(void **state)
 	control_stage_open(&stage, control_stage_usual);
 	const struct edge_plan *before = control_plan(stage.control);
 	control_stage_write(&stage, "nonsense: 1\n");
-	reload_ask(stage.control->reload);
+	control_stage_reload(&stage);
 	assert_int_equal(n_failed(), 1);
 	assert_ptr_equal(control_plan(stage.control), before);
 	unlink(stage.path);
-	reload_ask(stage.control->reload);
+	control_stage_reload(&stage);
 	assert_int_equal(n_failed(), 2);
 	control_stage_close(&stage);
 }
@@ -57,7 +57,7 @@ static void new_listener_that_cannot_be_had_changes_nothing(void **state)
 			    "listeners: [{name: http, address: '192.0.2.1:80'}]\n"
 			    "services: [{name: w, hosts: ['*'], routes: [{path: {prefix: /}, "
 			    "respond: {}}]}]\n");
-	reload_ask(stage.control->reload);
+	control_stage_reload(&stage);
 	assert_int_equal(n_failed(), 1);
 	assert_ptr_equal(control_plan(stage.control), before);
 	control_stage_close(&stage);

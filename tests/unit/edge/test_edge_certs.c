@@ -73,7 +73,9 @@ static void listeners_get_their_sets(void **state)
 		&stage,
 		"strict_sni: true, certificates: [{certificate: '%1$s/a.crt', key: '%1$s/a.key'}, "
 		"{certificate: '%1$s/b.crt', key: '%1$s/b.key'}]");
-	assert_int_equal(edge_certs_new(stage.edge, stage.tickets, on_fault, &stage, &certs), 0);
+	assert_int_equal(edge_certs_new(stage.edge, stage.tickets, (struct edge_certs_reload){ 0 },
+					on_fault, &stage, &certs),
+			 0);
 	assert_int_equal(stage.n_faults, 0);
 	assert_int_equal(certs->n_sets, 2);
 	assert_null(certs->sets[0]);
@@ -93,11 +95,28 @@ static void faults_have_their_place(void **state)
 	(void)state;
 	stage_open(&stage, "certificates: [{certificate: '%1$s/a.crt', key: '%1$s/b.key'}, "
 			   "{certificate: '%1$s/b.crt', key: '%1$s/b.key'}]");
-	assert_int_equal(edge_certs_new(stage.edge, stage.tickets, on_fault, &stage, &certs), 0);
+	assert_int_equal(edge_certs_new(stage.edge, stage.tickets, (struct edge_certs_reload){ 0 },
+					on_fault, &stage, &certs),
+			 0);
 	assert_int_equal(stage.n_faults, 1);
 	assert_ptr_equal(stage.place, &stage.edge->listeners[1].tls.certificates[0].certificate);
 	assert_non_null(strstr(stage.text, "b.key: no private key of this certificate"));
 	edge_certs_unref(certs);
+	stage_close(&stage);
+}
+
+static void loading_can_be_cancelled(void **state)
+{
+	const atomic_bool is_cancelled = true;
+	const struct edge_certs_reload reload = { .is_cancelled = &is_cancelled };
+	struct edge_certs *certs;
+	struct stage stage;
+
+	(void)state;
+	stage_open(&stage, "certificates: [{certificate: '%1$s/a.crt', key: '%1$s/a.key'}]");
+	assert_int_equal(
+		edge_certs_new(stage.edge, stage.tickets, reload, on_fault, &stage, &certs),
+		-ECANCELED);
 	stage_close(&stage);
 }
 
@@ -125,6 +144,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(listeners_get_their_sets),
 		cmocka_unit_test(faults_have_their_place),
+		cmocka_unit_test(loading_can_be_cancelled),
 		cmocka_unit_test(stamp_changes_with_any_file),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -142,6 +142,81 @@ static void set_lives_until_its_last_reference(void **state)
 	cert_set_unref(NULL);
 }
 
+/* Replaces `set` by one of these certificates, as a reload does. Returns how many it loaded. */
+static size_t rebuild(const struct cert_set_conf *conf, const char *const *names)
+{
+	char paths[4][2][NET_TEST_PATH], file[64], why[CERT_ERROR_TEXT];
+	struct cert_set *before = set;
+
+	assert_int_equal(cert_set_new(conf, &set), 0);
+	cert_set_reuse(set, before);
+	for (size_t i = 0; names[i]; i++) {
+		snprintf(file, sizeof(file), "%s.crt", names[i]);
+		test_file(&folder, file, paths[i][0]);
+		snprintf(file, sizeof(file), "%s.key", names[i]);
+		test_file(&folder, file, paths[i][1]);
+		assert_int_equal(cert_set_add(set, paths[i][0], paths[i][1], why), 0);
+	}
+	assert_int_equal(cert_set_finish(set, why), 0);
+	cert_set_unref(before);
+	return cert_set_n_loaded(set);
+}
+#define REBUILD(conf, ...) rebuild((conf), (const char *const[]){ __VA_ARGS__, NULL })
+
+static void unchanged_certificates_are_shared_except_the_first(void **state)
+{
+	const struct cert_set_conf conf = { 0 };
+
+	(void)state;
+	set = NULL;
+	assert_int_equal(REBUILD(&conf, "one", "two", "cn"), 3);
+	const struct tls_context *two = find("two.test");
+	assert_int_equal(REBUILD(&conf, "one", "cn", "two"), 1);
+	assert_ptr_equal(find("a.wild.test"), two);
+	cert_make(&folder, "cn", "named.test", NULL);
+	assert_int_equal(REBUILD(&conf, "one", "cn", "two"), 2);
+	assert_int_equal(REBUILD(&conf, "two", "one", "cn"), 2);
+	assert_ptr_equal(find("both.test"), find("two.test"));
+	cert_set_unref(set);
+}
+
+static void other_settings_share_nothing(void **state)
+{
+	const struct cert_set_conf plain = { 0 }, other = { .server.min_version = 0x0304 };
+
+	(void)state;
+	set = NULL;
+	assert_int_equal(REBUILD(&plain, "one", "two", "cn"), 3);
+	assert_int_equal(REBUILD(&other, "one", "two", "cn"), 3);
+	cert_set_unref(set);
+}
+
+static void a_shared_context_neither_gains_nor_keeps_a_partner(void **state)
+{
+	static const struct cert_wish rsa = { .cn = "one.test",
+					      .sans = "DNS:both.test,DNS:one.test",
+					      .rsa = true };
+	const struct cert_set_conf conf = { 0 };
+
+	(void)state;
+	cert_issue(&folder, "rsa", &rsa);
+	set = NULL;
+	REBUILD(&conf, "cn", "one");
+	struct tls_context *alone = tls_ref(cert_set_at(set, 1));
+	REBUILD(&conf, "cn", "one", "rsa");
+	assert_int_equal(tls_server_count(find("one.test")), 2);
+	assert_int_equal(tls_server_count(alone), 1);
+	tls_unref(alone);
+	assert_int_equal(REBUILD(&conf, "cn", "one", "rsa"), 1);
+	assert_int_equal(tls_server_count(find("one.test")), 2);
+	REBUILD(&conf, "cn", "rsa", "one");
+	assert_int_equal(tls_server_count(find("one.test")), 2);
+	REBUILD(&conf, "cn", "rsa");
+	assert_int_equal(tls_server_count(find("one.test")), 1);
+	assert_int_equal(tls_server_key_type(find("one.test")), TLS_KEY_RSA);
+	cert_set_unref(set);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -150,6 +225,9 @@ int main(void)
 		cmocka_unit_test(strict_set_refuses_unknown_names),
 		cmocka_unit_test(bad_file_is_named_and_changes_nothing),
 		cmocka_unit_test(set_lives_until_its_last_reference),
+		cmocka_unit_test(unchanged_certificates_are_shared_except_the_first),
+		cmocka_unit_test(other_settings_share_nothing),
+		cmocka_unit_test(a_shared_context_neither_gains_nor_keeps_a_partner),
 	};
 	return cmocka_run_group_tests(tests, group_setup, group_teardown);
 }

@@ -5,6 +5,7 @@
  */
 #include "edge/tls/stapler.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/socket.h>
 
@@ -202,6 +203,49 @@ static void bad_news_are_not_for_clients(void **state)
 	}
 }
 
+static int accept_next(const struct stage *stage, int listener)
+{
+	int fd = -1;
+
+	LOOP_UNTIL(stage->loop, fd >= 0 || (fd = accept(listener, NULL, NULL)) >= 0);
+	return fd;
+}
+
+/* No request is answered, so each stays in flight until the test closes its connection. */
+static void requests_beyond_the_limit_wait_for_a_free_slot(void **state)
+{
+	struct stage *stage = *state;
+	struct tls_context *servers[STAPLER_MAX_FETCHES + 1];
+	int fds[ARRAY_LEN(servers)];
+	struct addr addr;
+	char url[64];
+	size_t n = 0;
+	int fd = edge_test_listen(&addr);
+
+	assert_int_equal(listen(fd, ARRAY_LEN(servers)), 0);
+	assert_int_equal(fcntl(fd, F_SETFL, O_NONBLOCK), 0);
+	snprintf(url, sizeof(url), "http://127.0.0.1:%u/", addr_port(&addr));
+	for (size_t i = 0; i < ARRAY_LEN(servers); i++) {
+		cert_issue(&stage->folder, "a",
+			   &(struct cert_wish){ .cn = "a.test", .issuer = "ca", .ocsp = url });
+		bundle(stage);
+		servers[i] = server_new(stage);
+	}
+	assert_int_equal(stapler_set(stage->stapler, servers, ARRAY_LEN(servers)), 0);
+	for (; n < STAPLER_MAX_FETCHES; n++)
+		fds[n] = accept_next(stage, fd);
+	for (int turn = 0; turn < 20; turn++)
+		assert_int_equal(loop_turn(stage->loop, 1), 0);
+	assert_int_equal(accept(fd, NULL, NULL), -1);
+	close(fds[0]);
+	fds[0] = accept_next(stage, fd);
+	for (size_t i = 0; i < n; i++)
+		close(fds[i]);
+	for (size_t i = 0; i < ARRAY_LEN(servers); i++)
+		tls_unref(servers[i]);
+	close(fd);
+}
+
 static void waits_fit_the_answer_and_the_failures(void **state)
 {
 	(void)state;
@@ -221,6 +265,7 @@ int main(void)
 		STAGE_TEST(good_answer_is_stapled_and_outlives_the_context),
 		STAGE_TEST(answer_is_renewed_before_its_end_and_kept_when_that_fails),
 		STAGE_TEST(bad_news_are_not_for_clients),
+		STAGE_TEST(requests_beyond_the_limit_wait_for_a_free_slot),
 		cmocka_unit_test(waits_fit_the_answer_and_the_failures),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
