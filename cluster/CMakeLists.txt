@@ -46,6 +46,8 @@ target_sources(cluster PRIVATE
 	groups/load.c
 	groups/post.c
 	groups/refer.c
+	groups/service_cache.c
+	groups/slices.c
 	groups/summary.c
 	identity/authority.c
 	identity/certificate.c
@@ -99,6 +101,7 @@ target_sources(cluster PRIVATE
 	wire/roster.c
 	wire/seal.c
 	wire/secrets_wire.c
+	wire/service_pages.c
 	wire/feed_wire.c
 	wire/tcp.c
 	wire/udp.c

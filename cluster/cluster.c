@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "cluster/cluster_priv.h"
-#include "cluster/wire/content.h"
+#include "cluster/wire/service_pages.h"
 #include "core/error.h"
 #include "core/log.h"
 #include "core/obj.h"
@@ -324,52 +324,27 @@ static int post_report(struct cluster *cluster, uint32_t key, struct span bytes,
 	return 0;
 }
 
-static bool report_ok(const struct service_report *service)
+int cluster_report_services(struct cluster *cluster, const struct service_report *services,
+			    size_t n)
 {
-	size_t len = strlen(service->name);
+	CLEANUP(free_drop) struct view_service *rows = calloc(n + 1, sizeof(*rows));
+	struct service_pages pages;
 
-	return len > 0 && len <= CONTENT_NAME_MAX && service->share_pct <= 100 &&
-	       service->n_origins_up <= service->n_origins;
-}
-
-static int report_page(struct cluster *cluster, unsigned page,
-		       const struct service_report *services, size_t n, unsigned n_pages)
-{
-	struct view_service rows[CONTENT_PAGE_SERVICES];
-	uint8_t bytes[CONTENT_MAX_BYTES];
-
-	MUST(n <= CONTENT_PAGE_SERVICES);
-	for (size_t i = 0; i < n; i++) {
-		if (!report_ok(&services[i]))
-			return err_new(-EINVAL);
+	if (!rows)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < n; i++)
 		rows[i] = (struct view_service){ .name = services[i].name,
 						 .health = services[i].health,
 						 .share_pct = services[i].share_pct,
 						 .n_origins = services[i].n_origins,
 						 .n_origins_up = services[i].n_origins_up,
 						 .capacity_rps = services[i].capacity_rps };
-	}
-	size_t len = content_pack_services(rows, n, bytes);
-	return post_report(cluster, CONTENT_SERVICES + page, span_of(bytes, len), n_pages);
-}
-
-int cluster_report_services(struct cluster *cluster, const struct service_report *services,
-			    size_t n)
-{
-	unsigned n_pages =
-		MAX((unsigned)((n + CONTENT_PAGE_SERVICES - 1) / CONTENT_PAGE_SERVICES), 1U);
-
-	if (n > CONTENT_MAX_SERVICES)
-		return err_new(-EINVAL);
-	for (unsigned page = 0; page < n_pages; page++) {
-		size_t from = (size_t)page * CONTENT_PAGE_SERVICES;
-		int r = report_page(cluster, page, services + from,
-				    MIN(n - from, (size_t)CONTENT_PAGE_SERVICES),
-				    page + 1 == n_pages ? n_pages : 0);
-		if (r < 0)
-			return err_pass(r);
-	}
-	return 0;
+	int r = service_pages_pack(rows, n, &pages);
+	for (unsigned page = 0; r == 0 && page < pages.n; page++)
+		r = post_report(cluster, CONTENT_SERVICES + page, buf_span(&pages.pages[page]),
+				page + 1 == pages.n ? pages.n : 0);
+	service_pages_fini(&pages);
+	return err_pass(r);
 }
 
 int cluster_report_load(struct cluster *cluster, const struct load_report *all,

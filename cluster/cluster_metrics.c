@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "core/error.h"
+#include "core/log.h"
 
 /* clang-format off */
 static const struct metric_def defs[CLUSTER_METRIC_N] = {
@@ -54,6 +55,22 @@ void cluster_metrics_rejected(struct cluster_metrics *metrics, enum reject why)
 	metric_add(metrics->rejects[why], 0, 1);
 }
 
+/* Once per process; the counters show whether it continues. */
+static void warn_of_first_drop(enum swim_counter counter)
+{
+	if (counter == SWIM_N_FACTS_FULL)
+		LOG_WARN("cluster.state_full",
+			 kv_str("msg",
+				"reports of other members are dropped, so their health may be "
+				"stale; raise `max_state` in cluster.timing"));
+	if (counter == SWIM_N_MEMBERS_FULL)
+		LOG_WARN("cluster.members_full",
+			 kv_str("msg",
+				"the member table is full and new members are ignored; lower "
+				"`tombstone` in cluster.timing to forget dead members sooner"),
+			 kv_uint("limit", SWIM_MAX_MEMBERS));
+}
+
 void cluster_metrics_take(struct cluster_metrics *metrics, const struct groups *groups)
 {
 	for (int i = 0; i < SWIM_N_COUNTERS; i++) {
@@ -61,6 +78,8 @@ void cluster_metrics_take(struct cluster_metrics *metrics, const struct groups *
 
 		metric_add(metrics->block, (size_t)CLUSTER_METRIC_SWIM + (size_t)i,
 			   now - metrics->swim_seen[i]);
+		if (now > 0 && metrics->swim_seen[i] == 0)
+			warn_of_first_drop((enum swim_counter)i);
 		metrics->swim_seen[i] = now;
 	}
 }

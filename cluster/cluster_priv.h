@@ -112,8 +112,8 @@ struct cluster {
 	struct addr rescue_addr;
 	bool is_draining;
 	struct stale_watch stale;
-	struct heartbeat *heartbeat;         /* a reference; NULL: none was sent yet */
-	bool has_stale_members;              /* in `view` */
+	struct heartbeat *heartbeat; /* a reference; NULL: none was sent yet */
+	bool has_stale_members;      /* in `view` */
 	struct public_ports first_ports;
 	uint8_t authority[CRYPTO_KEY_BYTES]; /* the keyring's, for other threads */
 	struct secrets *secrets;             /* NULL: nothing is for us to keep */
@@ -131,6 +131,7 @@ struct cluster {
 	uint64_t view_number;
 	bool view_due;
 	unsigned n_service_pages;
+	bool has_warned_of_old_members;
 
 	mono_t started_at, refused_at, alone_at;
 	int64_t deaf_in_ms; /* running time left until silence counts as isolation */

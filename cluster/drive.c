@@ -675,8 +675,9 @@ static void say_who_we_are(struct cluster *cluster)
 
 	drive_publish(cluster, CONTENT_NODE,
 		      drive_pack_node(cluster, &cluster->first_ports, bytes));
-	drive_publish(cluster, CONTENT_DRAIN,
-		      span_of(bytes, content_pack_drain(cluster->is_draining, REPORT_FRESH, bytes)));
+	drive_publish(
+		cluster, CONTENT_DRAIN,
+		span_of(bytes, content_pack_drain(cluster->is_draining, REPORT_FRESH, bytes)));
 	drive_keys_say(cluster);
 }
 

@@ -131,6 +131,9 @@ static bool is_report_missing(const struct cluster *cluster)
 	for (size_t i = 0; cluster->view && i < cluster->view->n_members; i++) {
 		const struct view_member *edge = &cluster->view->members[i];
 
+		if (edge->is_told && edge->services_incomplete && edge->n_services &&
+		    member_is_live(edge->state))
+			return true;
 		if (!edge->n_services || edge->is_told)
 			continue;
 		const struct member *member = groups_member(cluster->groups, &edge->id);

@@ -15,9 +15,15 @@
 /* Some hundred bytes a member, some more a service: room for the largest cluster we mean to run. */
 enum { VIEW_MAX_BYTES = 256 * 1024 * 1024 };
 
+struct held_view {
+	struct held_view *next;
+	struct view *view;
+};
+
 struct view_whole {
 	struct view view;
 	struct arena arena;
+	struct held_view *held;
 	struct view_member members[];
 };
 
@@ -30,6 +36,8 @@ static void free_view(struct snapshot *snapshot)
 {
 	struct view_whole *whole = whole_of(CONTAINER_OF(snapshot, struct view, snapshot));
 
+	for (const struct held_view *held = whole->held; held; held = held->next)
+		view_unref(held->view);
 	arena_fini(&whole->arena);
 	free(whole);
 }
@@ -94,6 +102,18 @@ const struct error_report *view_errors(struct view *view, const struct error_rep
 	if (copy)
 		*copy = *report;
 	return copy;
+}
+
+bool view_hold(struct view *view, struct view *other)
+{
+	struct view_whole *whole = whole_of(view);
+	struct held_view *held = ARENA_NEW(&whole->arena, struct held_view);
+
+	if (held) {
+		*held = (struct held_view){ whole->held, view_ref(other) };
+		whole->held = held;
+	}
+	return held != NULL;
 }
 
 static int compare_id(const void *a, const void *b)

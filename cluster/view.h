@@ -126,6 +126,7 @@ struct view_member {
 	const char *version; /* of its software */
 	struct view_service *services; /* sorted by name */
 	size_t n_services;
+	bool services_incomplete;   /* part of its report has not arrived yet */
 	struct span notes[N_NOTES]; /* empty: it has said none */
 	uint8_t has_secrets;        /* bit i: the view's i-th */
 };
@@ -195,3 +196,5 @@ struct span view_bytes(struct view *view, struct span bytes);    /* likewise; em
 struct view_service *view_services(struct view *view, size_t n); /* zeroed, of the view */
 /* Copies into the view. NULL: the report is not present, or there is no memory. */
 const struct error_report *view_errors(struct view *view, const struct error_report *report);
+/* Keeps `other` alive until `view` is freed. False: out of memory. */
+bool view_hold(struct view *view, struct view *other);

@@ -5,6 +5,7 @@
 #include "cluster/cluster_priv.h"
 #include "cluster/wire/content.h"
 #include "core/error.h"
+#include "core/log.h"
 #include "core/obj.h"
 #include "core/small_file.h"
 
@@ -34,24 +35,40 @@ static void keep_node(struct view_member *edge, const struct view_member *before
 	edge->capacity_rps = before->capacity_rps;
 }
 
-static void keep_services(struct view *view, struct view_member *edge,
-			  const struct view_member *before)
+/* While an edge's report is incomplete, the services that it lacks keep their previous state. */
+static void bridge_services(const struct view *last, struct view *view, struct view_member *edge)
 {
-	edge->services = view_services(view, before->n_services);
-	edge->n_services = 0;
-	for (size_t i = 0; edge->services && i < before->n_services; i++) {
+	if (!edge->services_incomplete || !member_is_known_live(edge))
+		return;
+	const struct view_member *before = view_member_by_id(last, &edge->id);
+	if (!before || !member_is_live(before->state))
+		return;
+	struct view_service *all = view_services(view, edge->n_services + before->n_services);
+	size_t n = 0, next = 0;
+
+	if (!all)
+		return;
+	for (size_t i = 0; i < before->n_services; i++) {
 		struct view_service service = before->services[i];
 
+		while (next < edge->n_services &&
+		       strcmp(edge->services[next].name, service.name) <= 0)
+			all[n++] = edge->services[next++];
+		if (n > 0 && strcmp(all[n - 1].name, service.name) == 0)
+			continue;
 		service.name = view_str(view, service.name);
 		if (service.name)
-			edge->services[edge->n_services++] = service;
+			all[n++] = service;
 	}
+	while (next < edge->n_services)
+		all[n++] = edge->services[next++];
+	edge->services = all;
+	edge->n_services = n;
 }
 
 /* The first fact of an edge's successor ends all that the edge had said, and the others follow one
  * by one. Until each is here, what the last view had stands: nobody has stopped serving. */
-static void bridge_succession(const struct cluster *cluster, struct view *view,
-			      struct view_member *edge)
+static void bridge_succession(const struct cluster *cluster, struct view_member *edge)
 {
 	if (!(edge->roles & ROLE_EDGE) || edge->is_told || !member_is_known_live(edge))
 		return;
@@ -61,10 +78,37 @@ static void bridge_succession(const struct cluster *cluster, struct view *view,
 		return;
 	if (!facts_find(&member->facts, CONTENT_NODE))
 		keep_node(edge, before);
-	if (!facts_find(&member->facts, CONTENT_SERVICES))
-		keep_services(view, edge, before);
 	if (!facts_find(&member->facts, CONTENT_DRAIN))
 		edge->draining = before->draining;
+}
+
+/* Logs once each time that the cluster gets both a large report and a member that cannot read it.
+ */
+static void warn_of_old_members(struct cluster *cluster, const struct view *view)
+{
+	const struct view_member *large = NULL, *old = NULL;
+
+	for (size_t i = 0; !large && i < view->n_members; i++) {
+		if (member_is_known_live(&view->members[i]) &&
+		    view->members[i].n_services > CONTENT_MAX_SERVICES)
+			large = &view->members[i];
+	}
+	for (size_t i = 0; large && !old && i < view->n_members; i++) {
+		const struct member *member = groups_member(cluster->groups, &view->members[i].id);
+
+		if (member && member_is_live(member->state) &&
+		    member->alive.protocol_max < SWIM_PROTOCOL_LARGE_REPORTS)
+			old = &view->members[i];
+	}
+	if (old && !cluster->has_warned_of_old_members)
+		LOG_WARN("cluster.services_truncated",
+			 kv_str("msg",
+				"a member runs a release that reads only `limit` services of "
+				"an edge and cannot steer the others; upgrade that member"),
+			 kv_str("member", old->name), kv_str("edge", large->name),
+			 kv_uint("services", large->n_services),
+			 kv_uint("limit", CONTENT_MAX_SERVICES));
+	cluster->has_warned_of_old_members = old != NULL;
 }
 
 struct view *view_build(struct cluster *cluster)
@@ -79,8 +123,11 @@ struct view *view_build(struct cluster *cluster)
 		view_unref(view);
 		return NULL;
 	}
-	for (size_t i = 0; cluster->view && i < view->n_members; i++)
-		bridge_succession(cluster, view, &view->members[i]);
+	for (size_t i = 0; cluster->view && i < view->n_members; i++) {
+		bridge_succession(cluster, &view->members[i]);
+		bridge_services(cluster->view, view, &view->members[i]);
+	}
+	warn_of_old_members(cluster, view);
 	for (size_t i = 0; cluster->events && i < view->n_members; i++)
 		view->members[i].confirmed =
 			events_confirmed(cluster->events, &view->members[i].id);

@@ -75,7 +75,8 @@ static int on_read(void *arg, unsigned char *buffer, size_t size, size_t *ret_le
 	struct conf_yaml_reader *reader = arg;
 	const yaml_parser_t *parser = &reader->parser;
 
-	if (parser->tag_directives.top - parser->tag_directives.start > CONF_YAML_MAX_TAG_DIRECTIVES)
+	if (parser->tag_directives.top - parser->tag_directives.start >
+	    CONF_YAML_MAX_TAG_DIRECTIVES)
 		return fail(reader, &parser->mark, "more than %d %%TAG directives; remove them",
 			    CONF_YAML_MAX_TAG_DIRECTIVES);
 	*ret_len = MIN(size, reader->text.len - reader->offset);
@@ -311,7 +312,8 @@ static bool drop_self_merge(struct builder *builder, const struct anchor *anchor
 		return false;
 	const yaml_node_t *key = node_at(builder, builder->children[builder->n_children - 1]);
 
-	if (key->type != YAML_SCALAR_NODE || strcmp((const char *)key->data.scalar.value, "<<") != 0)
+	if (key->type != YAML_SCALAR_NODE ||
+	    strcmp((const char *)key->data.scalar.value, "<<") != 0)
 		return false;
 	builder->n_children--;
 	return true;
@@ -330,7 +332,8 @@ static bool on_alias(struct builder *builder)
 		return add_child(builder, anchor->node, anchor->size);
 	return drop_self_merge(builder, anchor) ||
 	       fail(&builder->reader, &event->start_mark,
-		    "the alias *%.64s is inside its own anchor and would expand without limit", name);
+		    "the alias *%.64s is inside its own anchor and would expand without limit",
+		    name);
 }
 
 static bool on_start(struct builder *builder)
@@ -401,11 +404,11 @@ static bool build_document(struct builder *builder)
 		return false;
 	size_t max = MAX((size_t)CONF_YAML_MIN_VALUES, CONF_YAML_VALUES_PER_NODE * reader->n_nodes);
 
-	return builder->size.n_values <= max ||
-	       fail(reader, NULL,
-		    "aliases expand to more than %zu values, the limit for a file with %zu keys and "
-		    "values; use fewer or smaller aliases",
-		    max, reader->n_nodes);
+	return builder->size.n_values <= max || fail(reader, NULL,
+						     "aliases expand to more than %zu values, the "
+						     "limit for a file with %zu keys and "
+						     "values; use fewer or smaller aliases",
+						     max, reader->n_nodes);
 }
 
 bool conf_yaml_load(struct conf_yaml *yaml, struct span text)

@@ -147,6 +147,7 @@ target_sources(edge-lib PRIVATE
 	control_purge.c
 	control_report.c
 	control_rescue.c
+	control_services.c
 	control_traces.c
 	discover/discover.c
 	discover/discover_conf.c

@@ -1,106 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * control_report: what this edge says of itself to the cluster: the health of its services, as
- * their origins are, its load, and whether it drains.
+ * control_report: what this edge says of itself to the cluster: its load, and whether it
+ * drains. Service health is in control_services.c.
  */
 #include "core/error.h"
 #include "core/obj.h"
 #include "edge/control_priv.h"
 
-enum { REPORT_MS = 1000, MAX_POOLS = 4096 };
-
-/* ---- services ----------------------------------------------------------------------------------
- */
-
-static bool proxies_to(const struct route_proxy_conf *proxy, const char *pool)
-{
-	if (proxy->set && proxy->pool)
-		return strcmp(proxy->pool, pool) == 0;
-	for (size_t i = 0; i < proxy->split.n_parts; i++) {
-		if (proxy->split.parts[i].weight && strcmp(proxy->split.parts[i].pool, pool) == 0)
-			return true;
-	}
-	return false;
-}
-
-bool service_uses_pool(const struct service_conf *service, const char *pool)
-{
-	bool uses = false;
-
-	for (size_t i = 0; i < service->n_pools && !uses; i++)
-		uses = strcmp(service->pools[i], pool) == 0;
-	for (size_t i = 0; i < service->n_routes && !uses; i++)
-		uses = proxies_to(&service->routes[i].proxy, pool);
-	return uses;
-}
-
-/* The pools of a service, each once. */
-static struct origin_share share_of(const struct control *control,
-				    const struct service_conf *service)
-{
-	struct origin_share share = { 0 };
-
-	for (size_t i = 0; i < control->origins->n_pools; i++) {
-		const struct origin_pool_fact *pool = &control->origins->pools[i];
-
-		if (service_uses_pool(service, pool->name))
-			origin_share_add(&share, pool);
-	}
-	return share;
-}
-
-static enum health_state health_of(const struct service_conf *service,
-				   const struct origin_share *share, uint16_t share_pct)
-{
-	if (share->n_origins == 0)
-		return HEALTH_UP; /* it answers by itself */
-	if (share_pct < service->down_below_pct)
-		return HEALTH_DOWN;
-	if (share->n_pending == share->n_origins)
-		return HEALTH_UNKNOWN;
-	return share_pct < service->degraded_below_pct ? HEALTH_DEGRADED : HEALTH_UP;
-}
-
-struct service_report control_service_report(const struct control *control, size_t i)
-{
-	const struct service_conf *service = &control->plan->edge->services[i];
-	struct origin_share share = share_of(control, service);
-	uint16_t share_pct = origin_share_pct(&share);
-
-	return (struct service_report){
-		.name = service->name,
-		.health = health_of(service, &share, share_pct),
-		.share_pct = share_pct,
-		.n_origins = (uint16_t)MIN(share.n_origins, UINT16_MAX),
-		.n_origins_up = (uint16_t)MIN(share.n_up, UINT16_MAX),
-		.capacity_rps = service->capacity.requests_per_second,
-	};
-}
-
-void control_report_services(struct control *control)
-{
-	size_t n = control->plan->edge->n_services;
-	CLEANUP(free_drop) struct service_report *reports = calloc(n + 1, sizeof(*reports));
-	struct origin_share all = { 0 };
-
-	for (size_t i = 0; i < control->origins->n_pools; i++)
-		origin_share_add(&all, &control->origins->pools[i]);
-	metric_set(control->metrics, CONTROL_METRIC_ORIGINS, all.n_origins);
-	metric_set(control->metrics, CONTROL_METRIC_ORIGINS_UP, all.n_up);
-	if (!control->cluster || !reports)
-		return;
-	for (size_t i = 0; i < n; i++) {
-		reports[i] = control_service_report(control, i);
-		reports[i].capacity_rps =
-			control_drill_capacity_rps(control, &control->plan->edge->services[i]);
-	}
-	const struct public_ports ports = edge_conf_public_ports(control->plan->edge);
-	int r = cluster_report_services(control->cluster, reports, n);
-	if (r == 0) /* a reload may have changed the listeners */
-		r = cluster_report_ports(control->cluster, &ports);
-	if (r < 0)
-		LOG_WARN("cluster.report", kv_err(r));
-}
+enum { REPORT_MS = 1000 };
 
 /* ---- load --------------------------------------------------------------------------------------
  */

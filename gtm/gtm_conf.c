@@ -9,6 +9,7 @@
 #include "core/obj.h"
 #include "core/rights.h"
 #include "gtm/sign/dnskey.h"
+#include "gtm/steer/table.h"
 #include "gtm/zone/zone.h"
 
 /* clang-format off */
@@ -416,6 +417,20 @@ static bool is_steered(const struct gtm_conf *gtm, const char *name)
 	return false;
 }
 
+/* `place`: the list in the configuration. */
+static void check_address_count(struct conf *conf, struct addr *const *place, size_t n, size_t max)
+{
+	size_t n_v4 = 0;
+
+	for (size_t i = 0; i < n; i++)
+		n_v4 += addr_ip(&(*place)[i]).len == 4;
+	if (MAX(n_v4, n - n_v4) > max)
+		conf_warn(conf, place,
+			  "%zu addresses of one family exceed the limit of %zu, and the others are "
+			  "never answered: remove some",
+			  MAX(n_v4, n - n_v4), max);
+}
+
 void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 {
 	node_section_check(conf, &gtm->node);
@@ -433,7 +448,12 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 	check_regions(conf, gtm);
 	steer_rules_check(conf, &gtm->steering);
 	probe_conf_check(conf, gtm);
+	for (size_t i = 0; i < gtm->n_regions; i++)
+		check_address_count(conf, &gtm->regions[i].static_addresses,
+				    gtm->regions[i].n_static_addresses, STEER_MAX_EDGES);
 	for (size_t i = 0; i < gtm->n_fallback; i++) {
+		check_address_count(conf, &gtm->fallback[i].addresses, gtm->fallback[i].n_addresses,
+				    STEER_MAX_ANSWERS);
 		if (gtm->fallback[i].name && !is_steered(gtm, gtm->fallback[i].name))
 			conf_fault(conf, &gtm->fallback[i].addresses,
 				   "\"%s\" is not a steered name", gtm->fallback[i].name);

@@ -5,7 +5,8 @@
  */
 #include "cluster/dashboard/overview.h"
 
-enum { MAX_SERVICES = 4096 /* of one region */ };
+#include "core/arena.h"
+#include "core/table.h"
 
 static const char *const condition_names[N_CONDITIONS] = { "up", "degraded", "drained", "down" };
 
@@ -90,27 +91,27 @@ static json_t *edges_json(const struct edges_sum *sum)
 struct region_sum {
 	struct edges_sum edges;
 	const struct view_member *located; /* one of its edges that has a location; NULL: none */
-	size_t n_sites;
 	struct site_sum {
 		const char *service;
 		json_int_t n_live, n_serving, n_working, n_well, load_rps;
-	} sites[MAX_SERVICES];
+		UT_hash_handle hh;
+	} * sites;
+	struct arena *arena; /* of the sites */
 };
 
-/* The edges of a region mostly have the same services: `likely` is then its place. NULL: no room.
- */
-static struct site_sum *site_of(struct region_sum *sum, const char *service, size_t likely)
+/* NULL: out of memory. */
+static struct site_sum *site_of(struct region_sum *sum, const char *service)
 {
-	for (size_t i = 0; i < sum->n_sites; i++) {
-		struct site_sum *site = &sum->sites[(likely + i) % sum->n_sites];
+	struct site_sum *site;
 
-		if (strcmp(site->service, service) == 0)
-			return site;
-	}
-	if (sum->n_sites == MAX_SERVICES)
+	TABLE_FIND(sum->sites, span_str(service), site);
+	if (site)
+		return site;
+	site = ARENA_NEW(sum->arena, struct site_sum);
+	if (!site)
 		return NULL;
-	sum->sites[sum->n_sites] = (struct site_sum){ .service = service };
-	return &sum->sites[sum->n_sites++];
+	site->service = service;
+	return TABLE_ADD(sum->sites, span_str(service), site) ? site : NULL;
 }
 
 static void region_add(struct region_sum *sum, const struct view_member *edge)
@@ -120,7 +121,7 @@ static void region_add(struct region_sum *sum, const struct view_member *edge)
 		sum->located = edge;
 	for (size_t i = 0; i < edge->n_services && edge->state != MEMBER_LEFT; i++) {
 		const struct view_service *service = &edge->services[i];
-		struct site_sum *site = site_of(sum, service->name, i);
+		struct site_sum *site = site_of(sum, service->name);
 
 		if (!site || !member_is_live(edge->state))
 			continue;
@@ -156,11 +157,11 @@ static void region_tell(json_t *overview, const char *name, const struct region_
 				    json_pack("{s:f, s:f}", "latitude", sum->located->latitude,
 					      "longitude", sum->located->longitude));
 	json_object_set_new(object_at(overview, "regions"), name, region);
-	for (size_t i = 0; i < sum->n_sites; i++) {
-		json_t *service = object_at(object_at(overview, "services"), sum->sites[i].service);
-		json_t *site = site_condition(&sum->sites[i]);
+	for (const struct site_sum *each = sum->sites; each; each = each->hh.next) {
+		json_t *service = object_at(object_at(overview, "services"), each->service);
+		json_t *site = site_condition(each);
 
-		json_object_set_new(site, "load_rps", json_integer(sum->sites[i].load_rps));
+		json_object_set_new(site, "load_rps", json_integer(each->load_rps));
 		json_object_set_new(object_at(service, "regions"), name, site);
 	}
 }
@@ -177,11 +178,13 @@ static bool tell_members(json_t *overview, const struct view_member *members, si
 {
 	CLEANUP(free_drop)
 	const struct view_member **edges = calloc(n_members + 1, sizeof(struct view_member *));
-	CLEANUP(free_drop) struct region_sum *sum = calloc(1, sizeof(*sum));
+	CLEANUP(arena_fini) struct arena arena;
+	struct region_sum sum = { .arena = &arena };
 	struct edges_sum total = { 0 };
 	size_t n = 0;
 
-	if (!edges || !sum)
+	arena_init(&arena, SIZE_MAX / 2);
+	if (!edges)
 		return false;
 	for (size_t i = 0; i < n_members; i++) {
 		if (members[i].roles & ROLE_EDGE)
@@ -193,11 +196,12 @@ static bool tell_members(json_t *overview, const struct view_member *members, si
 	qsort(edges, n, sizeof(struct view_member *), compare_regions);
 	for (size_t i = 0; i < n; i++) {
 		edges_add(&total, edges[i]);
-		region_add(sum, edges[i]);
+		region_add(&sum, edges[i]);
 		if (i + 1 < n && compare_regions(&edges[i], &edges[i + 1]) == 0)
 			continue;
-		region_tell(overview, edges[i]->region, sum);
-		memset(sum, 0, offsetof(struct region_sum, sites));
+		region_tell(overview, edges[i]->region, &sum);
+		TABLE_CLEAR(sum.sites);
+		sum = (struct region_sum){ .arena = &arena };
 	}
 	return json_object_set_new(overview, "total", edges_json(&total)) == 0;
 }

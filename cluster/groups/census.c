@@ -27,7 +27,8 @@ enum standing {
 
 struct page {
 	struct roster roster;
-	const char *region; /* the view's, as the names of services; NULL: not copied yet */
+	struct slice_index *slices; /* shared by the pages of one speaker */
+	const char *region;         /* the view's, as the names of services; NULL: not copied yet */
 };
 
 struct word {
@@ -71,13 +72,17 @@ static bool may_tell(const struct groups *groups, const struct member *speaker,
 }
 
 /* False: the speaker has a page behind it that we lack. */
-static bool add_page(struct census *census, const struct member *speaker, struct span bytes,
-		     enum standing standing)
+static bool add_page(struct census *census, const struct member *speaker, uint32_t key,
+		     struct slice_index *slices, enum standing standing)
 {
 	struct page *page = ARENA_NEW(&census->arena, struct page);
 
-	if (!page || !roster_unpack(&census->groups->door, bytes, &census->arena, &page->roster))
+	if (!page || !slices ||
+	    !roster_unpack(&census->groups->door, facts_bytes(&speaker->facts, key), &census->arena,
+			   &page->roster))
 		return true;
+	page->slices = slices;
+	slices->slices[key - CONTENT_ROSTER] = page->roster.slice;
 	for (size_t i = 0; i < page->roster.n_rows; i++) {
 		const struct roster_row *row = &page->roster.rows[i];
 		bool is_gone = standing == TOLD_LIVE && !member_is_live(row->state);
@@ -182,12 +187,13 @@ static void add_roster(struct census *census, const struct swim *wan, const stru
 	/* The last word of who was thrown out stands only till the next one has spoken. */
 	if (is_evicted(groups, &speaker->id) && !(awaits_word && member_is_live(speaker->state)))
 		return;
+	struct slice_index *slices = ARENA_NEW(&census->arena, struct slice_index);
 	for (uint32_t key = CONTENT_ROSTER; content_is_roster(key); key++) {
 		struct span bytes = facts_bytes(&speaker->facts, key);
 		bool is_echo = first && first != speaker &&
 			       span_eq(bytes, facts_bytes(&first->facts, key));
 
-		if (bytes.len > 0 && !is_echo && !add_page(census, speaker, bytes, standing))
+		if (bytes.len > 0 && !is_echo && !add_page(census, speaker, key, slices, standing))
 			census->is_incomplete |= speaker == first && !census->remembered;
 	}
 }
@@ -197,7 +203,7 @@ bool groups_edge_has_reported(const struct member *member)
 	const struct facts *facts = &member->facts;
 
 	return facts_find(facts, CONTENT_NODE) && facts_find(facts, CONTENT_DRAIN) &&
-	       facts_find(facts, CONTENT_SERVICES);
+	       service_pages_are_complete(facts);
 }
 
 static enum standing far_standing(struct groups *groups, const struct member *member)
@@ -305,6 +311,8 @@ static bool show_himself(struct census *census, const struct word *word, struct 
 
 static bool copy_names(struct page *page, const char *region, struct view *view)
 {
+	if (page->roster.slice)
+		page->roster.n_services = 0; /* the slices have them */
 	for (size_t i = 0; i < page->roster.n_services; i++) {
 		page->roster.services[i] = view_str(view, page->roster.services[i]);
 		if (!page->roster.services[i])
@@ -312,6 +320,22 @@ static bool copy_names(struct page *page, const char *region, struct view *view)
 	}
 	page->region = view_str(view, region);
 	return page->region != NULL;
+}
+
+/* Also reads the pages that add_roster() has skipped as copies of another speaker's. */
+static bool index_slices(struct census *census, const struct member *speaker,
+			 struct slice_index *index, struct view *view)
+{
+	for (uint32_t i = 0; i < CONTENT_ROSTER_PAGES; i++) {
+		struct roster roster;
+
+		if (!index->slices[i] &&
+		    roster_unpack(&census->groups->door,
+				  facts_bytes(&speaker->facts, CONTENT_ROSTER + i), &census->arena,
+				  &roster))
+			index->slices[i] = roster.slice;
+	}
+	return slices_index(index, &census->arena, view);
 }
 
 static bool show_told(struct census *census, const struct word *word, struct view *view,
@@ -327,7 +351,13 @@ static bool show_told(struct census *census, const struct word *word, struct vie
 	out->is_told = true;
 	out->told_by = word->member->id;
 	out->has_secrets = secrets_held(&census->ours, &word->row->secrets);
-	return describe_row(census->groups, &word->page->roster, word->row, view, out);
+	if (!describe_row(census->groups, &word->page->roster, word->row, view, out))
+		return false;
+	if (!word->page->roster.slice)
+		return true;
+	struct slice_index *slices = word->page->slices;
+	return (slices->columns || index_slices(census, word->member, slices, view)) &&
+	       slices_describe(slices, view, out);
 }
 
 static struct view *show_all(struct census *census)
@@ -360,6 +390,7 @@ struct view *groups_view(struct groups *groups, const struct swim *past)
 		add_wan(&census, past);
 	}
 	struct view *view = census.words.failed ? NULL : show_all(&census);
+	service_cache_sweep(groups, false);
 	buf_fini(&census.words);
 	arena_fini(&census.arena);
 	if (!view)

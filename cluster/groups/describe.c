@@ -48,40 +48,6 @@ static void add_load(struct groups *groups, const struct member *member, struct 
 	}
 }
 
-static int compare_services(const void *a, const void *b)
-{
-	const struct view_service *x = a, *y = b;
-
-	return strcmp(x->name, y->name);
-}
-
-static void add_services(struct door *door, const struct member *member, struct view *view,
-			 struct view_member *out)
-{
-	size_t n_pages = 0, n = 0, n_new;
-
-	if (!content_allowed(CONTENT_SERVICES, out->roles))
-		return;
-	for (uint32_t page = 0; page < CONTENT_MAX_PAGES; page++)
-		n_pages += facts_bytes(&member->facts, CONTENT_SERVICES + page).len > 0;
-	struct view_service *services = view_services(view, n_pages * CONTENT_PAGE_SERVICES);
-	if (!services || n_pages == 0)
-		return;
-	for (uint32_t page = 0; page < CONTENT_MAX_PAGES; page++) {
-		struct span bytes = facts_bytes(&member->facts, CONTENT_SERVICES + page);
-
-		if (bytes.len > 0 &&
-		    content_unpack_services(door, bytes, view, services + n, &n_new))
-			n += n_new;
-	}
-	qsort(services, n, sizeof(services[0]), compare_services);
-	out->services = services;
-	for (size_t i = 0; i < n; i++) {
-		if (i == 0 || strcmp(services[i].name, services[i - 1].name) != 0)
-			services[out->n_services++] = services[i];
-	}
-}
-
 static void add_notes(const struct member *member, struct view *view, struct view_member *out)
 {
 	for (uint32_t note = 0; note < N_NOTES; note++) {
@@ -105,7 +71,8 @@ bool describe_member(struct groups *groups, const struct member *member, struct 
 	out->region = view_str(view, certificate->region);
 	out->roles = certificate->roles;
 	add_node(&groups->door, facts_bytes(&member->facts, CONTENT_NODE), view, out);
-	add_services(&groups->door, member, view, out);
+	if (!service_cache_describe(groups, member, view, out))
+		return false;
 	add_load(groups, member, view, out);
 	add_notes(member, view, out);
 	(void)content_unpack_drain(&groups->door, facts_bytes(&member->facts, CONTENT_DRAIN),

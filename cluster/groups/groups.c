@@ -331,6 +331,7 @@ void groups_free(struct groups *groups)
 	for (enum level level = 0; level < N_LEVELS; level++)
 		swim_free(groups->in[level].swim);
 	load_fini(groups);
+	service_cache_sweep(groups, true);
 	door_fini(&groups->door);
 	OBJ_FREE(groups);
 }

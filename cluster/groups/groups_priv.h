@@ -8,6 +8,7 @@
 
 #include "cluster/groups/groups.h"
 #include "cluster/wire/roster.h"
+#include "cluster/wire/service_pages.h"
 #include "core/obj.h"
 #include "core/rng.h"
 
@@ -76,6 +77,10 @@ struct groups {
 		uint32_t next_key;
 		size_t n_untold;
 	} pages[CONTENT_ROSTER_PAGES];
+	bool is_sliced; /* the pages carry slices (slices.c) */
+
+	/* service_cache.c */
+	struct cached_services *service_cache;
 
 	/* load.c */
 	struct content_load load; /* ours */
@@ -139,6 +144,28 @@ mono_t post_run(struct groups *groups);
 
 /* summary.c: what a speaker says. */
 mono_t summary_run(struct groups *groups);
+
+/* slices.c: service health in the roster of a region with many services. False: out of memory. */
+enum { SLICES_MAX_EDGES = 1024 };
+/* The slices borrow names from `edges`. `ret_n_truncated`: live edges whose report did not fit. */
+bool slices_build(const struct view *edges, struct arena *arena,
+		  struct roster_slice ret_slices[CONTENT_ROSTER_PAGES], size_t *ret_n_truncated);
+/* The slices of one speaker. */
+struct slice_index {
+	const struct roster_slice *slices[CONTENT_ROSTER_PAGES]; /* NULL: not received */
+	struct slice_column *columns;                            /* all services, by name */
+	size_t n_columns;
+};
+/* Fills `columns` from `slices`, and copies the names into `view`. */
+bool slices_index(struct slice_index *index, struct arena *arena, struct view *view);
+/* Sets the services of the edge `out->id`. */
+bool slices_describe(const struct slice_index *index, struct view *view, struct view_member *out);
+
+/* service_cache.c. Sets the services of `out` from the member's facts. False: out of memory. */
+bool service_cache_describe(struct groups *groups, const struct member *member, struct view *view,
+			    struct view_member *out);
+/* Drops the reports that were not used since the last sweep, or all. */
+void service_cache_sweep(struct groups *groups, bool drop_all);
 
 /* load.c: how busy a large region is. */
 void load_publish(struct groups *groups, struct span bytes);

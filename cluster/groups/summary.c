@@ -3,7 +3,7 @@
  * summary: a speaker tells the WAN group who the region's edges are and what works at each, as
  * facts of its own. An edge stands on the page that its id says, so a change costs one page. GTMs
  * steer by it, and have it straight from the speaker; gossip brings it to all others, and to them
- * again.
+ * again. If the services do not fit the pages of their edges, all pages carry slices (slices.c).
  */
 #include "cluster/groups/groups_priv.h"
 
@@ -13,7 +13,9 @@ struct page {
 	const struct member **members; /* the living first, by id */
 	size_t n;
 	uint32_t next_key;
-	struct view *view; /* of these, in their order */
+	const struct roster_slice *slice; /* NULL: the region is not sliced */
+	size_t max_services;              /* the rows have only the first by name */
+	struct view *view;                /* of these, in their order */
 	struct arena *arena;
 };
 
@@ -43,17 +45,19 @@ static bool name_services(const struct page *page, struct roster *roster)
 	size_t n = 0;
 
 	for (size_t i = 0; i < roster->n_rows; i++)
-		n += page->view->members[i].n_services;
+		n += MIN(page->view->members[i].n_services, page->max_services);
 	const char **names = arena_take(page->arena, (n + 1) * sizeof(*names));
 	if (!names)
 		return false;
 	for (size_t i = 0, at = 0; i < roster->n_rows; i++) {
-		for (size_t k = 0; k < page->view->members[i].n_services; k++)
-			names[at++] = page->view->members[i].services[k].name;
+		const struct view_member *member = &page->view->members[i];
+
+		for (size_t k = 0; k < MIN(member->n_services, page->max_services); k++)
+			names[at++] = member->services[k].name;
 	}
 	qsort(names, n, sizeof(*names), compare_names);
 	roster->services = names;
-	for (size_t i = 0; i < n; i++) {
+	for (size_t i = 0; i < n && roster->n_services < page->max_services; i++) {
 		if (i == 0 || strcmp(names[i], names[i - 1]) != 0)
 			names[roster->n_services++] = names[i];
 	}
@@ -104,7 +108,8 @@ static struct span pack_first(struct groups *groups, const struct page *page, si
 	struct roster roster = { .rows = arena_take(page->arena,
 						    n_rows * sizeof(struct roster_row)),
 				 .n_rows = n_rows,
-				 .next_key = page->next_key };
+				 .next_key = page->next_key,
+				 .slice = page->slice };
 	uint8_t *at = arena_take_bytes(page->arena, SWIM_MAX_FACT_BYTES);
 	bool whole = roster.rows && at && name_services(page, &roster);
 
@@ -114,26 +119,45 @@ static struct span pack_first(struct groups *groups, const struct page *page, si
 		     : SPAN_NONE;
 }
 
-/* As many as fit; those who are gone give way first. False: out of memory. */
+/* Sorts the members, the living first, and describes up to `max` of them. NULL: out of memory. */
+static struct view *describe_first(struct groups *groups, const struct member **members, size_t n,
+				   size_t max)
+{
+	struct view *view = view_new(MIN(n, max));
+
+	qsort(members, n, sizeof(const struct member *), compare_members);
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		if (!describe_member(groups, members[i], view, &view->members[i]))
+			view_unref(TAKE(view));
+	}
+	return view;
+}
+
+/* As many as fit; those who are gone give way first. Beside a slice, the rows give up services
+ * before any edge is left out. False: out of memory. */
 static bool pack(struct groups *groups, struct page *page, struct span *ret_bytes,
 		 size_t *ret_n_untold)
 {
-	size_t n_rows = MIN(page->n, (size_t)ROSTER_MAX_ROWS);
+	page->view = describe_first(groups, page->members, page->n, ROSTER_MAX_ROWS);
+	if (!page->view)
+		return false;
+	size_t n_rows = page->view->n_members;
 
-	qsort(page->members, page->n, sizeof(const struct member *), compare_members);
-	page->view = view_new(n_rows);
-	bool whole = page->view != NULL;
-	for (size_t i = 0; whole && i < n_rows; i++)
-		whole = describe_member(groups, page->members[i], page->view,
-					&page->view->members[i]);
+	/* Without a slice, one service too many makes roster_pack() fail. */
+	page->max_services = CONTENT_MAX_SERVICES + !page->slice;
 	*ret_bytes = SPAN_NONE;
-	while (whole && n_rows > 0 && (*ret_bytes = pack_first(groups, page, n_rows)).len == 0)
-		n_rows -= 1 + n_rows / 8;
+	while ((n_rows > 0 || page->slice) &&
+	       (*ret_bytes = pack_first(groups, page, n_rows)).len == 0 && n_rows > 0) {
+		if (page->slice && page->max_services > 0)
+			page->max_services /= 2;
+		else
+			n_rows -= 1 + n_rows / 8;
+	}
 	view_unref(TAKE(page->view));
 	*ret_n_untold = 0;
 	for (size_t i = n_rows; i < page->n; i++)
 		*ret_n_untold += member_is_live(page->members[i]->state);
-	return whole;
+	return !page->slice || ret_bytes->len > 0;
 }
 
 /* --- saying it ------------------------------------------------------------------------------ */
@@ -189,29 +213,6 @@ static void say(struct groups *groups, uint32_t key, struct span bytes, struct n
 	news->n_bytes += n_bytes;
 }
 
-/* Who does not speak any more empties it. False: out of memory. */
-static bool renew(struct groups *groups, uint32_t number, uint32_t next_key, struct news *news)
-{
-	struct arena arena;
-	struct span bytes;
-	size_t n;
-	const struct member *const *all = group_members(groups, LEVEL_REGION, &n);
-
-	arena_init(&arena, GROUPS_SCRATCH_BYTES);
-	struct page page = { .members = arena_take(&arena, (n + 1) * sizeof(const struct member *)),
-			     .next_key = next_key,
-			     .arena = &arena };
-	for (size_t i = 0; page.members && groups->post == POST_SPEAKS && i < n; i++) {
-		if (page_of(all[i]) == number)
-			page.members[page.n++] = all[i];
-	}
-	bool done = page.members && pack(groups, &page, &bytes, &groups->pages[number].n_untold);
-	if (done)
-		say(groups, CONTENT_ROSTER + number, bytes, news);
-	arena_fini(&arena);
-	return done;
-}
-
 /* 0: the page itself is empty. */
 static uint32_t next_key_of(const uint64_t sums[CONTENT_ROSTER_PAGES], uint32_t number)
 {
@@ -223,34 +224,146 @@ static uint32_t next_key_of(const uint64_t sums[CONTENT_ROSTER_PAGES], uint32_t 
 	return CONTENT_ROSTER + number;
 }
 
+/* A page that is about to be published. */
+struct draft {
+	struct said_page said;
+	bool is_due;
+	struct buf bytes;
+};
+
+/* Who does not speak any more empties it. False: out of memory. */
+static bool draft_page(struct groups *groups, uint32_t number, const struct roster_slice *slice,
+		       struct draft *draft)
+{
+	CLEANUP(arena_fini) struct arena arena;
+	struct span bytes;
+	size_t n;
+	const struct member *const *all = group_members(groups, LEVEL_REGION, &n);
+
+	arena_init(&arena, GROUPS_SCRATCH_BYTES);
+	struct page page = { .members = arena_take(&arena, (n + 1) * sizeof(const struct member *)),
+			     .next_key = draft->said.next_key,
+			     .slice = slice,
+			     .arena = &arena };
+	for (size_t i = 0; page.members && groups->post == POST_SPEAKS && i < n; i++) {
+		if (page_of(all[i]) == number)
+			page.members[page.n++] = all[i];
+	}
+	if (!page.members || !pack(groups, &page, &bytes, &draft->said.n_untold))
+		return false;
+	buf_empty(&draft->bytes);
+	buf_add(&draft->bytes, bytes);
+	return !draft->bytes.failed;
+}
+
+/* An edge whose report is incomplete is left out, so readers keep its previous services. */
+static void drop_incomplete(struct view *edges)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < edges->n_members; i++) {
+		if (!edges->members[i].services_incomplete)
+			edges->members[n++] = edges->members[i];
+	}
+	edges->n_members = n;
+}
+
+static bool draft_sliced(struct groups *groups, struct draft *drafts)
+{
+	struct roster_slice slices[CONTENT_ROSTER_PAGES];
+	CLEANUP(arena_fini) struct arena arena;
+	size_t n, n_truncated = 0;
+	const struct member *const *all = group_members(groups, LEVEL_REGION, &n);
+
+	arena_init(&arena, GROUPS_SCRATCH_BYTES);
+	const struct member **members = arena_take(&arena, (n + 1) * sizeof(const struct member *));
+	if (!members)
+		return false;
+	memcpy(members, all, n * sizeof(const struct member *));
+	struct view *edges = describe_first(groups, members, n, SLICES_MAX_EDGES);
+	if (!edges)
+		return false;
+	drop_incomplete(edges);
+	bool done = slices_build(edges, &arena, slices, &n_truncated);
+	for (uint32_t number = 0; done && number < CONTENT_ROSTER_PAGES; number++) {
+		drafts[number].is_due = true;
+		done = draft_page(groups, number, &slices[number], &drafts[number]);
+	}
+	drafts[0].said.n_untold += n_truncated;
+	view_unref(edges);
+	return done;
+}
+
+/* Slices are used only if a live edge would be left out without them. False: out of memory. */
+static bool draft_all(struct groups *groups, struct draft *drafts, bool *ret_is_sliced)
+{
+	bool may_slice = group_n_live(groups, LEVEL_REGION) <= SLICES_MAX_EDGES;
+
+	*ret_is_sliced = false;
+	for (uint32_t number = 0; number < CONTENT_ROSTER_PAGES; number++) {
+		struct draft *draft = &drafts[number];
+
+		draft->is_due |= groups->is_sliced;
+		if (draft->is_due && !draft_page(groups, number, NULL, draft))
+			return false;
+		*ret_is_sliced = may_slice && draft->said.n_untold > 0;
+		if (*ret_is_sliced)
+			return draft_sliced(groups, drafts);
+	}
+	return true;
+}
+
+/* False: no page has changed. */
+static bool drafts_init(const struct groups *groups, struct draft *drafts)
+{
+	uint64_t sums[CONTENT_ROSTER_PAGES] = { 0 };
+	bool is_any_due = false;
+	size_t n;
+	const struct member *const *all = group_members(groups, LEVEL_REGION, &n);
+
+	for (size_t i = 0; groups->post == POST_SPEAKS && i < n; i++)
+		sums[page_of(all[i])] += all[i]->sum + 1; /* a tombstone that fades has none */
+	for (uint32_t number = 0; number < CONTENT_ROSTER_PAGES; number++) {
+		const struct said_page *page = &groups->pages[number];
+		uint32_t next_key = next_key_of(sums, number);
+
+		drafts[number] = (struct draft){
+			.said = { sums[number], next_key, page->n_untold },
+			.is_due = sums[number] != page->sum || next_key != page->next_key,
+		};
+		buf_init(&drafts[number].bytes, SWIM_MAX_FACT_BYTES);
+		is_any_due |= drafts[number].is_due;
+	}
+	return is_any_due;
+}
+
 mono_t summary_run(struct groups *groups)
 {
+	struct draft drafts[CONTENT_ROSTER_PAGES];
+	struct news news = { .n = 0 };
+	bool is_sliced;
+
 	if (!groups->region_changed || groups->post < POST_REPRESENTS)
 		return MONO_NEVER;
 	if (!groups_due(groups, groups->summary_at))
 		return groups->summary_at;
 	groups->region_changed = false;
 	groups->summary_at = mono_add_ms(groups->now, SPACING_MS);
+	if (!drafts_init(groups, drafts))
+		return MONO_NEVER;
 
-	struct news news = { .n = 0 };
-	uint64_t sums[CONTENT_ROSTER_PAGES] = { 0 };
-	size_t n;
-	const struct member *const *all = group_members(groups, LEVEL_REGION, &n);
-	for (size_t i = 0; groups->post == POST_SPEAKS && i < n; i++)
-		sums[page_of(all[i])] += all[i]->sum + 1; /* a tombstone that fades has none */
+	bool done = draft_all(groups, drafts, &is_sliced);
 	for (uint32_t number = 0; number < CONTENT_ROSTER_PAGES; number++) {
-		struct said_page *page = &groups->pages[number];
-		uint32_t next_key = next_key_of(sums, number);
-
-		if (sums[number] == page->sum && next_key == page->next_key)
-			continue;
-		if (!renew(groups, number, next_key, &news)) {
-			groups->region_changed = true;
-			continue;
+		if (done && drafts[number].is_due) {
+			say(groups, CONTENT_ROSTER + number, buf_span(&drafts[number].bytes),
+			    &news);
+			groups->pages[number] = drafts[number].said;
 		}
-		page->sum = sums[number];
-		page->next_key = next_key;
+		buf_fini(&drafts[number].bytes);
 	}
+	if (done)
+		groups->is_sliced = is_sliced;
+	groups->region_changed |= !done;
 	tell_gtms(groups, &news);
 	return groups->region_changed ? groups->summary_at : MONO_NEVER;
 }

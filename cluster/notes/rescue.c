@@ -11,7 +11,9 @@
 
 #include "core/cursor.h"
 #include "core/error.h"
+#include "core/hash.h"
 #include "core/must.h"
+#include "core/obj.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -23,6 +25,8 @@ _Static_assert((int)RESCUE_MAX_TARGETS == (int)COUNT, "a row has room for any co
 struct names {
 	const char **at;
 	size_t n;
+	uint16_t *slots; /* when writing: a hash table of 1 + index in `at`; 0: free */
+	size_t n_slots;
 };
 
 /* --- writing -------------------------------------------------------------------------------- */
@@ -30,12 +34,15 @@ struct names {
 /* One that is new is added. */
 static size_t number_of(struct names *names, const char *name)
 {
-	for (size_t i = names->n; i-- > 0;) {
-		if (strcmp(names->at[i], name) == 0)
-			return i;
+	size_t slot = hash_fixed(span_str(name), 0) % names->n_slots;
+
+	for (; names->slots[slot]; slot = (slot + 1) % names->n_slots) {
+		if (strcmp(names->at[names->slots[slot] - 1], name) == 0)
+			return names->slots[slot] - 1U;
 	}
-	names->at[names->n] = name;
-	return names->n++;
+	names->at[names->n++] = name;
+	names->slots[slot] = (uint16_t)names->n;
+	return names->n - 1;
 }
 
 static void put_names(struct buf *out, const struct names *names)
@@ -81,10 +88,13 @@ int rescue_pack(const struct rescue_row *rows, size_t n, struct buf *out)
 {
 	if (n > NOTE_MAX_BYTES / MIN_ROW_BYTES)
 		return err_new(-EMSGSIZE);
-	const char **room = calloc(n * (2 + RESCUE_MAX_TARGETS) + 1, sizeof(*room));
-	if (!room)
+	size_t n_slots = n * (2 + RESCUE_MAX_TARGETS) + 1;
+	CLEANUP(free_drop) const char **room = calloc(n_slots, sizeof(*room));
+	CLEANUP(free_drop) uint16_t *slots = calloc(2 * n_slots, sizeof(*slots));
+	if (!room || !slots)
 		return err_new(-ENOMEM);
-	struct names services = { room, 0 }, regions = { room + n, 0 };
+	struct names services = { room, 0, slots, n_slots };
+	struct names regions = { room + n, 0, slots + n_slots, n_slots };
 	struct buf table;
 
 	buf_init(&table, (size_t)4 * NOTE_MAX_BYTES);
@@ -100,7 +110,6 @@ int rescue_pack(const struct rescue_row *rows, size_t n, struct buf *out)
 	}
 	bool failed = table.failed || out->failed;
 	buf_fini(&table);
-	free(room);
 	if (!fits)
 		return err_new(-EMSGSIZE);
 	return failed ? err_new(-ENOMEM) : 0;
@@ -116,7 +125,7 @@ static struct names read_names(struct cursor *c, struct arena *arena)
 	c->failed |= !at;
 	for (size_t i = 0; at && i < n; i++)
 		at[i] = (const char *)cursor_bytes(c, span_find(c->rest, 0) + 1).at;
-	return (struct names){ at, c->failed ? 0 : n };
+	return (struct names){ .at = at, .n = c->failed ? 0 : n };
 }
 
 static const char *read_name(struct cursor *c, const struct names *names, size_t n_bytes)

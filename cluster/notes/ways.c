@@ -18,6 +18,7 @@ enum {
 	MAX_EDGES = 256, /* of one region */
 	MAX_EDGE_BYTES = MEMBER_ID_BYTES + 1 + 16 + 2,
 	MAX_REGION_BYTES = VIEW_NAME_MAX + 3, /* without its edges */
+	RESERVED_EDGES = 8,                   /* of each region: rows give way to these */
 	SCRATCH_BYTES = 16 * 1024 * 1024,
 };
 
@@ -217,6 +218,22 @@ static void listen_to_gtms(struct search *search, struct buf *heard)
 	}
 }
 
+/* Leaves room for the edges. A GTM whose note is full lists the most urgent rows first. */
+static int pack_rows(const struct search *search, const struct rescue_row *rows, size_t n,
+		     struct buf *note)
+{
+	size_t edges_bytes =
+		MIN(search->n_places * (MAX_REGION_BYTES + RESERVED_EDGES * MAX_EDGE_BYTES),
+		    (size_t)NOTE_MAX_BYTES / 2);
+	int r;
+
+	while ((r = rescue_pack(rows, n, note)) == 0 && note->len + edges_bytes > NOTE_MAX_BYTES) {
+		buf_empty(note);
+		n -= 1 + n / 64;
+	}
+	return err_pass(r);
+}
+
 static int find_ourselves(struct search *search, struct buf *heard, struct buf *out)
 {
 	struct rescue_row *rows = NULL;
@@ -233,7 +250,7 @@ static int find_ourselves(struct search *search, struct buf *heard, struct buf *
 	for (size_t i = 0; i < n; i++)
 		check_row(search, &rows[i]);
 	buf_init(&note, NOTE_MAX_BYTES);
-	int r = rescue_pack(rows, n, &note);
+	int r = pack_rows(search, rows, n, &note);
 	if (r == 0)
 		r = put_all(search, buf_span(&note), out);
 	buf_fini(&note);

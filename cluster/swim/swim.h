@@ -22,9 +22,10 @@ enum {
 	SWIM_MAX_SEEDS = 64,
 	SWIM_MAX_KEPT = 8,
 	SWIM_PROTOCOL_MIN = 1,
-	SWIM_PROTOCOL_GROUPS = 2, /* regions may have groups of their own */
-	SWIM_PROTOCOL_FEED = 3,   /* edges may be asked what they have measured */
-	SWIM_PROTOCOL_MAX = 3,
+	SWIM_PROTOCOL_GROUPS = 2,        /* regions may have groups of their own */
+	SWIM_PROTOCOL_FEED = 3,          /* edges may be asked what they have measured */
+	SWIM_PROTOCOL_LARGE_REPORTS = 4, /* an edge may report more than 768 services */
+	SWIM_PROTOCOL_MAX = 4,
 };
 
 /* Signatures are made and checked outside: with Ed25519 where it ships, cheaper in simulations.

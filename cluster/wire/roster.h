@@ -34,6 +34,22 @@ struct roster_row {
 	struct roster_secrets secrets;
 };
 
+/* Edges with the same values for the services of a slice. */
+struct roster_group {
+	struct member_id *ids;
+	size_t n_ids;
+	const uint8_t *health;    /* as in a row */
+	uint32_t *capacities_rps; /* likewise */
+};
+
+/* Some of the region's services, at all of its edges (cluster/groups/slices.c). */
+struct roster_slice {
+	const char **services; /* in rising order */
+	size_t n_services;
+	struct roster_group *groups;
+	size_t n_groups;
+};
+
 struct roster {
 	const char **services; /* in rising order; at most CONTENT_MAX_SERVICES */
 	size_t n_services;
@@ -42,6 +58,9 @@ struct roster {
 	/* The fact of the next page that has rows, in a ring: so who has one page sees whether he
 	 * lacks any. 0: not said. */
 	uint32_t next_key;
+	/* If set, the rows' services are in the slices of all pages. `services` then holds only
+	 * those that fit, for release 0.1.0. */
+	const struct roster_slice *slice;
 };
 
 /* The length; 0 also when it does not fit, or memory is short. Uses the door for scratch. */

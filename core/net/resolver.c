@@ -33,6 +33,7 @@ struct question {
 	void *arg;
 	struct loop_task task;
 	struct resolved resolved;
+	struct buf addrs;        /* of `resolved` */
 	struct resolved_srv srv; /* its records are owned */
 	int message_r;
 	struct buf message;
@@ -186,6 +187,7 @@ static void question_free(struct question *question)
 	loop_undefer(question->resolver->loop, &question->task);
 	free(question->srv.records);
 	buf_fini(&question->message);
+	buf_fini(&question->addrs);
 	OBJ_FREE(question);
 }
 
@@ -204,13 +206,51 @@ void resolver_free(struct resolver *resolver)
 	OBJ_FREE(resolver);
 }
 
+static void addr_add(struct question *question, struct addr addr, uint32_t ttl_s)
+{
+	addr_set_port(&addr, 0);
+	buf_add(&question->addrs, span_of(&addr, sizeof(addr)));
+	question->resolved.ttl_s = MIN(question->resolved.ttl_s, ttl_s);
+}
+
+int resolver_compare_addrs(const void *a, const void *b)
+{
+	struct span left = addr_ip(a), right = addr_ip(b);
+
+	if (left.len != right.len)
+		return left.len < right.len ? -1 : 1;
+	return memcmp(left.at, right.at, left.len);
+}
+
+/* Name servers shuffle their answers, so the addresses are sorted before any is dropped. */
+static void addrs_finish(struct question *question)
+{
+	struct resolved *resolved = &question->resolved;
+	struct addr *addrs = (void *)question->addrs.at;
+	size_t n = question->addrs.len / sizeof(*addrs);
+
+	if (resolved->r == 0 && (n == 0 || question->addrs.failed))
+		resolved->r = question->addrs.failed ? -ENOMEM : -ENOENT;
+	if (resolved->r < 0) {
+		*resolved = (struct resolved){ .r = resolved->r };
+		return;
+	}
+	if (n > RESOLVER_MAX_ADDRS)
+		qsort(addrs, n, sizeof(*addrs), resolver_compare_addrs);
+	resolved->addrs = addrs;
+	resolved->n_addrs = MIN(n, (size_t)RESOLVER_MAX_ADDRS);
+	resolved->n_dropped = n - resolved->n_addrs;
+}
+
 static void on_told(void *arg)
 {
 	struct question *question = OBJ_CAST(struct question, arg, QUESTION_KIND);
 
 	LIST_REMOVE(question, link);
-	if (question->fn)
+	if (question->fn) {
+		addrs_finish(question);
 		question->fn(&question->resolved, question->arg);
+	}
 	if (question->srv_fn)
 		question->srv_fn(&question->srv, question->arg);
 	if (question->message_fn)
@@ -219,18 +259,16 @@ static void on_told(void *arg)
 				     question->arg);
 	free(question->srv.records);
 	buf_fini(&question->message);
+	buf_fini(&question->addrs);
 	OBJ_FREE(question);
 }
 
-static void addrs_add(struct resolved *resolved, const struct ares_addrinfo_node *nodes, int family)
+static void addrs_add(struct question *question, const struct ares_addrinfo_node *nodes, int family)
 {
 	for (; nodes; nodes = nodes->ai_next) {
-		if (nodes->ai_family != family || resolved->n_addrs == RESOLVER_MAX_ADDRS)
-			continue;
-		struct addr addr = addr_from_sockaddr(nodes->ai_addr, nodes->ai_addrlen);
-		addr_set_port(&addr, 0);
-		resolved->addrs[resolved->n_addrs++] = addr;
-		resolved->ttl_s = MIN(resolved->ttl_s, (uint32_t)MAX(nodes->ai_ttl, 0));
+		if (nodes->ai_family == family)
+			addr_add(question, addr_from_sockaddr(nodes->ai_addr, nodes->ai_addrlen),
+				 (uint32_t)MAX(nodes->ai_ttl, 0));
 	}
 }
 
@@ -258,11 +296,8 @@ static void on_answer(void *arg, int status, int n_timeouts, struct ares_addrinf
 	(void)n_timeouts;
 	resolved->r = error_of(status);
 	if (info && status == ARES_SUCCESS) {
-		resolved->ttl_s = UINT32_MAX;
-		addrs_add(resolved, info->nodes, AF_INET);
-		addrs_add(resolved, info->nodes, AF_INET6);
-		if (resolved->n_addrs == 0)
-			*resolved = (struct resolved){ .r = -ENOENT };
+		addrs_add(question, info->nodes, AF_INET);
+		addrs_add(question, info->nodes, AF_INET6);
 	}
 	if (info)
 		ares_freeaddrinfo(info);
@@ -279,6 +314,8 @@ static struct question *question_new(struct resolver *resolver, void *arg)
 	question->resolver = resolver;
 	question->arg = arg;
 	question->task = (struct loop_task){ .fn = on_told, .arg = question };
+	question->resolved.ttl_s = UINT32_MAX;
+	buf_init(&question->addrs, SIZE_MAX / 2); /* bounded by the size of DNS messages */
 	buf_init(&question->message, UINT16_MAX);
 	LIST_INSERT_HEAD(&resolver->questions, question, link);
 	return question;
@@ -298,23 +335,13 @@ int resolver_ask(struct resolver *resolver, const char *name, resolver_fn fn, vo
 		return err_new(-ENOMEM);
 	question->fn = fn;
 	if (addr_parse_ip(span_str(name), &literal)) {
-		question->resolved = (struct resolved){ .ttl_s = UINT32_MAX,
-							.n_addrs = 1,
-							.addrs = { literal } };
+		addr_add(question, literal, UINT32_MAX);
 		loop_defer(resolver->loop, &question->task);
 		return 0;
 	}
 	ares_getaddrinfo(resolver->channel, name, NULL, &hints, on_answer, question);
 	timer_update(resolver);
 	return 0;
-}
-
-static void addr_add(struct resolved *resolved, struct span ip, int ttl_s)
-{
-	if (resolved->n_addrs == RESOLVER_MAX_ADDRS)
-		return;
-	resolved->addrs[resolved->n_addrs++] = addr_from_ip(ip, 0);
-	resolved->ttl_s = MIN(resolved->ttl_s, (uint32_t)MAX(ttl_s, 0));
 }
 
 static void on_answer_for(void *arg, int status, int n_timeouts, unsigned char *message, int len)
@@ -326,17 +353,17 @@ static void on_answer_for(void *arg, int status, int n_timeouts, unsigned char *
 	int n_v4 = RESOLVER_MAX_ADDRS, n_v6 = RESOLVER_MAX_ADDRS;
 
 	(void)n_timeouts;
-	*resolved = (struct resolved){ .r = error_of(status), .ttl_s = UINT32_MAX };
+	resolved->r = error_of(status);
 	if (resolved->r < 0 || ares_parse_a_reply(message, len, NULL, v4, &n_v4) != ARES_SUCCESS)
 		n_v4 = 0;
 	if (resolved->r < 0 || ares_parse_aaaa_reply(message, len, NULL, v6, &n_v6) != ARES_SUCCESS)
 		n_v6 = 0;
 	for (int i = 0; i < n_v4; i++)
-		addr_add(resolved, span_of(&v4[i].ipaddr, sizeof(v4[i].ipaddr)), v4[i].ttl);
+		addr_add(question, addr_from_ip(span_of(&v4[i].ipaddr, sizeof(v4[i].ipaddr)), 0),
+			 (uint32_t)MAX(v4[i].ttl, 0));
 	for (int i = 0; i < n_v6; i++)
-		addr_add(resolved, span_of(&v6[i].ip6addr, sizeof(v6[i].ip6addr)), v6[i].ttl);
-	if (resolved->r == 0 && resolved->n_addrs == 0)
-		resolved->r = -ENOENT;
+		addr_add(question, addr_from_ip(span_of(&v6[i].ip6addr, sizeof(v6[i].ip6addr)), 0),
+			 (uint32_t)MAX(v6[i].ttl, 0));
 	loop_defer(question->resolver->loop, &question->task);
 }
 

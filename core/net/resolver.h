@@ -20,14 +20,19 @@ int resolver_new(struct loop *loop, const struct resolver_conf *conf,
 /* Questions under way are forgotten: their fn does not run. NULL is fine. */
 void resolver_free(struct resolver *resolver);
 
-enum { RESOLVER_MAX_ADDRS = 32 };
+enum { RESOLVER_MAX_ADDRS = 1024 };
 struct resolved {
 	int r;          /* 0, -ENOENT (no such name or no addresses), -ETIMEDOUT, -EIO */
 	uint32_t ttl_s; /* least of the answers' */
-	size_t n_addrs; /* without ports; A before AAAA, each in the order of the answer */
-	struct addr addrs[RESOLVER_MAX_ADDRS];
+	/* Without ports; A before AAAA, each in the order of the answer. If the name has more than
+	 * RESOLVER_MAX_ADDRS, these are the lowest. Borrowed during the call. */
+	const struct addr *addrs;
+	size_t n_addrs;
+	size_t n_dropped; /* addresses beyond the limit */
 };
 typedef void (*resolver_fn)(const struct resolved *resolved, void *arg);
+/* For qsort() of struct addr: IPv4 first, then by value. Ports are ignored. */
+int resolver_compare_addrs(const void *a, const void *b);
 
 /* A and AAAA of a name; an IP literal is answered as itself with a TTL of UINT32_MAX; /etc/hosts is
  * looked at. fn runs once, in a later turn. */

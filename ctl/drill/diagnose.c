@@ -59,21 +59,26 @@ static void explain_moved(struct buf *out, const struct record *record)
 	explain_steering(out, record);
 }
 
+static void add_failures(struct buf *out, const struct tally *tally, const char *when)
+{
+	buf_printf(out, "; %u of %u requests failed %s the fault", tally->n_failed, tally->n_visits,
+		   when);
+	for (enum fate fate = FATE_SERVED + 1; fate < N_FATES; fate++) {
+		if (tally->by_fate[fate])
+			buf_printf(out, ", %s: %u", fate_text(fate), tally->by_fate[fate]);
+	}
+}
+
 static void explain_failures(struct buf *out, const struct record *record)
 {
-	const struct tally tally = record_tally(record, record_fault(record));
-	const struct tally after =
-		record_tally(record, (struct window){ .from_ms = record->stamps_ms[STAMP_RESTORED],
-						      .until_ms = NEVER_MS });
+	const struct window recovery = { .from_ms = record->stamps_ms[STAMP_RESTORED],
+					 .until_ms = NEVER_MS };
+	const struct tally during = record_tally(record, record_fault(record));
+	const struct tally after = record_tally(record, recovery);
 
-	buf_printf(out, "; %u of %u requests failed during the fault", tally.n_failed,
-		   tally.n_visits);
-	for (enum fate fate = FATE_SERVED + 1; fate < N_FATES; fate++) {
-		if (tally.by_fate[fate])
-			buf_printf(out, ", %s: %u", fate_text(fate), tally.by_fate[fate]);
-	}
+	add_failures(out, &during, "during");
 	if (after.n_failed)
-		buf_printf(out, "; %u of %u failed after it", after.n_failed, after.n_visits);
+		add_failures(out, &after, "after");
 	if (plan_targets_edges(record->plan))
 		explain_steering(out, record);
 }

@@ -12,7 +12,8 @@
 #include "edge/cache/store.h"
 #include "edge/report/vars.h"
 
-enum { MAX_TAGS = 256, RETERR_BYTES = 160 };
+/* A response head has at most 16 KiB, and a tag with its separator takes at least two bytes. */
+enum { MAX_TAGS = 8192, RETERR_BYTES = 160 };
 
 struct valid {
 	uint16_t from, to; /* statuses, both included */
@@ -340,7 +341,8 @@ int cache_rules_strip(const struct cache_rules *rules, struct http_head *respons
 		      struct arena *arena, struct cache_stripped *ret_stripped)
 {
 	struct cache_stripped *stripped = ret_stripped;
-	struct tags tags = { .n = 0 };
+	struct tags tags; /* too large to clear for every response */
+	tags.n = 0;
 	struct cache_control control;
 	uint16_t n = 0;
 

@@ -22,6 +22,11 @@ static bool is_ours(struct span name)
 
 static void headers_check(struct conf *conf, const struct http_check_conf *http)
 {
+	if (http->n_headers > CHECK_MAX_HEADERS)
+		conf_warn(conf, &http->headers,
+			  "%zu headers exceed the limit of %d for a health check, and the others "
+			  "are not sent: remove some",
+			  http->n_headers, CHECK_MAX_HEADERS);
 	for (size_t i = 0; i < http->n_headers; i++) {
 		const struct check_header_conf *header = &http->headers[i];
 		if (!http_is_token(span_str(header->name)))

@@ -2,23 +2,25 @@
  *
  * check_pools: `pools`, likewise.
  */
+#include "core/obj.h"
 #include "edge/conf/check_priv.h"
-
-enum { MAX_POOLS_NAMED = 4096 };
 
 void pool_name_check(struct conf *conf, const struct edge_conf *edge, const char *const *name)
 {
-	const char *words[MAX_POOLS_NAMED];
 	size_t n = 0;
 
 	if (!*name)
 		return;
-	for (size_t i = 0; i < edge->n_pools && n < MAX_POOLS_NAMED; i++) {
-		if (!edge->pools[i].name)
-			continue;
-		if (strcmp(edge->pools[i].name, *name) == 0)
+	for (size_t i = 0; i < edge->n_pools; i++) {
+		if (edge->pools[i].name && strcmp(edge->pools[i].name, *name) == 0)
 			return;
-		words[n++] = edge->pools[i].name;
+	}
+	/* Suggestions are slow with many pools, and errors beyond the limit are not shown. */
+	bool suggests = conf_n_errors(conf) < CONF_MAX_ERRORS;
+	CLEANUP(free_drop) const char **words = calloc(edge->n_pools + 1, sizeof(*words));
+	for (size_t i = 0; suggests && words && i < edge->n_pools; i++) {
+		if (edge->pools[i].name)
+			words[n++] = edge->pools[i].name;
 	}
 	const char *near = conf_nearest(*name, words, n);
 	conf_fault(conf, name, "unknown pool \"%s\"%s%s%s", *name, near ? ": did you mean \"" : "",

@@ -4,6 +4,7 @@
  */
 #include <ctype.h>
 
+#include "cluster/service_limits.h"
 #include "edge/conf/check_priv.h"
 
 void error_pages_check(struct conf *conf, const struct error_page_conf *pages, size_t n)
@@ -58,6 +59,38 @@ static bool serves_http(const struct edge_conf *edge)
 	return false;
 }
 
+/* A cluster member must be able to report all of its services. */
+static void report_limits_check(struct conf *conf, const struct edge_conf *edge)
+{
+	size_t n_bytes = 0;
+
+	for (size_t i = 0; i < edge->n_services; i++) {
+		const char *const *name = &edge->services[i].name;
+
+		if (!*name || !(*name)[0])
+			continue;
+		n_bytes += service_report_bytes(*name);
+		if (!service_report_name_is_valid(*name))
+			conf_fault(conf, name,
+				   "in a cluster, a service name is limited to %d printable ASCII "
+				   "characters; this one has %zu bytes: rename the service",
+				   SERVICE_REPORT_MAX_NAME_BYTES, strlen(*name));
+	}
+	if (edge->n_services > SERVICE_REPORT_MAX_SERVICES)
+		conf_fault(conf, &edge->services,
+			   "%zu services exceed the limit of %d for an edge in a cluster: merge "
+			   "services, or spread them over more edges",
+			   edge->n_services, SERVICE_REPORT_MAX_SERVICES);
+	else if (n_bytes > SERVICE_REPORT_MAX_BYTES)
+		conf_fault(
+			conf, &edge->services,
+			"the health report of %zu services takes %zu bytes (each name plus %d), "
+			"and the limit is %d: shorten the names, or spread the services over more "
+			"edges",
+			edge->n_services, n_bytes, SERVICE_REPORT_ROW_BYTES,
+			SERVICE_REPORT_MAX_BYTES);
+}
+
 void services_check(struct conf *conf, const struct edge_conf *edge)
 {
 	CLEANUP(names_free) struct name *names = NULL;
@@ -76,6 +109,8 @@ void services_check(struct conf *conf, const struct edge_conf *edge)
 		for (size_t j = 0; j < service->n_pools; j++)
 			pool_name_check(conf, edge, &service->pools[j]);
 	}
+	if (edge->cluster.set)
+		report_limits_check(conf, edge);
 	if (edge->n_services == 0 && serves_http(edge))
 		conf_fault(conf, &edge->services,
 			   "expected at least one service, for the listeners of HTTP");

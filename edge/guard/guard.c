@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <stdio.h>
+
 #include "core/error.h"
 #include "core/hash.h"
 #include "core/log.h"
@@ -109,6 +111,10 @@ int guard_add(struct guard_make *make, struct guard_rule *rule)
 	struct guard *guard = make->guard;
 
 	if (guard->n_rules == MAX_RULES) {
+		snprintf(make->text, sizeof(make->text),
+			 "the guard has more than %d rules, which is the limit: split it into "
+			 "several guards",
+			 MAX_RULES);
 		rule->kind->free(rule);
 		return err_new(-E2BIG);
 	}

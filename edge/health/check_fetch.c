@@ -10,7 +10,12 @@
 
 #define CHECK_FETCH_KIND OBJ_KIND('c', 'k', 'f', 't')
 
-enum { MAX_BODY_BYTES = 64 * 1024, URL_BYTES = 2048, HEADERS_BYTES = 16 * 1024, MAX_HEADERS = 66 };
+enum {
+	MAX_BODY_BYTES = 64 * 1024,
+	URL_BYTES = 2048,
+	HEADERS_BYTES = 16 * 1024,
+	MAX_HEADERS = CHECK_MAX_HEADERS + 2
+};
 
 struct check_fetch {
 	uint32_t kind;

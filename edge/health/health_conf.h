@@ -13,6 +13,8 @@ struct check_header_conf {
 	const char *name, *value;
 };
 
+enum { CHECK_MAX_HEADERS = 64 }; /* that a health check sends */
+
 struct http_check_conf {
 	bool set;
 	const char *method, *path;

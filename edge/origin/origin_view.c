@@ -41,8 +41,35 @@ struct origin_view *origin_view_new(size_t n_pools)
 	return view;
 }
 
+static int compare_pools(const void *a, const void *b)
+{
+	const struct origin_pool_fact *const *x = a, *const *y = b;
+
+	return strcmp((*x)->name, (*y)->name);
+}
+
+void origin_view_index(struct origin_view *view)
+{
+	const size_t size = sizeof(const struct origin_pool_fact *);
+
+	view->by_name = arena_take(&view->arena, (view->n_pools + 1) * size);
+	if (!view->by_name)
+		return;
+	for (size_t i = 0; i < view->n_pools; i++)
+		view->by_name[i] = &view->pools[i];
+	qsort(view->by_name, view->n_pools, size, compare_pools);
+}
+
 const struct origin_pool_fact *origin_view_pool(const struct origin_view *view, const char *name)
 {
+	if (view->by_name) {
+		const struct origin_pool_fact wanted = { .name = name }, *key = &wanted;
+		const struct origin_pool_fact *const *found =
+			bsearch(&key, view->by_name, view->n_pools,
+				sizeof(const struct origin_pool_fact *), compare_pools);
+
+		return found ? *found : NULL;
+	}
 	for (size_t i = 0; i < view->n_pools; i++) {
 		if (strcmp(view->pools[i].name, name) == 0)
 			return &view->pools[i];

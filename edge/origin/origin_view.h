@@ -43,7 +43,8 @@ struct origin_view {
 	struct snapshot snapshot;
 	struct arena arena; /* of all that is in it */
 	size_t n_pools;
-	struct origin_pool_fact *pools; /* in the order of the configuration */
+	const struct origin_pool_fact **by_name; /* NULL: not indexed */
+	struct origin_pool_fact *pools;          /* in the order of the configuration */
 };
 
 /* Empty, with one reference, the caller's. NULL without memory. */
@@ -56,6 +57,8 @@ static inline void origin_view_unref(struct origin_view *view)
 /* All its origins are there. When nobody is left but who is ejected, these are in; and when less
  * than so much of its weight is up, it panics. */
 void origin_pool_complete(struct origin_pool_fact *pool, uint32_t panic_below_pct);
+/* Makes origin_view_pool() a binary search. Call it once all pools have their names. */
+void origin_view_index(struct origin_view *view);
 const struct origin_pool_fact *origin_view_pool(const struct origin_view *view, const char *name);
 uint64_t origin_id(const char *pool, const char *server, const struct addr *addr);
 uint64_t origin_pool_id(const char *pool); /* of the line that counts for all of it */

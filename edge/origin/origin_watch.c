@@ -195,6 +195,7 @@ int origin_watch_view(const struct origin_watch *watch, struct origin_view **ret
 		origin_view_unref(view);
 		return err_pass(r);
 	}
+	origin_view_index(view);
 	*ret_view = view;
 	return 0;
 }
@@ -211,19 +212,26 @@ static const struct endpoint *server_endpoint(const struct server *server, uint6
 	return NULL;
 }
 
-static const struct endpoint *watch_endpoint(const struct origin_watch *watch, uint64_t id)
+/* Callers list the pools in order, so the search starts at the pool of the previous result. */
+static const struct endpoint *watch_endpoint(struct origin_watch *watch, uint64_t id)
 {
-	const struct endpoint *found = NULL;
+	for (size_t i = 0; i < watch->n_pools; i++) {
+		size_t at = (watch->reported_pool + i) % watch->n_pools;
+		const struct watched_pool *pool = &watch->pools[at];
 
-	for (size_t i = 0; !found && i < watch->n_pools; i++) {
-		const struct watched_pool *pool = &watch->pools[i];
-		for (size_t j = 0; !found && j < pool->n_servers; j++)
-			found = server_endpoint(pool->servers[j], id);
+		for (size_t j = 0; j < pool->n_servers; j++) {
+			const struct endpoint *found = server_endpoint(pool->servers[j], id);
+
+			if (found) {
+				watch->reported_pool = at;
+				return found;
+			}
+		}
 	}
-	return found;
+	return NULL;
 }
 
-bool origin_watch_report(const struct origin_watch *watch, uint64_t id,
+bool origin_watch_report(struct origin_watch *watch, uint64_t id,
 			 struct origin_probe_report *ret_report)
 {
 	const struct endpoint *endpoint = watch_endpoint(watch, id);

@@ -44,7 +44,7 @@ int origin_watch_view(const struct origin_watch *watch, struct origin_view **ret
 /* What the checks of that origin have said so far; its strings are for this turn. False: it has
  * none.
  */
-bool origin_watch_report(const struct origin_watch *watch, uint64_t id,
+bool origin_watch_report(struct origin_watch *watch, uint64_t id,
 			 struct origin_probe_report *ret_report);
 /* The operator has said something of that pool's servers. */
 void origin_watch_edited(struct origin_watch *watch, const char *pool);

@@ -59,6 +59,7 @@ struct origin_watch {
 	struct loop_task task;
 	struct watched_pool *pools; /* in their order */
 	size_t n_pools;
+	size_t reported_pool; /* where origin_watch_report() last found an origin */
 };
 
 /* There is something new to say. */

@@ -28,16 +28,14 @@ static struct health health_before(const struct server *server, uint64_t id)
 	return (struct health){ .state = fact ? fact->state : ORIGIN_UNKNOWN };
 }
 
-static size_t addrs_before(const struct server *server, struct addr *addrs)
+static void addrs_before(const struct server *server, struct buf *addrs)
 {
 	const struct origin_pool_fact *pool = watched_pool_before(server->pool);
-	size_t n = 0;
 
-	for (size_t i = 0; pool && i < pool->n_origins && n < RESOLVER_MAX_ADDRS; i++) {
+	for (size_t i = 0; pool && i < pool->n_origins; i++) {
 		if (strcmp(pool->origins[i].server, server->conf.address) == 0)
-			addrs[n++] = pool->origins[i].addr;
+			buf_add(addrs, span_of(&pool->origins[i].addr, sizeof(struct addr)));
 	}
-	return n;
 }
 
 /* ---- addresses come and go ---------------------------------------------------------------------
@@ -189,14 +187,17 @@ static void on_resolve_change(void *arg)
 static int resolve_begin(struct server *server)
 {
 	const struct origin_watch *watch = server->pool->watch;
-	struct addr known[RESOLVER_MAX_ADDRS];
+	CLEANUP(buf_fini) struct buf known;
+
+	buf_init(&known, RESOLVER_MAX_ADDRS * sizeof(struct addr));
+	addrs_before(server, &known);
 	const struct resolve_setup setup = {
 		.loop = watch->setup.loop,
 		.resolver = watch->resolver,
 		.server = server->conf.address,
 		.max_ttl_ms = watch->setup.max_ttl_ms,
-		.known = known,
-		.n_known = addrs_before(server, known),
+		.known = (const void *)known.at,
+		.n_known = known.len / sizeof(struct addr),
 		.on_change = on_resolve_change,
 		.arg = server,
 	};

@@ -22,8 +22,9 @@ struct resolve {
 	char host[HOST_BYTES];
 	uint16_t port;
 	bool answered, failing;
+	bool is_truncated; /* the last answer had too many addresses */
+	struct addr *addrs;
 	size_t n_addrs;
-	struct addr addrs[RESOLVER_MAX_ADDRS];
 };
 
 bool resolve_split(struct span server, struct span *ret_host, uint16_t *ret_port)
@@ -45,33 +46,27 @@ bool resolve_split(struct span server, struct span *ret_host, uint16_t *ret_port
 	return true;
 }
 
-static int compare_addrs(const void *a, const void *b)
+/* Returns 1 if the set differs from the previous one, else 0. Errors: -ENOMEM. */
+static int addrs_take(struct resolve *resolve, const struct addr *from, size_t n)
 {
-	struct span left = addr_ip(a), right = addr_ip(b);
+	CLEANUP(free_drop) struct addr *addrs = calloc(MAX(n, (size_t)1), sizeof(*addrs));
+	bool same = n == resolve->n_addrs;
 
-	if (left.len != right.len)
-		return left.len < right.len ? -1 : 1;
-	return memcmp(left.at, right.at, left.len);
-}
-
-/* True when it is another set than before. */
-static bool addrs_take(struct resolve *resolve, const struct resolved *resolved)
-{
-	struct addr addrs[RESOLVER_MAX_ADDRS];
-	bool same = resolved->n_addrs == resolve->n_addrs;
-
-	for (size_t i = 0; i < resolved->n_addrs; i++) {
-		addrs[i] = resolved->addrs[i];
+	if (!addrs)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < n; i++) {
+		addrs[i] = from[i];
 		addr_set_port(&addrs[i], resolve->port);
 	}
-	qsort(addrs, resolved->n_addrs, sizeof(*addrs), compare_addrs);
-	for (size_t i = 0; same && i < resolved->n_addrs; i++)
+	qsort(addrs, n, sizeof(*addrs), resolver_compare_addrs);
+	for (size_t i = 0; same && i < n; i++)
 		same = addr_eq(&addrs[i], &resolve->addrs[i]);
 	if (same)
-		return false;
-	memcpy(resolve->addrs, addrs, resolved->n_addrs * sizeof(*addrs));
-	resolve->n_addrs = resolved->n_addrs;
-	return true;
+		return 0;
+	free(resolve->addrs);
+	resolve->addrs = TAKE(addrs);
+	resolve->n_addrs = n;
+	return 1;
 }
 
 static void ask_again(struct resolve *resolve, int64_t delay_ms)
@@ -89,21 +84,36 @@ static void failure_log(struct resolve *resolve, int r)
 	resolve->failing = true;
 }
 
+static void truncation_log(struct resolve *resolve, const struct resolved *resolved)
+{
+	if (resolved->n_dropped > 0 && !resolve->is_truncated)
+		LOG_WARN("origin.too_many_addresses",
+			 kv_str("msg", "the name has more addresses than the limit, so only the "
+				       "lowest are used; split it into several names, or use "
+				       "`discover`"),
+			 kv_str("server", resolve->setup.server),
+			 kv_uint("addresses", resolved->n_addrs + resolved->n_dropped),
+			 kv_uint("limit", RESOLVER_MAX_ADDRS));
+	resolve->is_truncated = resolved->n_dropped > 0;
+}
+
 static void on_resolved(const struct resolved *resolved, void *arg)
 {
 	struct resolve *resolve = OBJ_CAST(struct resolve, arg, RESOLVE_KIND);
-	bool first = !resolve->answered, changed = false;
+	bool first = !resolve->answered;
+	int r = resolved->r < 0 ? resolved->r
+				: addrs_take(resolve, resolved->addrs, resolved->n_addrs);
 
 	resolve->answered = true;
-	if (resolved->r < 0) {
-		failure_log(resolve, resolved->r);
+	if (r < 0) {
+		failure_log(resolve, r);
 		ask_again(resolve, AGAIN_MS);
 	} else {
 		resolve->failing = false;
-		changed = addrs_take(resolve, resolved);
+		truncation_log(resolve, resolved);
 		ask_again(resolve, resolver_ttl_ms(resolved->ttl_s, resolve->setup.max_ttl_ms));
 	}
-	if (first || changed)
+	if (first || r > 0)
 		resolve->setup.on_change(resolve->setup.arg);
 }
 
@@ -132,18 +142,16 @@ int resolve_start(const struct resolve_setup *setup, struct resolve **ret_resolv
 	}
 	snprintf(resolve->host, HOST_BYTES, "%.*s", SPAN_FMT(host));
 	resolve->setup = *setup;
-	resolve->n_addrs = MIN(setup->n_known, RESOLVER_MAX_ADDRS);
-	for (size_t i = 0; i < resolve->n_addrs; i++)
-		resolve->addrs[i] = setup->known[i];
-	loop_timer_init(&resolve->timer, setup->loop, on_timer, resolve);
-	if (addr_parse_ip(host, &literal)) {
-		addr_set_port(&literal, resolve->port);
-		resolve->addrs[0] = literal;
-		resolve->n_addrs = 1;
-		resolve->answered = true;
-	} else {
-		on_timer(resolve);
+	resolve->answered = addr_parse_ip(host, &literal);
+	int r = resolve->answered ? addrs_take(resolve, &literal, 1)
+				  : addrs_take(resolve, setup->known, setup->n_known);
+	if (r < 0) {
+		OBJ_FREE(resolve);
+		return err_pass(r);
 	}
+	loop_timer_init(&resolve->timer, setup->loop, on_timer, resolve);
+	if (!resolve->answered)
+		on_timer(resolve);
 	*ret_resolve = resolve;
 	return 0;
 }
@@ -154,6 +162,7 @@ void resolve_free(struct resolve *resolve)
 		return;
 	loop_timer_stop(&resolve->timer);
 	resolver_forget(resolve->setup.resolver, resolve);
+	free(resolve->addrs);
 	OBJ_FREE(resolve);
 }
 

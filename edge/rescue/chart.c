@@ -32,6 +32,13 @@ static void region_sift(struct ways_region *region, const struct member_id *self
 	ways_narrow(region, CHART_MAX_EDGES, hash_fixed(span_of(self->bytes, MEMBER_ID_BYTES), 0));
 }
 
+static int compare_rows(const void *a, const void *b)
+{
+	const struct rescue_row *x = a, *y = b;
+
+	return strcmp(x->service, y->service);
+}
+
 struct chart *chart_new(const struct chart_source *source, const struct member_id *self,
 			const char *region)
 {
@@ -51,6 +58,9 @@ struct chart *chart_new(const struct chart_source *source, const struct member_i
 	chart->source = (struct chart_source){ ways, evicted, source->is_drained };
 	for (size_t i = 0; i < chart->ways.n_regions; i++)
 		region_sift(&chart->ways.regions[i], self, evicted);
+	if (chart->ways.n_rows > 0)
+		qsort(chart->ways.rows, chart->ways.n_rows, sizeof(struct rescue_row),
+		      compare_rows);
 	return chart;
 }
 
@@ -63,11 +73,11 @@ bool chart_is_of(const struct chart *chart, const struct chart_source *source)
 
 const struct rescue_row *chart_row(const struct chart *chart, const char *service)
 {
-	for (size_t i = 0; i < chart->ways.n_rows; i++) {
-		if (strcmp(chart->ways.rows[i].service, service) == 0)
-			return &chart->ways.rows[i];
-	}
-	return NULL;
+	const struct rescue_row key = { .service = service };
+
+	if (chart->ways.n_rows == 0)
+		return NULL;
+	return bsearch(&key, chart->ways.rows, chart->ways.n_rows, sizeof(key), compare_rows);
 }
 
 const struct ways_region *chart_region(const struct chart *chart, const char *name)

@@ -16,7 +16,7 @@
 
 #define SERVICE_MAP_KIND OBJ_KIND('s', 'v', 'c', 'm')
 
-enum { MAX_HOST_BYTES = 256, HOSTS_MAX_BYTES = 64 << 20 };
+enum { MAX_HOST_BYTES = 256 };
 
 struct host {
 	UT_hash_handle hh;
@@ -153,7 +153,7 @@ int service_map_new(const struct service_conf *confs, size_t n_confs,
 
 	if (!map)
 		return err_new(-ENOMEM);
-	arena_init(&map->arena, HOSTS_MAX_BYTES);
+	arena_init(&map->arena, SIZE_MAX / 2); /* bounded by the configuration */
 	map->services = calloc(n_confs + 1, sizeof(*map->services));
 	if (!map->services)
 		r = err_new(-ENOMEM);

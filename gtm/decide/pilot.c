@@ -467,6 +467,14 @@ static void review_distances(struct pilot *pilot, struct moment moment)
 
 /* ---- a step --------------------------------------------------------------------------------- */
 
+void pilot_note_rows(struct pilot *pilot, enum note note, size_t n_left_out, const char *msg)
+{
+	if (n_left_out > 0 && !pilot->is_note_full[note])
+		LOG_WARN("steer.note_full", kv_str("msg", msg), kv_uint("left_out", n_left_out),
+			 kv_uint("limit_bytes", NOTE_MAX_BYTES));
+	pilot->is_note_full[note] = n_left_out > 0;
+}
+
 static void write_notes(struct pilot *pilot, mono_t now)
 {
 	for (size_t i = 0; i < N_NOTES; i++)

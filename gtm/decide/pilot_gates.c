@@ -6,6 +6,8 @@
  */
 #include "gtm/decide/pilot_priv.h"
 
+#include <math.h>
+
 #include "proto/steering.pb-c.h"
 
 enum { OTHERS_TTLS = 2 };
@@ -13,6 +15,7 @@ enum { OTHERS_TTLS = 2 };
 struct said {
 	Meridian__ServiceGates row;
 	uint32_t closed[STEER_MAX_REGIONS], shed[STEER_MAX_REGIONS];
+	double load_rps;
 };
 
 /* Gates from the disk have no round. */
@@ -25,7 +28,35 @@ static bool is_worth_saying(const struct room *room)
 	return room->round || any_closed;
 }
 
-int pilot_pack_gates(const struct pilot *pilot, struct buf *out)
+/* Rows that tie keep their order. */
+static int busiest_first(const void *left, const void *right)
+{
+	const struct said *a = *(const void *const *)left, *b = *(const void *const *)right;
+
+	if (a->load_rps != b->load_rps)
+		return a->load_rps > b->load_rps ? -1 : 1;
+	return (a > b) - (a < b);
+}
+
+/* If not all rows fit, those of the busiest services are kept. */
+static int pack_busiest(struct pilot *pilot, Meridian__GatesNote *note, struct buf *out)
+{
+	size_t n = note->n_services;
+	int r = n ? door_pack_note(&note->base, out) : 0;
+
+	if (r == -EMSGSIZE)
+		qsort(note->services, n, sizeof(Meridian__ServiceGates *), busiest_first);
+	while (r == -EMSGSIZE && note->n_services > 0) {
+		note->n_services -= 1 + note->n_services / 8;
+		r = door_pack_note(&note->base, out);
+	}
+	pilot_note_rows(pilot, NOTE_GATES, n - note->n_services,
+			"too many services spill over to share them all with other GTMs; each GTM "
+			"moves the clients of the least busy ones independently");
+	return err_pass(r);
+}
+
+int pilot_pack_gates(struct pilot *pilot, struct buf *out)
 {
 	const struct steer_conf *conf = pilot->conf;
 	Meridian__GatesNote note = MERIDIAN__GATES_NOTE__INIT;
@@ -59,11 +90,14 @@ int pilot_pack_gates(const struct pilot *pilot, struct buf *out)
 		said->row.n_closed = conf->n_regions;
 		said->row.shed_for_errors = said->shed;
 		said->row.n_shed_for_errors = any_shed ? conf->n_regions : 0;
-		for (size_t i = 0; i < conf->n_regions; i++)
+		for (size_t i = 0; i < conf->n_regions; i++) {
 			said->closed[i] = service->room.sites[i].closed;
+			said->load_rps += fmax(service->room.sites[i].usage.load_rps,
+					       service->sites[i].errors.usual_rps);
+		}
 		rows[note.n_services++] = &said->row;
 	}
-	return note.n_services ? err_pass(door_pack_note(&note.base, out)) : 0;
+	return err_pass(pack_busiest(pilot, &note, out));
 }
 
 /* `regions`: our index for each of the note's. */

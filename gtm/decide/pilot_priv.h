@@ -50,6 +50,7 @@ struct pilot {
 	mono_t kept_at;                 /* KEPT_NEXT */
 	mono_t started_at, errors_at;   /* the latter: of the last pilot_limit_errors() */
 	bool has_new_forward;           /* since the notes were written */
+	bool is_note_full[N_NOTES];     /* rows were left out of the last one */
 	int64_t turn;                   /* of trials, at the last review */
 	uint64_t orders_said;           /* their revision */
 	struct clientele clientele;
@@ -79,6 +80,8 @@ void pilot_adopt_errors(struct pilot *pilot, struct pilot_site *site, uint32_t s
 
 /* Errors of both: -ENOMEM, -EMSGSIZE. */
 int pilot_pack_rescue(struct pilot *pilot, struct buf *out);
-int pilot_pack_gates(const struct pilot *pilot, struct buf *out);
+int pilot_pack_gates(struct pilot *pilot, struct buf *out);
 /* Takes the gates that are newer in a note. */
 void pilot_merge_gates(struct pilot *pilot, struct span note, mono_t now);
+/* Logs a warning when a note begins to leave rows out. `msg` names the consequence. */
+void pilot_note_rows(struct pilot *pilot, enum note note, size_t n_left_out, const char *msg);

@@ -103,7 +103,7 @@ static int by_urgency(const void *left, const void *right)
 }
 
 /* As many as a note has room for: those in need, then the busiest. */
-static int pack_urgent(struct asker *askers, size_t n, struct buf *out)
+static int pack_urgent(struct asker *askers, size_t n, struct buf *out, size_t *ret_n_unserved)
 {
 	CLEANUP(free_drop) struct rescue_row *rows = calloc(n, sizeof(*rows));
 	int r;
@@ -113,9 +113,12 @@ static int pack_urgent(struct asker *askers, size_t n, struct buf *out)
 	qsort(askers, n, sizeof(*askers), by_urgency);
 	for (size_t i = 0; i < n; i++)
 		rows[i] = *askers[i].row;
+	size_t n_all = n;
 	n = MIN(n, (size_t)NOTE_MAX_BYTES / FULL_ROW_BYTES);
 	while ((r = rescue_pack(rows, n, out)) == -EMSGSIZE)
 		n -= 1 + n / 8;
+	for (size_t i = n; i < n_all; i++)
+		*ret_n_unserved += askers[i].is_in_need;
 	return err_pass(r);
 }
 
@@ -143,5 +146,11 @@ int pilot_pack_rescue(struct pilot *pilot, struct buf *out)
 	}
 	share_out(pilot, askers, rows, n);
 	int r = n ? rescue_pack(rows, n, out) : 0;
-	return err_pass(r == -EMSGSIZE ? pack_urgent(askers, n, out) : r);
+	size_t n_unserved = 0;
+	if (r == -EMSGSIZE)
+		r = pack_urgent(askers, n, out, &n_unserved);
+	pilot_note_rows(pilot, NOTE_RESCUE, n_unserved,
+			"too many services need rescue at once; the least busy ones get no rescue "
+			"targets, and their requests fail until DNS has moved their clients");
+	return err_pass(r);
 }

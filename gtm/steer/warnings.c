@@ -65,7 +65,8 @@ static void check_region(struct report *report, const struct view_member *edge)
 
 	if (ground_region(ground, span_str(edge->region)) == NO_REGION && count_warning(report))
 		add(report,
-		    "Edge %s is in region \"%s\", which is missing from the GTM's `regions`, so DNS "
+		    "Edge %s is in region \"%s\", which is missing from the GTM's `regions`, so "
+		    "DNS "
 		    "never answers with it. Add the region or correct its name.%s",
 		    edge->name, edge->region,
 		    hint(edge->region, ground->names, ground->n_regions, text));
@@ -91,20 +92,23 @@ static void check_addresses(struct report *report, const struct view_member *edg
 	/* Without `addresses`, the region is meant to answer with its static addresses only. */
 	if (len && region->n_addresses && count_warning(report))
 		add(report,
-		    "Edge %s publishes %s, which `regions[].addresses` of %s does not allow, so DNS "
+		    "Edge %s publishes %s, which `regions[].addresses` of %s does not allow, so "
+		    "DNS "
 		    "never answers with %s. Correct `node.addresses` on the edge or "
 		    "`regions[].addresses` on the GTM.",
 		    edge->name, refused, region->name,
 		    is_excluded ? "this edge and it does not count as capacity" : "that");
 	if (!len && is_excluded && count_warning(report))
 		add(report,
-		    "Edge %s in region %s has no `node.addresses`, so DNS never answers with it and "
+		    "Edge %s in region %s has no `node.addresses`, so DNS never answers with it "
+		    "and "
 		    "it does not count as capacity. Set `node.addresses` on the edge.",
 		    edge->name, region->name);
 }
 
 static void check_edges(struct report *report,
-			void (*check)(struct report *, const struct view_member *), const char *what)
+			void (*check)(struct report *, const struct view_member *),
+			const char *what)
 {
 	for (size_t i = 0; i < report->view->n_members; i++) {
 		if (is_live_edge(&report->view->members[i]))

@@ -9,6 +9,7 @@ set(main
 	life logs overview rescue retry routing steering tcp tls tracing waf websocket)
 # `tests/run --long`: soaks and packaging.
 set(long chain delivery dns_soak drill_defaults soak)
+set(long chain delivery dns_soak scale soak)
 # libfaketime conflicts with the sanitizers; the others build, package or grade the release programs.
 set(release_only clocks delivery graders manifests quickstart)
 # The paths that every request takes also run on the release build.

@@ -1,13 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A name server that says what a test tells it to, over UDP."""
+"""A name server that says what a test tells it to, over UDP, and over TCP if the answer is large."""
+import contextlib
 import socket
 import threading
 
+import dns.exception
 import dns.flags
 import dns.message
+import dns.query
 import dns.rcode
 import dns.rdatatype
 import dns.rrset
+
+from ports import free_port
 
 
 class NameServer:
@@ -17,7 +22,9 @@ class NameServer:
         self.records: dict[tuple[str, str], list[str]] = {}
         self.ttl, self.silent, self.asked = ttl, False, 0
         self._sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self._sock.bind(("127.0.0.1", 0))
+        self._sock.bind(("127.0.0.1", free_port()))
+        self._listener = socket.create_server(self._sock.getsockname())
+        threading.Thread(target=self._accept, daemon=True).start()
         threading.Thread(target=self._run, daemon=True).start()
 
     @property
@@ -43,7 +50,26 @@ class NameServer:
                 return
             self.asked += 1
             if not self.silent:
-                self._sock.sendto(self._answer(dns.message.from_wire(data)).to_wire(), client)
+                self._sock.sendto(self._datagram(dns.message.from_wire(data)), client)
+
+    def _datagram(self, query: dns.message.Message) -> bytes:
+        try:
+            return self._answer(query).to_wire(max_size=max(512, query.payload))
+        except dns.exception.TooBig:
+            truncated = dns.message.make_response(query)
+            truncated.flags |= dns.flags.TC
+            return truncated.to_wire()
+
+    def _accept(self) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self._serve, args=(self._listener.accept()[0],), daemon=True).start()
+
+    def _serve(self, conn: socket.socket) -> None:
+        with conn, contextlib.suppress(EOFError, OSError):
+            while True:
+                dns.query.send_tcp(conn, self._answer(dns.query.receive_tcp(conn)[0]).to_wire(max_size=65535))
 
     def stop(self) -> None:
         self._sock.close()
+        self._listener.close()

@@ -77,11 +77,9 @@ def for_a_busy_machine(shipped: dict, plan: dict) -> dict:
         fault_ms = 45_000
     if shipped["duration"] == "auto":
         ours["duration"] = f"{fault_ms - int(shipped.get('ramp', '0s').removesuffix('s')) * 1000}ms"
-    if shipped["name"] != "gtm-loss":
-        ours["observers"] = on_members(plan)
     if shipped["abort"].get("errors") == "auto":
         ours["abort"]["errors"] = 100
-    return ours | {"objectives": scale_objectives(plan, fault_ms)}
+    return ours | {"objectives": scale_objectives(plan, fault_ms), "observers": on_members(plan)}
 
 
 def rehearse(demo: Demo, name: str, changes: dict) -> dict:

@@ -5,6 +5,7 @@
 #include "cluster/identity/evictions.h"
 #include "cluster/swim/message.h"
 #include "cluster/wire/roster.h"
+#include "cluster/wire/service_pages.h"
 #include "core/must.h"
 #include "core/obj.h"
 #include "tests/fuzz/fuzz_member.h"
@@ -23,6 +24,25 @@ static void fuzz_services(struct door *door, struct span bytes)
 	view_unref(view);
 }
 
+static void fuzz_service_pages(struct door *door, struct span bytes)
+{
+	const struct swim_fact said = {
+		.key = CONTENT_SERVICES, .generation = 1, .version = 1, .bytes = bytes
+	};
+	struct facts facts = { 0 };
+	struct fact *fact;
+	struct view *view = view_new(1);
+
+	MUST(view && facts_put(&facts, &said, &fact) == FACTS_NEW);
+	(void)service_pages_are_complete(&facts);
+	MUST(service_pages_unpack(door, &facts, view, view->members));
+	for (size_t i = 1; i < view->members->n_services; i++)
+		MUST(strcmp(view->members->services[i - 1].name, view->members->services[i].name) <
+		     0);
+	facts_fini(&facts);
+	view_unref(view);
+}
+
 static void fuzz_roster(struct door *door, struct span bytes)
 {
 	static uint8_t packed[SWIM_MAX_FACT_BYTES];
@@ -35,6 +55,7 @@ static void fuzz_roster(struct door *door, struct span bytes)
 
 		MUST(roster_unpack(door, span_of(packed, len), &arena, &again));
 		MUST(again.n_rows == roster.n_rows && again.n_services == roster.n_services);
+		MUST(!again.slice == !roster.slice);
 	}
 	arena_fini(&arena);
 }
@@ -92,6 +113,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (content_unpack_node(&door, bytes, &node))
 		MUST(node.n_addresses <= MEMBER_MAX_ADDRESSES);
 	fuzz_services(&door, bytes);
+	fuzz_service_pages(&door, bytes);
 	fuzz_roster(&door, bytes);
 	(void)content_unpack_load(&door, bytes, &load);
 	(void)content_unpack_drain(&door, bytes, &draining, &(enum staleness){ REPORT_FRESH });

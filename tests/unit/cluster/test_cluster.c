@@ -269,10 +269,21 @@ static void three_members_find_each_other_and_tell_how_they_are(void **state)
 	world_drop(w);
 }
 
+/* Fails if the view lacks a service. */
+static size_t n_down_of(const struct view_member *edge, size_t n_services)
+{
+	size_t n = 0;
+
+	assert_int_equal(edge->n_services, n_services);
+	for (size_t i = 0; i < n_services; i++)
+		n += edge->services[i].health == HEALTH_DOWN;
+	return n;
+}
+
 static void many_services_come_in_pages_and_go(void **state)
 {
-	static struct service_report services[769];
-	static char names[769][16];
+	static struct service_report services[5000];
+	static char names[5000][16];
 	struct world *w = world_make();
 	struct node *a = node_run(w, "a", ROLE_EDGE), *g = node_run(w, "g", ROLE_GTM);
 
@@ -281,7 +292,19 @@ static void many_services_come_in_pages_and_go(void **state)
 		snprintf(names[i], sizeof(names[i]), "s%zu", i);
 		services[i] = (struct service_report){ .name = names[i], .health = HEALTH_UP };
 	}
-	assert_int_equal(cluster_report_services(a->cluster, services, 769), -EINVAL);
+	assert_int_equal(cluster_report_services(a->cluster, services, 5000), 0);
+	UNTIL(w, seen(g, "a")->n_services == 5000);
+	services[4999].health = HEALTH_DOWN;
+	assert_int_equal(cluster_report_services(a->cluster, services, 5000), 0);
+	UNTIL(w, health(g, "a", "s4999") == HEALTH_DOWN);
+
+	/* After an upgrade, the pages of the new report arrive in several messages. */
+	cluster_hand_over(a->cluster);
+	assert_int_equal(node_try(a), 0);
+	for (size_t i = 0; i < ARRAY_LEN(services); i++)
+		services[i].health = HEALTH_DOWN;
+	assert_int_equal(cluster_report_services(a->cluster, services, 5000), 0);
+	UNTIL(w, n_down_of(seen(g, "a"), 5000) == 5000);
 	assert_int_equal(cluster_report_services(a->cluster, services, 200), 0);
 	UNTIL(w, seen(g, "a")->n_services == 200);
 	assert_int_equal(cluster_report_services(a->cluster, services, 3), 0);

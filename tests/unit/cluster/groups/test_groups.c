@@ -7,6 +7,7 @@
 #include "tests/unit/cluster/fixture.h"
 
 #include "cluster/wire/roster.h"
+#include "cluster/wire/service_pages.h"
 #include "tests/sim/sim.h"
 
 enum {
@@ -199,6 +200,68 @@ static void a_wards_health_is_known_service_by_service(void **state)
 	assert_int_equal(view_service_by_name(seen, "web")->health, HEALTH_DOWN);
 }
 
+enum { MANY = 5000 };
+
+/* Publishes the first `n_pages` pages of a report of the services `from` to `to` - 1. */
+static void report_services(size_t host, size_t from, size_t to, size_t down, unsigned n_pages)
+{
+	static struct view_service services[MANY];
+	static char names[MANY][32];
+	struct service_pages pages;
+
+	for (size_t i = from; i < to; i++) {
+		snprintf(names[i], sizeof(names[i]), "service-%zu", i);
+		services[i] =
+			(struct view_service){ .name = names[i],
+					       .health = i == down ? HEALTH_DOWN : HEALTH_UP,
+					       .capacity_rps = i % 1000 ? 0 : (uint32_t)host };
+	}
+	assert_int_equal(service_pages_pack(services + from, to - from, &pages), 0);
+	for (unsigned i = 0; i < n_pages; i++)
+		publish(host, CONTENT_SERVICES + i,
+			i < pages.n ? buf_span(&pages.pages[i]) : SPAN_NONE);
+	service_pages_fini(&pages);
+}
+
+static const struct view_member *seen_by_gtm(size_t host)
+{
+	return view_member_by_id(view_of(GTM), &world.hosts[host].id);
+}
+
+static void a_roster_carries_5000_services_of_every_edge(void **state)
+{
+	(void)state;
+	start(0, EAST);
+	size_t ward = with_post(WEST, POST_WARD);
+	for (size_t i = WEST; i < EAST; i++)
+		report_services(i, i - WEST, MANY, MANY, CONTENT_MAX_PAGES);
+	world_run(&world, REST_MS);
+	for (size_t i = WEST; i < EAST; i++) {
+		const struct view_member *seen = seen_by_gtm(i);
+
+		assert_int_equal(seen->n_services, MANY - (i - WEST));
+		assert_false(seen->services_incomplete);
+		assert_int_equal(view_service_by_name(seen, "service-4000")->capacity_rps, i);
+		assert_int_equal(groups_n_untold(world.hosts[i].groups), 0);
+	}
+	report_services(ward, ward - WEST, MANY, MANY - 1, CONTENT_MAX_PAGES);
+	world_run(&world, 3000);
+	assert_true(seen_by_gtm(ward)->is_told);
+	for (size_t i = WEST; i < EAST; i++)
+		assert_int_equal(view_service_by_name(seen_by_gtm(i), "service-4999")->health,
+				 i == ward ? HEALTH_DOWN : HEALTH_UP);
+
+	report_services(ward, 100, MANY, MANY, CONTENT_MAX_PAGES - 1);
+	world_run(&world, REST_MS);
+	assert_true(seen_by_gtm(ward)->services_incomplete);
+
+	for (size_t i = WEST; i < EAST; i++)
+		report_services(i, 0, 2, 1, CONTENT_MAX_PAGES);
+	world_run(&world, REST_MS);
+	assert_int_equal(seen_by_gtm(ward)->n_services, 2);
+	assert_false(seen_by_gtm(ward)->services_incomplete);
+}
+
 static void say_of_all(size_t liar, enum member_state said)
 {
 	struct roster_row rows[N_HOSTS];
@@ -368,6 +431,7 @@ int main(void)
 		STORY(wards_find_the_world_without_seeds_or_representatives),
 		STORY(a_regions_load_is_whole_at_gtms_and_wards),
 		STORY(a_wards_health_is_known_service_by_service),
+		STORY(a_roster_carries_5000_services_of_every_edge),
 		STORY(a_liar_kills_nobody_and_takes_nobody_from_another_region),
 		STORY(a_region_hears_neither_strangers_nor_what_was_said_elsewhere),
 		STORY(a_ward_whose_farewell_was_missed_says_it_again),

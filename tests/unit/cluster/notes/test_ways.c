@@ -2,6 +2,8 @@
  *
  * Tests of cluster/notes/ways: whose word an edge goes by, and what it leaves out.
  */
+#include <stdio.h>
+
 #include "cluster/notes/ways.h"
 
 #include <errno.h>
@@ -134,12 +136,35 @@ static void of_thousands_of_edges_some_are_told(void **state)
 	end();
 }
 
+static void a_full_note_leaves_room_for_the_edges(void **state)
+{
+	static struct rescue_row rows[4000];
+	static char names[ARRAY_LEN(rows)][24];
+	struct view_member *members = begin(N_FEW);
+	size_t n = ARRAY_LEN(rows);
+
+	(void)state;
+	rows[0] = (struct rescue_row){ "web", "home", false, { { "near", 10 } }, 1 };
+	for (size_t i = 1; i < n; i++) {
+		snprintf(names[i], sizeof(names[i]), "s%04zu", i);
+		rows[i] = (struct rescue_row){ .service = names[i], .region = "home" };
+	}
+	buf_empty(&t.out);
+	for (n = NOTE_MAX_BYTES / 10; rescue_pack(rows, n, &t.out) < 0; n--)
+		continue;
+	members[GTM_1].notes[NOTE_RESCUE] = view_bytes(t.view, buf_span(&t.out));
+	assert_string_equal(first_target(), "near");
+	assert_in_range(t.ways.n_rows, n * 9 / 10, n - 1);
+	end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_first_gtm_that_lives_is_heard_and_the_last_word_stays),
 		cmocka_unit_test(a_target_that_is_seen_not_to_serve_is_left_out),
 		cmocka_unit_test(a_ward_hears_a_speaker_and_can_follow_him),
+		cmocka_unit_test(a_full_note_leaves_room_for_the_edges),
 		cmocka_unit_test(of_thousands_of_edges_some_are_told),
 	};
 

@@ -20,7 +20,7 @@ static bool comes_back(struct page page)
 				  .node = SPAN_LIT("node"),
 				  .health = page.health,
 				  .secrets = { { { 1, 2, 3, 4 } }, 1 } };
-	struct roster roster = { page.services, 2, &row, 1, CONTENT_ROSTER + 5 };
+	struct roster roster = { page.services, 2, &row, 1, CONTENT_ROSTER + 5, NULL };
 	uint8_t bytes[256];
 	struct arena arena;
 	struct door door;

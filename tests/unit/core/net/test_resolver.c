@@ -17,6 +17,7 @@ struct bench {
 	char server_addr[ADDR_TEXT_MAX];
 	unsigned n_told, n_asked;
 	struct resolved told;
+	struct addr addrs[RESOLVER_MAX_ADDRS];
 	struct resolved_srv told_srv; /* without its records but one */
 	struct srv_record record;
 	int told_message_r;
@@ -146,6 +147,9 @@ static void on_told(const struct resolved *resolved, void *arg)
 
 	bench->n_told++;
 	bench->told = *resolved;
+	bench->told.addrs = bench->addrs;
+	for (size_t i = 0; i < resolved->n_addrs; i++)
+		bench->addrs[i] = resolved->addrs[i];
 	if (bench->frees_when_told)
 		resolver_free(TAKE(bench->resolver));
 }

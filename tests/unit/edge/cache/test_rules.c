@@ -338,7 +338,7 @@ static void surrogate_keys_become_tags(void **state)
 	cache_rules_free(rules);
 }
 
-static void very_many_surrogate_keys_are_cut(void **state)
+static void very_many_surrogate_keys_are_all_kept(void **state)
 {
 	static const struct cache_rules_conf conf = { .set = true };
 	struct cache_rules *rules = rules_of(&conf);
@@ -353,7 +353,7 @@ static void very_many_surrogate_keys_are_cut(void **state)
 	assert_int_equal(http_head_add_other(&response, SPAN_LIT("Surrogate-Key"), span_str(text)),
 			 0);
 	assert_int_equal(cache_rules_strip(rules, &response, &arena, &stripped), 0);
-	assert_int_equal(stripped.n_tags, 256);
+	assert_int_equal(stripped.n_tags, 1000);
 	cache_rules_free(rules);
 }
 
@@ -460,7 +460,7 @@ int main(void)
 		TEST(a_cookie_is_one_clients_unless_the_origin_says_else),
 		TEST(what_is_not_to_be_stored_is_taken_out),
 		TEST(surrogate_keys_become_tags),
-		TEST(very_many_surrogate_keys_are_cut),
+		TEST(very_many_surrogate_keys_are_all_kept),
 		TEST(a_status_that_is_none_is_refused),
 		TEST(a_variable_that_is_none_is_refused),
 		TEST(conditions_hold_when_one_is_neither_empty_nor_0),

@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A released GTM steers the first 768 services of a current edge that has more, and the edge warns of the rest."""
+from scale_site import DEADLINE_S, ManyServices
+from versions import RELEASED
+from wait import until
+
+
+def test_a_released_gtm_steers_the_first_768_services(tmp_path):
+    cluster = ManyServices(tmp_path, {"eu-west": 1}, 800, {"eu-west": 2})
+    RELEASED.assign(cluster.gtm)
+    try:
+        cluster.start()
+        for number in (0, 767):
+            cluster.wait_for_answer(number, "eu-west")
+        assert cluster.answered(768) == set()
+        until(lambda: cluster.edges["eu-west-1"].says("cluster.services_truncated"), "the edge warns", DEADLINE_S)
+    finally:
+        cluster.stop()
