@@ -22,6 +22,7 @@ struct bridge {
 		uint32_t load_rps[N_SERVICES]; /* of 1,000 together */
 		bool says_no_capacity;
 		uint32_t busy_permille;
+		const struct error_report *errors;
 		bool looks;
 		bool reaches_api;             /* everywhere, if it looks */
 		uint32_t n_failed[N_REGIONS]; /* as it sees "web" there */
