@@ -17,6 +17,7 @@ target_sources(cluster PRIVATE
 	journal.c
 	proof.c
 	remembered.c
+	remembered_view.c
 	seeds.c
 	stale.c
 	timing.c

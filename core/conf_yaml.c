@@ -255,6 +255,19 @@ static int add_node(struct builder *builder, yaml_node_type_t type)
 	return (int)n + 1;
 }
 
+static struct anchor *find_anchor(const struct builder *builder, const char *name)
+{
+	struct anchor *anchor;
+
+	TABLE_FIND(builder->anchors, span_str(name), anchor);
+	return anchor;
+}
+
+static bool index_anchor(struct builder *builder, struct span name, struct anchor *anchor)
+{
+	return TABLE_ADD(builder->anchors, name, anchor);
+}
+
 /* Sets *ret_anchor only if the current event has an anchor. */
 static bool add_anchor(struct builder *builder, struct anchor value, struct anchor **ret_anchor)
 {
@@ -264,7 +277,7 @@ static bool add_anchor(struct builder *builder, struct anchor value, struct anch
 
 	if (!name)
 		return true;
-	TABLE_FIND(builder->anchors, span_str(name), anchor);
+	anchor = find_anchor(builder, name);
 	if (anchor)
 		return fail(reader, &reader->event.start_mark,
 			    "found duplicate anchor &%.64s, first defined on line %zu; rename one",
@@ -281,7 +294,7 @@ static bool add_anchor(struct builder *builder, struct anchor value, struct anch
 		return fail_memory(reader);
 	*anchor = value;
 	*ret_anchor = anchor;
-	return TABLE_ADD(builder->anchors, key, anchor) || fail_memory(reader);
+	return index_anchor(builder, key, anchor) || fail_memory(reader);
 }
 
 static bool on_scalar(struct builder *builder)
@@ -323,9 +336,8 @@ static bool on_alias(struct builder *builder)
 {
 	const yaml_event_t *event = &builder->reader.event;
 	const char *name = (const char *)event->data.alias.anchor;
-	struct anchor *anchor;
+	const struct anchor *anchor = find_anchor(builder, name);
 
-	TABLE_FIND(builder->anchors, span_str(name), anchor);
 	if (!anchor)
 		return fail(&builder->reader, &event->start_mark, "found undefined alias");
 	if (!anchor->is_open)

@@ -8,7 +8,7 @@
 
 #include "core/error.h"
 
-enum { MAX_LEVELS = 64, MIN_MEMORY_BYTES = 64 << 20, MEMORY_PER_BYTE = 20 };
+enum { MAX_LEVELS = 64, MIN_MEMORY_BYTES = 160 << 20, MEMORY_PER_BYTE = 20 };
 
 /* Length of the UTF-8 character at the start, 0 when it is none (RFC 3629: nothing overlong, no
  * surrogates, nothing past U+10FFFF). */

@@ -116,13 +116,16 @@ static int print_reference(const struct program *program)
 }
 
 /* NULL: *ret_exit is the exit status. */
-static void *read_plan(const struct program *program, const char *path, int *ret_exit)
+static void *read_plan(const struct program *program, const struct options *options, int *ret_exit)
 {
+	const char *path = options->path;
 	void *plan = NULL;
 	struct buf errors;
 
 	buf_init(&errors, MAX_TEXT_BYTES);
 	int r = program->read(path, &errors, &plan);
+	if (plan && options->check && program->check)
+		program->check(plan, path, &errors);
 	if (r >= 0)
 		fputs(buf_text(&errors), stderr);
 	if (r == PROGRAM_WRONG) {
@@ -173,7 +176,7 @@ int program_main(const struct program *program, int argc, char **argv)
 	struct watchdog_startup startup = { 0 };
 	if (!options.check)
 		watchdog_startup_begin(&startup);
-	void *plan = read_plan(program, options.path, &status);
+	void *plan = read_plan(program, &options, &status);
 	watchdog_startup_end(&startup);
 	if (!plan)
 		return status;

@@ -32,6 +32,8 @@ struct program {
 	const struct var_def *variables; /* that its values may hold; NULL: none */
 	/* Reads the file and all that it names. Negative: -errno. */
 	int (*read)(const char *path, struct buf *errors, void **ret_plan);
+	/* With --check only: adds warnings about a valid plan, a line each. NULL is fine. */
+	void (*check)(const void *plan, const char *path, struct buf *warnings);
 	const struct log_section *(*log)(const void *plan);
 	void (*unref)(void *plan);
 	/* Serves until the end of the process; its exit status. */

@@ -5,6 +5,8 @@
  */
 #include "gtm/control_priv.h"
 
+#include "gtm/steer/warnings.h"
+
 enum { MAX_ERRORS_BYTES = 64 * 1024 };
 
 struct control_reload {
@@ -32,8 +34,13 @@ static void run_reload(struct errand *errand)
 						before->steering.geo != NULL };
 
 	reload->r = gtm_plan_make(TAKE(reload->conf), &served, &reload->errors, &reload->plan);
-	if (reload->r != GTM_PLAN_MADE || reload->is_trial)
+	if (reload->r != GTM_PLAN_MADE)
 		return;
+	if (reload->is_trial) {
+		steer_warnings_print(&reload->plan->steering.conf, reload->view,
+				     reload->control->path, &reload->errors);
+		return;
+	}
 	const struct gtm_plan *plan = reload->plan;
 	gtm_transfers_follow(
 		&(struct transfers_of){ &plan->transfers.out, plan->zones },

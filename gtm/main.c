@@ -2,8 +2,10 @@
  *
  * main: meridian-gtm.
  */
+#include "cluster/remembered_view.h"
 #include "core/program.h"
 #include "gtm/control.h"
+#include "gtm/steer/warnings.h"
 
 enum { DNSTAP_END_MS = 2000 };
 
@@ -14,6 +16,17 @@ static int read_plan(const char *path, struct buf *errors, void **ret_plan)
 
 	*ret_plan = plan;
 	return r;
+}
+
+/* Compares the configuration with the edges that this GTM last saved. */
+static void check_plan(const void *arg, const char *path, struct buf *warnings)
+{
+	const struct gtm_plan *plan = arg;
+	struct view *view =
+		plan->gtm->cluster.set ? remembered_view_read(&plan->gtm->cluster.conf) : NULL;
+
+	steer_warnings_print(&plan->steering.conf, view, path, warnings);
+	view_unref(view);
 }
 
 static const struct log_section *log_of(const void *plan)
@@ -49,6 +62,7 @@ int main(int argc, char **argv)
 		.name = "meridian-gtm",
 		.section = &gtm_section,
 		.read = read_plan,
+		.check = check_plan,
 		.log = log_of,
 		.unref = unref_plan,
 		.serve = serve,

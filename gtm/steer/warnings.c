@@ -239,3 +239,13 @@ json_t *steer_warnings(const struct steer_conf *conf, const struct view *view)
 	}
 	return report.messages;
 }
+
+void steer_warnings_print(const struct steer_conf *conf, const struct view *view,
+			  const char *prefix, struct buf *out)
+{
+	CLEANUP(json_drop) json_t *messages = steer_warnings(conf, view);
+
+	for (size_t i = 0; i < json_array_size(messages); i++)
+		buf_printf(out, "%s: warning: %s\n", prefix,
+			   json_string_value(json_array_get(messages, i)));
+}

@@ -14,3 +14,6 @@ enum { STEER_MAX_WARNINGS = 10 };
 
 /* An array of messages, owned by the caller. `view` may be NULL. NULL: out of memory. */
 json_t *steer_warnings(const struct steer_conf *conf, const struct view *view);
+/* The same as lines of "PREFIX: warning: message". */
+void steer_warnings_print(const struct steer_conf *conf, const struct view *view,
+			  const char *prefix, struct buf *out);

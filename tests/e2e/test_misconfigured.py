@@ -39,6 +39,8 @@ def test_mistakes_are_named_and_corrected_by_a_reload(empty_cluster):
     for member in ("gtm-1", "us-east-1"):
         until(lambda: has_all(cluster.ctl(member, "status")), f"status at {member} shows them", 60, 0.3)
     assert has_all("\n".join(json.loads(cluster.ctl("gtm-1", "status", "--json"))["warnings"]))
+    assert has_all(cluster.ctl("gtm-1", "config", "check"))
+    until(lambda: has_all(run_tool("meridian-gtm", "--check", gtm.path)), "--check finds them in the saved state", 60, 1)
     until(lambda: cluster.region_for(CLIENTS["eu-west"]) == "us-east", "clients avoid eu-west", 60)
     assert (eu_west()["up"], eu_west()["working_edges"]) == (False, 0)
 

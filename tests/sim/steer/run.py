@@ -31,6 +31,8 @@ SCENARIOS = {
     "wrong-clocks": ("one GTM's clock jumps by years, back and forth", NEAR),
     "gradual-fill": ("all demand grows by 70% in an hour", ROOM),
     "region-loss": ("Germany is dark for ten minutes, at its peak", ROOM | {"away_s": DETECTION_S + TTL_S, "back_s": 300}),
+    "majority-loss": ("more than half of the regions, Germany among them, are dark for ten minutes",
+                      {"away_s": DETECTION_S + TTL_S, "back_s": 300}),
     "drain": ("an operator drains it for as long", ROOM | {"away_s": 65 + TTL_S, "back_s": 300}),
     "brownout": ("it loses half of its capacity", STEP),
     "flash-crowd": ("Europe's demand doubles at once", STEP),

@@ -38,6 +38,13 @@ static void region_loss(struct world_traffic *traffic, int at_s)
 	darken(traffic, VICTIM, at_s < FAULT_S);
 }
 
+/* Both GTMs still hear each other and the remaining regions. */
+static void majority_loss(struct world_traffic *traffic, int at_s)
+{
+	for (size_t i = 0; i <= N_PLACES / 2; i++)
+		darken(traffic, i, at_s < FAULT_S);
+}
+
 static void brownout(struct world_traffic *traffic, int at_s)
 {
 	(void)at_s;
@@ -150,6 +157,7 @@ const struct scenario scenarios[] = {
 	{ "wrong-clocks",    wrong_clocks,  HOUR_S,  .step_s = 5 },
 	{ "gradual-fill",    gradual_fill,  HOUR_S,  .step_s = 2 },
 	{ "region-loss",     region_loss,   SHORT_S, .step_s = 1, .heals_s = FAULT_S },
+	{ "majority-loss",   majority_loss, SHORT_S, .step_s = 1, .heals_s = FAULT_S },
 	{ "drain",           drain,         SHORT_S, .step_s = 1, .heals_s = FAULT_S },
 	{ "brownout",        brownout,      SHORT_S, .step_s = 1 },
 	{ "flash-crowd",     flash_crowd,   SHORT_S, .step_s = 1 },

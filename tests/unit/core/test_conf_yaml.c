@@ -155,9 +155,9 @@ static void json_of_only_punctuation_is_limited(void **state)
 
 	(void)state;
 	buf_add_str(&text, "[");
-	repeat(500000, "{},");
+	repeat(700000, "{},");
 	assert_null(json_from(buf_span(&text), text.len, error, sizeof(error)));
-	assert_non_null(strstr(error, "limit of 64 MiB"));
+	assert_non_null(strstr(error, "limit of 160 MiB"));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
