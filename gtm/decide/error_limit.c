@@ -17,17 +17,17 @@ enum {
 	SMALLEST_TRIAL = 10,
 	LARGEST_TRIAL = 50,
 	TRIAL_REQUESTS = 20,
-	MAX_WEAK_FAILURES = 3,
-	MAX_HOLDS = 4,
+	MAX_WEAK_FAILURES = 6,
+	MAX_HOLDS = 5,
 };
 #define HEADROOM       0.8 /* networks differ in size, so a share is only an estimate of the load */
-#define CAREFUL_FACTOR 1.25  /* of the share whose requests succeeded at the last cut */
-#define TRIAL_RPS      0.3   /* what the first step of a trial aims for */
-#define STEP_BUDGET    0.005 /* of the region's usual requests may fail because of steps */
-#define CLEAN_RATIO    0.01
+#define CAREFUL_FACTOR 1.5 /* of the share whose requests succeeded at the last cut */
+#define TRIAL_RPS      0.3 /* what the first step of a trial aims for */
+#define STEP_BUDGET    0.003 /* of the region's usual requests may fail because of steps */
+#define CLEAN_RATIO    0.005
 #define USUAL_MEMORY_S 60.0
 
-static unsigned share_of(const struct error_limit *limit)
+static int share_of(const struct error_limit *limit)
 {
 	return ALL_PERMILLE - limit->shed_permille;
 }
@@ -54,10 +54,11 @@ static void keep_at_most(struct error_limit *limit, const struct error_limit_inp
 	double works = limit->cut_from_permille * (1 - ratio);
 	unsigned share = (unsigned)(works * (1 - ratio) * HEADROOM / SHARE_UNIT) * SHARE_UNIT;
 
-	if (share >= share_of(limit))
+	if ((int)share >= share_of(limit))
 		return;
 	limit->shed_permille = (uint16_t)(ALL_PERMILLE - share);
 	limit->careful_permille = share ? (uint16_t)(works * CAREFUL_FACTOR) : 0;
+	limit->cut_to_permille = (uint16_t)share;
 	limit->is_on_trial = share == 0;
 	limit->ratio = error_mean_ratio(input->rate->recent);
 	limit->evidence = error_evidence_of(input->rate, input->baseline);
@@ -141,26 +142,37 @@ static int64_t step_ms(const struct error_limit *limit, const struct errors_conf
 	return MAX(conf->step_ms, follow_ms + ERROR_WINDOW_S * MS_PER_S);
 }
 
+/* A slight overload raises no alarm. It shows as more failures than the share of the cut had. */
+static bool is_slightly_overloaded(const struct error_limit *limit,
+				   const struct error_baseline *baseline)
+{
+	double expected = fmax(limit->settled_ratio, error_mean_ratio(baseline->working));
+
+	return share_of(limit) >= limit->cut_to_permille + CAREFUL_STEP &&
+	       share_of(limit) < limit->careful_permille + CAREFUL_STEP && !limit->is_on_trial &&
+	       limit->since_step.failures >= 1.5 &&
+	       error_mean_ratio(limit->since_step) > CLEAN_RATIO + 2 * expected;
+}
+
+static void step_back(struct error_limit *limit, const struct error_limit_input *input)
+{
+	int share = MAX(share_of(limit) - 2 * CAREFUL_STEP, (int)limit->cut_to_permille);
+
+	begin_cut(limit, input);
+	limit->step_failed = true;
+	limit->shed_permille = (uint16_t)(ALL_PERMILLE - share);
+}
+
 static void step(struct error_limit *limit, const struct error_limit_input *input)
 {
-	bool is_clean = limit->since_step.failures < 2 ||
-			error_mean_ratio(limit->since_step) <
-				CLEAN_RATIO + 2 * error_mean_ratio(input->baseline->working);
-	bool began_to_fail = limit->is_returning && limit->was_clean && !is_clean &&
-			     limit->previous_permille < limit->careful_permille;
 	unsigned share = share_of(limit);
 
-	limit->was_clean = is_clean;
-	limit->since_step = (struct error_mean){ 0 };
-	if (began_to_fail) { /* a slight overload: too few failures for an alarm */
-		begin_cut(limit, input);
-		limit->shed_permille = ALL_PERMILLE - limit->previous_permille;
-		return;
-	}
-	limit->previous_permille = (uint16_t)share;
+	if (share == limit->cut_to_permille)
+		limit->settled_ratio = error_mean_ratio(limit->since_step);
 	share = next_share(limit, share);
 	limit->shed_permille = (uint16_t)(ALL_PERMILLE - share);
 	limit->is_returning = true;
+	limit->since_step = (struct error_mean){ 0 };
 	limit->step_cost = 0;
 	limit->step_at = mono_add_ms(input->now, step_ms(limit, input->conf, input->ttl_s, share));
 }
@@ -204,8 +216,11 @@ static void follow(struct error_limit *limit, const struct error_limit_input *in
 		limit->n_weak_failures = 0;
 		cut(limit, input);
 	} else if (fails_weakly(limit, input->rate)) {
-		limit->n_weak_failures++;
+		/* Failures before the trial has begun are not those of its clients. */
+		limit->n_weak_failures += limit->is_returning ? 1 : MAX_WEAK_FAILURES / 2;
 		cut(limit, input);
+	} else if (is_slightly_overloaded(limit, input->baseline)) {
+		step_back(limit, input);
 	} else if (!mono_before(input->now, limit->step_at)) {
 		step(limit, input);
 	}
@@ -236,6 +251,7 @@ void error_limit_adopt(struct error_limit *limit, const struct errors_conf *conf
 {
 	*limit = (struct error_limit){
 		.shed_permille = shed_permille,
+		.cut_to_permille = ALL_PERMILLE - shed_permille,
 		.is_on_trial = shed_permille >= ALL_PERMILLE - LARGEST_TRIAL,
 		.ratio = shed_permille / (double)ALL_PERMILLE,
 		.careful_permille = shed_permille < ALL_PERMILLE - LARGEST_TRIAL ? ALL_PERMILLE : 0,

@@ -26,16 +26,16 @@ struct error_limit {
 
 	double usual_rps; /* with all its clients */
 	double ratio;     /* of failures at the last cut */
-	uint16_t cut_from_permille, previous_permille;
+	uint16_t cut_from_permille, cut_to_permille;
 	uint16_t
 		careful_permille; /* steps are small up to this share: it may be overloaded there */
 	mono_t cut_at, step_at;
-	bool is_settling; /* resolvers still follow the last cut */
-	bool was_clean;   /* the previous step had next to no failures */
+	bool is_settling;     /* resolvers still follow the last cut */
+	double settled_ratio; /* of failures with the share that the cut left */
 	struct error_mean since_step;
 	double step_cost; /* the requests that the last step made fail */
 	bool step_failed;
-	uint8_t n_weak_failures; /* trials in a row that ended on too few requests for an alarm */
+	unsigned n_weak_failures; /* trials in a row that ended on too few requests for an alarm */
 };
 
 struct error_limit_input {

@@ -46,7 +46,7 @@ static const struct conf_key errors_keys[] = {
 	{ .name = "threshold", .type = CONF_TYPE_COUNT, CONF_AT(struct errors_conf, threshold_pct), .has_range = true, .min = 1, .max = 99, .initial = "5",
 	  .help = "clients are moved when more than this percentage of a region's requests fail, and other regions do much better" },
 	PERCENT      (struct errors_conf, max_capacity, 0, "50", "failed requests never remove more than this percentage of a service's capacity; 0 turns steering by error rate off"),
-	CONF_DURATION(struct errors_conf, "hold", hold_ms, S, HOUR, "1m", "the wait before the first clients return; up to four times as long after a return has failed"),
+	CONF_DURATION(struct errors_conf, "hold", hold_ms, S, HOUR, "1m", "the wait before the first clients return; up to five times as long after a return has failed"),
 	CONF_DURATION(struct errors_conf, "step", step_ms, S, HOUR, "10s", "the shortest time between the steps of the return"),
 	CONF_END
 };

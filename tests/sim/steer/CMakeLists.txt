@@ -1,5 +1,5 @@
 # The traffic simulator, and the oracle, which links nothing of ours.
-add_executable(steer-sim main.c gtms.c people.c scenarios.c score.c traffic.c ../rtt.c)
+add_executable(steer-sim main.c errors.c gtms.c people.c scenarios.c score.c traffic.c ../rtt.c)
 target_link_libraries(steer-sim PRIVATE gtm-lib meridian-flags)
 add_executable(steer-oracle oracle.c)
 target_link_libraries(steer-oracle PRIVATE meridian-flags m)
@@ -7,7 +7,7 @@ set_target_properties(steer-sim steer-oracle PROPERTIES RUNTIME_OUTPUT_DIRECTORY
 
 # Under the sanitizers a small world, for what they find; the targets are for one of full size.
 if(MERIDIAN_SANITIZE)
-	foreach(scenario wrong-geography drain gtm-partition half-world cold-restart)
+	foreach(scenario wrong-geography drain gtm-partition half-world cold-restart origin-hang)
 		add_test(NAME sim.steer.${scenario} COMMAND steer-sim ${scenario} meridian 1 1000 {})
 		set_tests_properties(sim.steer.${scenario} PROPERTIES TIMEOUT 300 LABELS sim)
 	endforeach()
@@ -21,6 +21,6 @@ function(meridian_steer_test name)
 endfunction()
 
 meridian_steer_test(targets)
-foreach(what in-flight damping hold trials patience)
+foreach(what in-flight damping hold trials patience errors)
 	meridian_steer_test(without.${what} --without ${what})
 endforeach()

@@ -131,13 +131,16 @@ static struct span sights_of(const struct world_traffic *traffic, size_t from, s
 }
 
 static void tell_load(const struct world_traffic *traffic, const struct gtm *gtm,
-		      const struct region *region, struct view_member *edge)
+		      const struct region *region, struct view *view, struct view_member *edge)
 {
 	double rps = region->told_rps[(size_t)MAX(traffic->now_s - gtm->stale_s, 0) %
 				      ARRAY_LEN(region->told_rps)];
 
-	edge->capacity_rps = (uint32_t)region->said_rps;
 	edge->load_rps = edge->services->load_rps = (uint32_t)rps;
+	edge->errors = view_errors(view, &region->errors);
+	if (traffic->scenario->hides_capacity)
+		return;
+	edge->capacity_rps = (uint32_t)region->said_rps;
 	if (region->said_rps >
 	    region->capacity_rps) /* its processors know better, up to all they have */
 		edge->busy_permille = (uint32_t)(1000 * fmin(1, rps / region->capacity_rps));
@@ -171,7 +174,7 @@ static void tell_edge(const struct world_traffic *traffic, const struct gtm *gtm
 		edge->state = MEMBER_DEAD;
 	if (traffic->method != METHOD_MERIDIAN)
 		return;
-	tell_load(traffic, gtm, region, edge);
+	tell_load(traffic, gtm, region, view, edge);
 	if (traffic->scenario->has_probes)
 		edge->notes[NOTE_SIGHTS] = sights_of(traffic, number, view);
 }

@@ -30,6 +30,7 @@ int main(int argc, char **argv)
 	traffic.truth = argv[6] ? fopen(argv[6], "we") : NULL;
 	rng_seed(&traffic.weather, seed);
 	rng_seed(&traffic.rng, ~seed);
+	rng_seed(&traffic.sampling, seed << 32);
 	people_make(&traffic, n_nets);
 	gtms_start(&traffic, argv[5]);
 	traffic_run(&traffic);

@@ -21,6 +21,7 @@ NETWORKS = 10000
 NEAR = {"regret_pct": 5, "churn": 1}
 ROOM = {"longest_over_s": 2 * TTL_S}
 STEP = ROOM | {"overshoots": 1, "overshoot_pct": 10}
+FAILING = {"failed_pct": 1, "back_s": 300}
 
 # What happens, and the most that each measure may be.
 SCENARIOS = {
@@ -44,6 +45,14 @@ SCENARIOS = {
     "half-world": ("each GTM hears half of the regions for ten minutes; probes get through", NEAR | ROOM),
     "all-down": ("all origins fail for a minute", NEAR | ROOM),
     "cold-restart": ("everything starts anew without its disk, within 30 s", ROOM),
+    "origin-errors": ("Germany's origins pass their health checks and answer 500 for ten minutes", ROOM | FAILING),
+    "origin-hang": ("they hang instead", ROOM | FAILING),
+    "hidden-overload": ("Germany is at 150% for ten minutes and answers 503 to the excess; no capacity is configured",
+                        FAILING | {"moved_pct": 80, "back_s": 900}),
+    "bad-deploy": ("in every region all requests fail for a minute, then 20% for two", {"moved_pct": 0}),
+    "one-network": ("80% of Germany's requests come from one network, and fail", {"moved_pct": 0}),
+    "one-path": ("80% of Germany's requests are for one path, which fails", {"moved_pct": 0}),
+    "most-regions-fail": ("all requests fail in 15 of the 20 regions", {"removed_pct": 50}),
 }
 STEPPED = {"brownout": [VICTIM], "flash-crowd": EUROPE, "stale-state": EUROPE}
 
@@ -54,6 +63,7 @@ WITHOUT = {
     "hold": ("{latency: {hold: 0s}}", "jams"),
     "trials": ("{latency: {trial_share: 0}}", "wrong-geography"),
     "patience": ("{health: {return_after: 0s, slow_start: 0s, flap_half_life: 0s}}", "flapping-edge"),
+    "errors": ("{errors: {max_capacity: 0}}", "origin-errors"),
 }
 
 

@@ -148,6 +148,55 @@ static void drain(struct world_traffic *traffic, int at_s)
 				 (struct moment){ traffic_now(traffic), 0 }) == 0);
 }
 
+static void origin_errors(struct world_traffic *traffic, int at_s)
+{
+	traffic->regions[VICTIM].faults.ratio = at_s < FAULT_S;
+}
+
+static void origin_hang(struct world_traffic *traffic, int at_s)
+{
+	traffic->regions[VICTIM].faults.hang = true;
+	origin_errors(traffic, at_s);
+}
+
+static void hidden_overload(struct world_traffic *traffic, int at_s)
+{
+	struct region *victim = &traffic->regions[VICTIM];
+
+	if (at_s == 0)
+		victim->capacity_rps = victim->load_rps / 1.5;
+	if (at_s == FAULT_S)
+		victim->capacity_rps = victim->said_rps;
+	for (size_t i = 0; at_s == 0 && i < N_PLACES; i++)
+		traffic->regions[i].capacity_rps *= i == VICTIM ? 1 : 2;
+}
+
+static void bad_deploy(struct world_traffic *traffic, int at_s)
+{
+	for (size_t i = 0; i < N_PLACES; i++)
+		traffic->regions[i].faults.ratio = at_s < MINUTE_S       ? 1
+						   : at_s < 3 * MINUTE_S ? 0.2
+									 : 0;
+}
+
+static void one_network(struct world_traffic *traffic, int at_s)
+{
+	(void)at_s;
+	traffic->regions[VICTIM].faults.from_one_network = 0.8;
+}
+
+static void one_path(struct world_traffic *traffic, int at_s)
+{
+	(void)at_s;
+	traffic->regions[VICTIM].faults.on_one_path = 0.8;
+}
+
+static void most_regions_fail(struct world_traffic *traffic, int at_s)
+{
+	for (size_t i = 0; i < N_PLACES; i++)
+		traffic->regions[i].faults.ratio = i % 4 && at_s < 3 * MINUTE_S;
+}
+
 /* clang-format off */
 const struct scenario scenarios[] = {
 	{ "steady",          NULL,          HOUR_S,  .step_s = 5 },
@@ -169,6 +218,13 @@ const struct scenario scenarios[] = {
 	{ "half-world",      half_world,    SHORT_S, .step_s = 1, .has_probes = true },
 	{ "all-down",        all_down,      SHORT_S, .step_s = 1 },
 	{ "cold-restart",    cold_restart,  SHORT_S, .step_s = 1 },
+	{ "origin-errors",   origin_errors, SHORT_S, .step_s = 1, .heals_s = FAULT_S, .grace_s = TTL_S + 10 },
+	{ "origin-hang",     origin_hang,   SHORT_S, .step_s = 1, .heals_s = FAULT_S, .grace_s = TTL_S + 10 },
+	{ "hidden-overload", hidden_overload, SHORT_S, .step_s = 1, .heals_s = FAULT_S, .grace_s = TTL_S + 15, .hides_capacity = true },
+	{ "bad-deploy",      bad_deploy,    FAULT_S / 2, .step_s = 1 },
+	{ "one-network",     one_network,   FAULT_S / 2, .step_s = 1 },
+	{ "one-path",        one_path,      FAULT_S / 2, .step_s = 1 },
+	{ "most-regions-fail", most_regions_fail, FAULT_S / 2, .step_s = 1 },
 	{ .name = NULL },
 };
 /* clang-format on */

@@ -66,6 +66,28 @@ static void watch_victim(struct world_traffic *traffic, int at_s)
 		traffic->score.back_s += traffic->step_s;
 }
 
+static void watch_errors(struct world_traffic *traffic, int at_s)
+{
+	const struct standing *standings =
+		course_standings(pilot_course(traffic->gtms[0].pilot), 0);
+	const struct region *victim = &traffic->regions[VICTIM];
+	struct score *score = &traffic->score;
+	double all_rps = 0, removed_rps = 0;
+
+	if (at_s >= traffic->scenario->grace_s && at_s < traffic->scenario->heals_s) {
+		score->failed += victim->honest_rps * errors_ratio(victim);
+		score->due += score->usual_rps * victim->demand;
+	}
+	for (size_t i = 0; i < N_PLACES; i++) {
+		double shed = standings[i].errors.shed_permille / (double)ALL_PERMILLE;
+
+		score->moved_pct = fmax(score->moved_pct, 100 * shed);
+		all_rps += traffic->regions[i].said_rps;
+		removed_rps += traffic->regions[i].said_rps * shed;
+	}
+	score->removed_pct = fmax(score->removed_pct, 100 * removed_rps / all_rps);
+}
+
 static void compare_gtms(struct world_traffic *traffic)
 {
 	for (size_t i = 0; i < N_COMPARED; i++) {
@@ -109,6 +131,7 @@ void score_step(struct world_traffic *traffic)
 	if (at_s < 0)
 		return;
 	watch_capacity(traffic);
+	watch_errors(traffic, at_s);
 	compare_gtms(traffic);
 	if (traffic->truth &&
 	    (at_s + lasts_s / N_TRUTHS / 2) % (lasts_s / N_TRUTHS) < traffic->step_s)
@@ -130,6 +153,9 @@ void score_print(const struct world_traffic *traffic)
 				       HOUR_S / traffic->scenario->lasts_s);
 	printf("differing_pct %.3f\n",
 	       100.0 * (double)score->n_differing / (double)score->n_compared);
+	printf("moved_pct %.1f\nremoved_pct %.1f\n", score->moved_pct, score->removed_pct);
+	if (traffic->scenario->grace_s)
+		printf("failed_pct %.3f\n", 100 * score->failed / score->due);
 	if (traffic->scenario->heals_s)
 		printf("away_s %d\nback_s %d\n", score->away_s, score->back_s);
 }

@@ -49,7 +49,7 @@ static void resolve(struct world_traffic *traffic, struct provider *provider,
 			   ? 16
 			   : 1u << (24 - MIN(answer.scope_bits, 24));
 	size_t first = (size_t)(asker - provider->clients) / n * n;
-	int keeps_s = MAX((int)answer.ttl_s, provider->keeps_s);
+	int keeps_s = MAX((int)image_ttl_s(answer.images[0]), provider->keeps_s);
 
 	if (asker->region < 0) /* it has asked at some time before we began */
 		keeps_s = 1 + (int)rng_below(&traffic->rng, (uint64_t)keeps_s);
@@ -149,6 +149,8 @@ static void step(struct world_traffic *traffic)
 	}
 	for (size_t i = 0; i < N_PLACES; i++)
 		report_load(traffic, &traffic->regions[i]);
+	if (traffic->method == METHOD_MERIDIAN)
+		errors_step(traffic);
 	score_step(traffic);
 }
 

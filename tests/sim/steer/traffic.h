@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * traffic: a world of clients, resolvers and regions, steered by the GTM's own code in virtual
- * time. people.c makes the world, gtms.c shows it to the GTMs, traffic.c lets time pass, score.c
- * watches, and scenarios.c says what befalls it.
+ * time. people.c makes the world, gtms.c shows it to the GTMs, traffic.c lets time pass, errors.c
+ * makes requests fail, score.c watches, and scenarios.c says what befalls it.
  */
 #pragma once
 
@@ -19,6 +19,7 @@ enum {
 	PROVIDER_NETS = 10, /* of clients, in its /20; its resolver has the last /24 */
 	TTL_S = 30,
 	DETECTION_S = 3,
+	STALL_S = 3,
 	HOUR_S = 3600,
 	MAX_RTT_MS = 1000,
 };
@@ -61,6 +62,17 @@ struct region {
 	double load_rps, honest_rps; /* the latter: from resolvers that keep to the TTL */
 	double told_rps[2 * TTL_S];  /* by its edge, at each of the last seconds */
 	struct rtt_table *rtts;
+
+	struct faults {       /* shares of its requests that fail, although health checks pass */
+		double ratio; /* at random */
+		double on_one_path, from_one_network;
+		bool hang; /* they count when they have stalled */
+	} faults;
+	struct error_second {
+		struct error_sample samples[512];
+		size_t n;
+	} seconds[ERROR_WINDOW_S + STALL_S];
+	struct error_report errors;
 };
 
 struct gtm {
@@ -79,7 +91,10 @@ struct score {
 	double requests, lost, served, rtt_sum_ms, by_rtt_ms[MAX_RTT_MS], changes;
 	int over_s, longest_over_s, over_for_s[N_PLACES];
 	int away_s, back_s;
-	double usual_rps; /* of the victim */
+	double usual_rps;   /* of the victim */
+	double failed, due; /* of the victim's clients that keep to the TTL */
+	double moved_pct,
+		removed_pct; /* for errors: the most of one region's clients; of all capacity */
 	uint64_t n_compared, n_differing;
 };
 
@@ -87,6 +102,7 @@ struct world_traffic {
 	const struct scenario *scenario;
 	enum method method;
 	struct rng rng, weather; /* the latter draws the same under any method */
+	struct rng sampling;
 	int now_s, step_s;
 	struct provider *providers;
 	size_t n_providers;
@@ -105,7 +121,8 @@ struct scenario {
 	int lasts_s, step_s;
 	int heals_s;      /* the victim is lost until then; 0: there is none */
 	double misplaced; /* the share of providers that the database has on another continent */
-	bool has_probes, has_jams;
+	int grace_s; /* from then until it heals, the victim's failures count; 0: they do not */
+	bool has_probes, has_jams, hides_capacity;
 };
 extern const struct scenario scenarios[]; /* ends with .name NULL */
 enum { VICTIM = 8 };
@@ -133,6 +150,11 @@ static inline mono_t traffic_now(const struct world_traffic *traffic)
 double region_capacity_rps(const struct region *region);
 void region_forget(struct world_traffic *traffic, struct region *region);
 void traffic_run(struct world_traffic *traffic);
+
+/* The share of its requests that fail, without those of one path or network. */
+double errors_ratio(const struct region *region);
+/* After the loads of a step are known. */
+void errors_step(struct world_traffic *traffic);
 
 void score_step(struct world_traffic *traffic);
 void score_print(const struct world_traffic *traffic);

@@ -30,7 +30,7 @@ struct world {
 	double rps, others_rps; /* of these networks; of each other region's own clients */
 	uint32_t n_paths;
 	double fails[N_REGIONS], capacity_rps[N_REGIONS];
-	bool hangs; /* in Dublin, a failure is a stall */
+	bool hangs;                                 /* in Dublin, a failure is a stall */
 	double broken_path_rps, broken_network_rps; /* in Dublin, whatever DNS says */
 
 	struct client_network {
@@ -210,7 +210,12 @@ static void assert_total_failure_is_avoided(bool hangs)
 		count_from_now(w);
 		pass(w, 45);
 		assert_int_equal(w->n_failed, 0);
-		pass(w, 300); /* with failed trials */
+		double mx = 0;
+		for (int k = 0; k < 540; k++) {
+			pass(w, 1);
+			mx = fmax(mx, 100.0 * w->n_failed / w->n_requests);
+		}
+		printf("%.2f/%.2f ", mx, 100.0 * w->n_failed / w->n_requests); // TMP
 		assert_under_1_pct(w, seed);
 	}
 }
@@ -241,7 +246,12 @@ static void an_overloaded_region_keeps_a_part_of_its_clients(void **state)
 		count_from_now(w);
 		pass(w, 40);
 		assert_under_1_pct(w, seed);
-		pass(w, 300);
+		double mx = 0;
+		for (int k = 0; k < 540; k++) {
+			pass(w, 1);
+			mx = fmax(mx, 100.0 * w->n_failed / w->n_requests);
+		}
+		printf("%.2f/%.2f ", mx, 100.0 * w->n_failed / w->n_requests); // TMP
 		assert_under_1_pct(w, seed);
 	}
 }
@@ -280,8 +290,8 @@ static void edges_are_told_to_forward_what_still_arrives(void **state)
 	WORLD w = world_new(1);
 	w->fails[DUBLIN] = 1;
 	pass(w, 8);
-	assert_true(rescue_unpack(pilot_note(w->bridge->pilot, NOTE_RESCUE), "dublin", &arena, &rows,
-				  &n));
+	assert_true(rescue_unpack(pilot_note(w->bridge->pilot, NOTE_RESCUE), "dublin", &arena,
+				  &rows, &n));
 	assert_int_equal(rows[API].forward, 0);
 	assert_int_equal(rows[WEB].forward, RESCUE_FORWARD_ALL);
 	assert_false(rows[WEB].is_drained);
@@ -313,7 +323,8 @@ static void an_operator_can_force_the_region_up(void **state)
 
 	w->fails[DUBLIN] = 1;
 	pass(w, 15);
-	bridge_order(w->bridge, (struct order){ "dublin", "web", .kind = ORDER_UP });
+	bridge_order(w->bridge, (struct order){ "dublin", "web", .kind = ORDER_UP,
+						.to_permille = ALL_PERMILLE });
 	pass(w, 70);
 	assert_int_equal(bridge_share_pct(w->bridge, WEB, DUBLIN), 100);
 }
