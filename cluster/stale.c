@@ -56,12 +56,19 @@ static bool takes_clients(const struct view_member *member)
 	return member_is_known_live(member) && !member->draining;
 }
 
-/* NULL: out of memory. */
-static struct tally *tally_get(struct tally **table, const char *service)
+static struct tally *tally_find(struct tally *table, const char *service)
 {
 	struct tally *tally;
 
-	TABLE_FIND(*table, span_str(service), tally);
+	TABLE_FIND(table, span_str(service), tally);
+	return tally;
+}
+
+/* NULL: out of memory. */
+static struct tally *tally_get(struct tally **table, const char *service)
+{
+	struct tally *tally = tally_find(*table, service);
+
 	if (tally)
 		return tally;
 	tally = calloc(1, sizeof(*tally));
@@ -87,9 +94,8 @@ static void mark_services(struct tally *table, struct view_member *edge)
 {
 	for (size_t i = 0; i < edge->n_services; i++) {
 		struct view_service *service = &edge->services[i];
-		struct tally *tally;
+		const struct tally *tally = tally_find(table, service->name);
 
-		TABLE_FIND(table, span_str(service->name), tally);
 		if (!tally || !is_working(service) ||
 		    tally->n_fresh * MAX_EDGES_PER_FRESH < tally->n_edges)
 			continue;

@@ -49,20 +49,26 @@ static void *thread_run(void *arg)
 	return NULL;
 }
 
+/* With the lock held. NULL: no write of this file is waiting. */
+static struct state_write *dequeue(struct state_writer *writer, const char *path)
+{
+	struct state_write *write;
+
+	TABLE_FIND(writer->queue, span_str(path), write);
+	if (write)
+		TABLE_DELETE(writer->queue, write);
+	return write;
+}
+
 static bool enqueue(struct state_writer *writer, struct state_write *write)
 {
-	struct state_write *older;
-
 	if (!writer->has_thread)
 		writer->has_thread = pthread_create(&writer->thread, NULL, thread_run, writer) == 0;
 	if (!writer->has_thread)
 		return false;
 	pthread_mutex_lock(&writer->lock);
-	TABLE_FIND(writer->queue, span_str(write->path), older);
-	if (older) {
-		write->must_sync |= older->must_sync;
-		TABLE_DELETE(writer->queue, older);
-	}
+	struct state_write *older = dequeue(writer, write->path);
+	write->must_sync |= older && older->must_sync;
 	bool is_queued = TABLE_ADD(writer->queue, span_str(write->path), write);
 	pthread_cond_broadcast(&writer->changed);
 	pthread_mutex_unlock(&writer->lock);

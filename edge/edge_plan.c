@@ -118,16 +118,22 @@ static char *pool_tls_settings(const struct pool_conf *pool)
 	return text;
 }
 
+static const struct known_tls *known_tls_find(struct known_tls *table, const char *settings)
+{
+	struct known_tls *known;
+
+	TABLE_FIND(table, span_str(settings), known);
+	return known;
+}
+
 /* `entry`: zeroed room for pool i in the table. */
 static int pool_tls_share(struct edge_plan *plan, size_t i, struct known_tls **table,
 			  struct known_tls *entry)
 {
-	struct known_tls *same;
-
 	entry->settings = pool_tls_settings(&plan->edge->pools[i]);
 	if (!entry->settings)
 		return err_new(-ENOMEM);
-	TABLE_FIND(*table, span_str(entry->settings), same);
+	const struct known_tls *same = known_tls_find(*table, entry->settings);
 	if (same) {
 		plan->pool_tls[i] = tls_ref(same->tls);
 		return 0;

@@ -404,7 +404,10 @@ int kept_new(const struct kept_setup *setup, struct kept *before, struct kept **
 	pthread_mutex_unlock(&kept->lock);
 	int r = setup->file ? file_read(kept, text) : 0;
 	if (r < 0) {
-		snprintf(reterr, KEPT_ERROR_BYTES, "%.60s: %.90s", place(kept), text);
+		size_t len = strlen(place(kept)), cut = len > 60 ? len - 60 : 0; /* keep its name */
+
+		snprintf(reterr, KEPT_ERROR_BYTES, "%s%.60s: %.90s", cut ? "..." : "",
+			 place(kept) + cut, text);
 		kept_unref(kept);
 		return err_pass(r);
 	}

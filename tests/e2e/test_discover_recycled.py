@@ -260,7 +260,7 @@ def test_the_last_srv_record_is_removed(tmp_path):
         del names.records["_web._tcp.app.test", "SRV"]
         assert_emptied(site, server)
         for name in ("addresses.json", "discovered-app.json"):
-            assert "pod.test" not in (tmp_path / name).read_text()
+            until(lambda: "pod.test" not in (tmp_path / name).read_text(), f"the removal is saved in {name}", 60)
     finally:
         site.stop()
         names.stop()

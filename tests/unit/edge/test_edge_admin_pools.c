@@ -76,7 +76,7 @@ static void changes_outlast_a_reload_and_need_the_socket(void **state)
 	ask(&stage, "DELETE", "/pools?pool=app&server=127.0.0.1:2", true, &answer);
 	assert_int_equal(answer.status, 200);
 	ask(&stage, "POST", "/pools?pool=app&server=127.0.0.1:3", true, &answer);
-	reload_ask(stage.control->reload);
+	control_stage_reload(&stage);
 	assert_string_equal(servers(&stage), LISTED("1") ", 127.0.0.1:3 1 operator");
 	ask(&stage, "GET", "/pools", false, &answer);
 	assert_non_null(strstr(answer.body, "\"removed\":[\"127.0.0.1:2\"]"));

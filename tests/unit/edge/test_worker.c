@@ -69,7 +69,7 @@ static void connection_outlives_a_reload_and_sees_the_new_plan(void **state)
 			    "listeners: [{name: http, address: '127.0.0.1:0'}]\n"
 			    "services: [{name: w, hosts: ['*'], routes: [{path: {prefix: /}, "
 			    "respond: {body: again}}]}]\n");
-	reload_ask(stage.control->reload);
+	control_stage_reload(&stage);
 	mono_t until = mono_add_ms(mono_read(), EDGE_TEST_PATIENCE_MS);
 	while (!strstr(ask(fd, answer), "again") && mono_before(mono_read(), until))
 		assert_true(answer[0]); /* the connection stands */
@@ -90,7 +90,7 @@ static void listener_that_goes_refuses_and_gives_its_socket_back(void **state)
 			    "listeners: [{name: other, address: '127.0.0.9:0'}]\n"
 			    "services: [{name: w, hosts: ['*'], routes: [{path: {prefix: /}, "
 			    "respond: {body: hello}}]}]\n");
-	reload_ask(stage.control->reload);
+	control_stage_reload(&stage);
 	mono_t until = mono_add_ms(mono_read(), EDGE_TEST_PATIENCE_MS);
 	int fd = 0;
 	while ((fd = client_connect(&addr)) >= 0 && mono_before(mono_read(), until)) {
