@@ -123,6 +123,8 @@ static int suffer(const struct fault_effect *effect, void *arg)
 
 		plan->brownouts[i].latency_ms = is_hit ? dose->latency_ms : 0;
 		plan->brownouts[i].error_pct = is_hit ? dose->error_pct : 0;
+		plan->brownouts[i].has_origin_fault =
+			is_hit && dose->origins_pct && dose->origins_fault != FAULT_ORIGINS;
 	}
 	mark_origins(control);
 	if (capacity_changes)

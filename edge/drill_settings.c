@@ -25,7 +25,8 @@ static int listener_score(const struct node_conf *node, const struct listener_se
 	if (listener->rescue || listener->tcp.set || !addr_port(&listener->address) ||
 	    (client->set && client->verify == CLIENT_VERIFY_REQUIRED))
 		return 0;
-	return 1 + 2 * is_public(node, &listener->address) + listener->tls.set;
+	return 1 + 4 * listener->probe + 2 * is_public(node, &listener->address) +
+	       listener->tls.set;
 }
 
 static void add_listener(json_t *root, const struct edge_conf *edge)
@@ -39,9 +40,11 @@ static void add_listener(json_t *root, const struct edge_conf *edge)
 		if (score <= best)
 			continue;
 		best = score;
+		const uint32_t port = listener->public_port ? listener->public_port
+							    : addr_port(&listener->address);
 		json_object_update_new(root, json_pack("{s:s, s:i}", "scheme",
 						       listener->tls.set ? "https" : "http", "port",
-						       (int)addr_port(&listener->address)));
+						       (int)port));
 	}
 }
 
@@ -78,8 +81,11 @@ static void on_page(struct admin_request *request, void *arg)
 
 	add_listener(root, edge);
 	for (size_t i = 0; service && i < edge->n_services; i++) {
-		if (strcmp(edge->services[i].name, service) == 0)
-			add_health_checks(root, edge, &edge->services[i]);
+		if (strcmp(edge->services[i].name, service) != 0)
+			continue;
+		add_health_checks(root, edge, &edge->services[i]);
+		json_object_set_new(root, "stall_timeout_ms",
+				    json_integer(edge->services[i].stall_timeout_ms));
 	}
 	admin_say(request, root);
 }

@@ -5,19 +5,17 @@
  */
 #include "gtm/drill_settings.h"
 
+#include <math.h>
 #include <stdio.h>
 
 #include "cluster/drill/gossip_times.h"
+#include "cluster/notes/reach.h"
 #include "gtm/control.h"
+#include "gtm/decide/error_limit.h"
 #include "gtm/decide/recovery.h"
 #include "gtm/steer/subnets.h"
 
-enum {
-	STEER_STEP_MS = 1000, /* steering looks at the time once per second */
-	PROBE_FAILURES = 3,
-	DEFAULT_PROBE_MS = 7000,
-	TRAFFIC_HEALTH_MS = 12000,
-};
+enum { STEER_STEP_MS = 1000 }; /* steering looks at the time once per second */
 
 /* NULL selects the first name. Returns n_names if there is no such name. */
 static size_t find_name(const struct steer_conf *steer, const char *name)
@@ -62,11 +60,11 @@ static int64_t probe_ms(const struct gtm_conf *gtm, const char *service)
 			const struct gtm_steer_conf *name = &gtm->dns.zones[i].steer[k];
 
 			if (name->probe.set && strcmp(name->service, service) == 0)
-				return PROBE_FAILURES *
+				return REACH_FALL *
 				       (name->probe.interval_ms + name->probe.timeout_ms);
 		}
 	}
-	return DEFAULT_PROBE_MS;
+	return (int64_t)REACH_FALL * (REACH_INTERVAL_MS + REACH_TIMEOUT_MS);
 }
 
 static json_t *timings_json(const struct gtm_conf *gtm, const char *service)
@@ -77,8 +75,21 @@ static json_t *timings_json(const struct gtm_conf *gtm, const char *service)
 			 (json_int_t)gossip.spread_ms + STEER_STEP_MS, "failure_detection_ms",
 			 (json_int_t)gossip.failure_detection_ms, "rejoin_ms",
 			 (json_int_t)gossip.rejoin_ms, "probe_ms",
-			 (json_int_t)probe_ms(gtm, service), "traffic_health_ms",
-			 (json_int_t)TRAFFIC_HEALTH_MS);
+			 (json_int_t)probe_ms(gtm, service), "error_detection_ms",
+			 (json_int_t)ERROR_DETECTION_MS);
+}
+
+/* How a region returns after steering by error rate has moved all of its clients. */
+static json_t *error_return_json(const struct steer_conf *steer, const char *service)
+{
+	const struct errors_conf *conf = &steer->rules->errors;
+	const uint32_t ttl_s = steer->services[steer_conf_service(steer, service)].lead->ttl_s;
+	const struct error_limit due = { .shed_permille = ALL_PERMILLE, .usual_rps = INFINITY };
+	const json_int_t steps_ms = error_limit_return_ms(&due, conf, ttl_s, due.step_at);
+	const json_int_t longest_ms = error_limit_return_ms(NULL, conf, ttl_s, due.step_at);
+
+	return json_pack("{s:I, s:I, s:I}", "hold_ms", (json_int_t)conf->hold_ms, "longest_hold_ms",
+			 longest_ms - steps_ms, "steps_ms", steps_ms);
 }
 
 /* A live edge of that region that has the service, or NULL. */
@@ -173,6 +184,7 @@ void drill_settings_answer(struct admin_request *request, void *arg)
 		dns_json(&plan->gtm->dns, view), "timings", timings_json(plan->gtm, name->service),
 		"regions", regions_json(control, index));
 
+	json_object_set_new(root, "error_return", error_return_json(steer, name->service));
 	add_members(root, view);
 	admin_say(request, root);
 }

@@ -100,7 +100,7 @@ static void trip_fetch(struct trip *trip)
 	const char *const headers[] = { "User-Agent: meridian-drill", client, NULL };
 	CLEANUP(buf_fini) struct buf url;
 
-	/* See fetch_drill_client() in the edge. */
+	/* See brownout_drill_client() in the edge. */
 	snprintf(client, sizeof(client), "Meridian-Drill-Client: %u", trip->visit.client);
 	buf_init(&url, SCRIPT_MAX_BYTES);
 	buf_add_str(&url, script->url);

@@ -80,7 +80,11 @@ static void add_detection(json_t *parts, const struct drill *drill, const json_t
 		break;
 	case DRILL_ORIGIN_ERRORS:
 	case DRILL_ORIGIN_HANG:
-		add_setting(parts, "error detection", timings, "traffic_health_ms");
+		if (!has_ended && drill->fault.kind == DRILL_ORIGIN_HANG)
+			add_setting(parts, "stall_timeout", json_object_get(settings, "edge"),
+				    "stall_timeout_ms");
+		if (!has_ended)
+			add_setting(parts, "error detection", timings, "error_detection_ms");
 		break;
 	}
 	add_setting(parts, "gossip", timings, "gossip_ms");
@@ -109,17 +113,38 @@ static const json_t *slowest_region(const json_t *plan)
 	return slowest;
 }
 
+/* Until the GTMs give the target all of its clients again. */
+static void add_return(json_t *parts, const struct drill *drill, const json_t *plan)
+{
+	const json_t *errors = json_object_get(json_object_get(plan, "settings"), "error_return");
+	const json_t *region = slowest_region(plan);
+	const int kind = drill->fault.kind;
+
+	if (kind == DRILL_ORIGIN_ERRORS || kind == DRILL_ORIGIN_HANG) {
+		/* A return that is tried during the fault fails, and makes the next wait longer. */
+		const bool is_retried = drill_fault_ms(drill) > number_at(errors, "hold_ms");
+
+		add_setting(parts, "errors.hold", errors,
+			    is_retried ? "longest_hold_ms" : "hold_ms");
+		add_setting(parts, "return steps", errors, "steps_ms");
+		return;
+	}
+	if (kind ==
+	    DRILL_PORT_BLACKHOLE) /* addresses have a penalty of their own, of the same size */
+		add_setting(parts, "flap penalty of the addresses", region, "flap_penalty_ms");
+	add_setting(parts, "return_after", region, "return_after_ms");
+	add_setting(parts, "flap penalty", region, "flap_penalty_ms");
+	add_setting(parts, "slow_start", region, "slow_start_ms");
+}
+
 static int64_t derive_recovery(json_t *derived, const struct drill *drill, const json_t *plan)
 {
 	const json_t *settings = json_object_get(plan, "settings");
-	const json_t *region = slowest_region(plan);
 	CLEANUP(json_drop) json_t *parts = json_array();
 
 	add_ms(parts, "fault removal", REMOVAL_MS);
 	add_detection(parts, drill, settings, true);
-	add_setting(parts, "return_after", region, "return_after_ms");
-	add_setting(parts, "flap penalty", region, "flap_penalty_ms");
-	add_setting(parts, "slow_start", region, "slow_start_ms");
+	add_return(parts, drill, plan);
 	add_setting(parts, "TTL", settings, "ttl_ms");
 	add_ms(parts, "client timeout", drill->clients.timeout_ms);
 	add_ms(parts, "sampling", SAMPLING_MS);

@@ -5,12 +5,28 @@
 #include "edge/exchange/brownout.h"
 
 #include "core/error.h"
+#include "core/hash.h"
 #include "core/obj.h"
 
 int brownouts_new(size_t n_services, struct brownout **ret_brownouts)
 {
 	*ret_brownouts = calloc(n_services + 1, sizeof(**ret_brownouts));
 	return *ret_brownouts ? 0 : err_new(-ENOMEM);
+}
+
+uint64_t brownout_drill_client(const struct exchange *x)
+{
+	if (!x->world->brownouts ||
+	    !atomic_load_explicit(&x->world->brownouts[exchange_service_at(x)].has_origin_fault,
+				  memory_order_relaxed))
+		return 0;
+	for (size_t i = 0; i < x->request->n_fields; i++) {
+		const struct http_field *field = &x->request->fields[i];
+
+		if (span_ieq(field->name, SPAN_LIT("Meridian-Drill-Client")))
+			return hash_fixed(field->value, 0);
+	}
+	return 0;
 }
 
 static void on_time(void *arg)

@@ -9,6 +9,7 @@
 /* Of one service. The control thread writes, workers read; relaxed. */
 struct brownout {
 	_Atomic uint32_t latency_ms, error_pct;
+	_Atomic bool has_origin_fault; /* `origin-errors` or `origin-hang` */
 };
 
 /* All off; for free(). Errors: -ENOMEM. */
@@ -22,5 +23,10 @@ static inline bool brownout_is_on(const struct exchange *x)
 	return atomic_load_explicit(&its->latency_ms, memory_order_relaxed) |
 	       atomic_load_explicit(&its->error_pct, memory_order_relaxed);
 }
+
+/* A drill's synthetic clients share one source address, but stand for clients in many networks.
+ * Returns a number that tells them apart. It is 0 unless the service has an origin fault, so a
+ * client cannot claim another network at any other time. */
+uint64_t brownout_drill_client(const struct exchange *x);
 
 enum exchange_step step_stall(struct exchange *x);

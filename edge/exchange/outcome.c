@@ -9,6 +9,7 @@
 #include "cluster/latency/digest.h"
 #include "core/hash.h"
 #include "core/obj.h"
+#include "edge/exchange/brownout.h"
 #include "edge/exchange/carry.h"
 #include "edge/fetch/grpc.h"
 #include "edge/outcome/recorder.h"
@@ -62,7 +63,8 @@ static struct outcome_sample sample_of(const struct exchange *x, enum outcome_cl
 	return (struct outcome_sample){
 		.service = service,
 		.class = class,
-		.request = { .network = (uint32_t)hash_fixed(span_of(&network, sizeof(network)), 0),
+		.request = { .network = (uint32_t)hash_fixed(span_of(&network, sizeof(network)),
+							     brownout_drill_client(x)),
 			     .path = MAX((uint32_t)hash_fixed(request->path, 0), 1U),
 			     .pattern = (uint32_t)pattern },
 	};

@@ -6,7 +6,6 @@
 #include "edge/fetch/fetch_drill.h"
 
 #include "core/error.h"
-#include "core/hash.h"
 #include "edge/fetch/fetch_priv.h"
 
 /* Lives in the fetch's arena, which any event may free. */
@@ -104,20 +103,5 @@ int fetch_drill_begin(struct fetch_try *try)
 	origin->response.has_length = true;
 	loop_timer_init(&origin->timer, try->fetch->env->loop, on_timer, origin);
 	try->requester = &origin->requester;
-	return 0;
-}
-
-uint64_t fetch_drill_client(const struct fetch *fetch)
-{
-	const struct origin_stats *stats = fetch->try->pick.stats;
-
-	if (!stats || !origin_stats_drill(stats))
-		return 0;
-	for (size_t i = 0; i < fetch->request->n_fields; i++) {
-		const struct http_field *field = &fetch->request->fields[i];
-
-		if (span_ieq(field->name, SPAN_LIT("Meridian-Drill-Client")))
-			return hash_fixed(field->value, 0);
-	}
 	return 0;
 }

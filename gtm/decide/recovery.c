@@ -12,6 +12,8 @@ enum { MIN_STEP_MS = 1000, STEP_DIVISOR = 100, MAX_STEPS = 1000 };
 
 const char *recovery_state(const struct recovery *recovery)
 {
+	if (recovery->errors_ms)
+		return "returning after failed requests";
 	if (recovery->wait_ms)
 		return "waiting to return";
 	return recovery->slow_start_ms ? "in slow start" : "damped after flapping";
@@ -50,7 +52,16 @@ struct recovery recovery_left(const struct pilot *pilot, size_t service, size_t 
 	if (!finding_works(site->verdict.finding) || site->ordered.is_forced_up ||
 	    !site->ordered.permille)
 		return (struct recovery){ 0 };
-	return recovery_of_verdict(site->verdict, &pilot->conf->rules->health, false, now);
+	const struct steer_rules *rules = pilot->conf->rules;
+	struct recovery recovery = recovery_of_verdict(site->verdict, &rules->health, false, now);
+	if (site->errors.shed_permille) {
+		const uint32_t ttl_s = pilot->services[service].conf->lead->ttl_s;
+		const int64_t left_ms =
+			error_limit_return_ms(&site->errors, &rules->errors, ttl_s, now);
+
+		recovery.errors_ms = MAX(left_ms, MIN_STEP_MS);
+	}
+	return recovery;
 }
 
 struct recovery recovery_after_failure(const struct pilot *pilot, size_t service, size_t region,

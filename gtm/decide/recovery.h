@@ -12,11 +12,13 @@ struct recovery {
 	int64_t wait_ms;       /* no clients: `return_after`, multiplied by the flap penalty */
 	int64_t slow_start_ms; /* a growing share */
 	int64_t damping_ms;    /* half of the clients, until the flap penalty has decayed */
+	int64_t errors_ms;     /* a growing share, after steering by error rate has moved clients */
 };
 
 static inline int64_t recovery_total_ms(const struct recovery *recovery)
 {
-	return recovery->wait_ms + recovery->slow_start_ms + recovery->damping_ms;
+	return recovery->wait_ms + recovery->slow_start_ms + recovery->damping_ms +
+	       recovery->errors_ms;
 }
 /* The first phase, as in "the region is ...". */
 const char *recovery_state(const struct recovery *recovery);

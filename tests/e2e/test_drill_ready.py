@@ -28,6 +28,7 @@ stub-zone:
   stub-addr: 127.0.53.2@5353
 """
 SHIPPED = sorted(file.stem for file in (ROOT / "deploy/drills").glob("*.yaml"))
+SLOWEST = ("origin-errors", "origin-hang", "partition")
 TIME_SCALE = 3
 FAILOVER_OBJECTIVES = ("decided_within", "moved_within", "errors_end_within")
 OBJECTIVE_KEYS = {"decided_ms": "decided_within", "moved_ms": "moved_within", "errors_end_ms": "errors_end_within",
@@ -113,8 +114,9 @@ def rehearse_in_a_new_cluster(name: str) -> dict[str, dict]:
 
 @pytest.fixture(scope="module")
 def runs():
+    longest_first = sorted(SHIPPED, key=lambda name: (name not in SLOWEST, name in ("brownout", "gtm-loss")))
     with raised_priority(), concurrent.futures.ThreadPoolExecutor(4) as pool:
-        futures = {name: pool.submit(rehearse_in_a_new_cluster, name) for name in reversed(SHIPPED)}  # the shortest last
+        futures = {name: pool.submit(rehearse_in_a_new_cluster, name) for name in longest_first}
         yield futures | {"missed": futures["brownout"]}
 
 

@@ -69,6 +69,20 @@ static void detection_depends_on_the_fault(void **state)
 				 rows[i].decided_ms);
 }
 
+static void failing_origins_return_by_the_error_settings(void **state)
+{
+	const char *yaml =
+		ALL_AUTO "target: {region: eu, service: web}\nfault: {kind: origin-hang}";
+
+	assert_int_equal(derive(*state, yaml,
+				"{'settings': {'error_return': {'hold_ms': 60000, "
+				"'longest_hold_ms': 240000, 'steps_ms': 100000}}}")
+				 ->recovered_ms,
+			 199000);
+	assert_int_equal(derive(*state, yaml, "{'settings': {'ttl_ms': 60000}}")->recovered_ms,
+			 409000);
+}
+
 static void a_stated_number_stays_and_nothing_is_added(void **state)
 {
 	struct stage *stage = *state;
@@ -104,6 +118,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		STAGED(auto_follows_the_settings),
 		STAGED(detection_depends_on_the_fault),
+		STAGED(failing_origins_return_by_the_error_settings),
 		STAGED(a_stated_number_stays_and_nothing_is_added),
 		STAGED(the_default_recovery_time_only_grows),
 		STAGED(a_fault_must_outlast_its_derived_objectives),
