@@ -46,6 +46,7 @@ target_sources(cluster PRIVATE
 	groups/groups.c
 	groups/load.c
 	groups/post.c
+	groups/push.c
 	groups/refer.c
 	groups/service_cache.c
 	groups/slices.c

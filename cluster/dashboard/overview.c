@@ -99,12 +99,19 @@ struct region_sum {
 	struct arena *arena; /* of the sites */
 };
 
-/* NULL: out of memory. */
-static struct site_sum *site_of(struct region_sum *sum, const char *service)
+static struct site_sum *site_find(const struct region_sum *sum, const char *service)
 {
 	struct site_sum *site;
 
 	TABLE_FIND(sum->sites, span_str(service), site);
+	return site;
+}
+
+/* NULL: out of memory. */
+static struct site_sum *site_of(struct region_sum *sum, const char *service)
+{
+	struct site_sum *site = site_find(sum, service);
+
 	if (site)
 		return site;
 	site = ARENA_NEW(sum->arena, struct site_sum);

@@ -243,6 +243,7 @@ static void apply(struct groups *groups, const struct swim_event *event)
 		refer_set_seeds(groups, event);
 		return;
 	case SWIM_PUBLISH:
+		push_note_page(groups, event->key, event->bytes);
 		if (event->key == CONTENT_LOAD)
 			load_publish(groups, event->bytes);
 		else if (event->key == CONTENT_NOTES + NOTE_WAYS)
@@ -267,6 +268,7 @@ static mono_t run(struct groups *groups)
 	mono_t next_at = post_run(groups);
 
 	next_at = mono_min(next_at, refer_run(groups));
+	next_at = mono_min(next_at, push_run(groups));
 	next_at = mono_min(next_at, summary_run(groups));
 	next_at = mono_min(next_at, load_run(groups));
 	next_at = mono_min(next_at, census_run(groups));

@@ -77,7 +77,12 @@ struct groups {
 		uint32_t next_key;
 		size_t n_untold;
 	} pages[CONTENT_ROSTER_PAGES];
-	bool is_sliced; /* the pages carry slices (slices.c) */
+	bool is_sliced;       /* the pages carry slices (slices.c) */
+	bool has_old_readers; /* when the pages were drafted */
+
+	/* push.c */
+	uint32_t pages_to_push; /* one bit for each page of our services */
+	mono_t push_at;
 
 	/* service_cache.c */
 	struct cached_services *service_cache;
@@ -144,6 +149,10 @@ mono_t post_run(struct groups *groups);
 
 /* summary.c: what a speaker says. */
 mono_t summary_run(struct groups *groups);
+
+/* push.c. Call push_note_page() before a fact is published. */
+void push_note_page(struct groups *groups, uint32_t key, struct span bytes);
+mono_t push_run(struct groups *groups);
 
 /* slices.c: service health in the roster of a region with many services. False: out of memory. */
 enum { SLICES_MAX_EDGES = 1024 };

@@ -23,13 +23,20 @@ static uint64_t key_of(const struct facts *facts)
 	return hash_keyed(span_of(hashes, sizeof(hashes)));
 }
 
+static struct cached_services *find(const struct groups *groups, uint64_t key)
+{
+	struct cached_services *entry;
+
+	TABLE_FIND(groups->service_cache, span_of(&key, sizeof(key)), entry);
+	return entry;
+}
+
 /* NULL: out of memory. */
 static struct cached_services *find_or_decode(struct groups *groups, const struct facts *facts)
 {
 	uint64_t key = key_of(facts);
-	struct cached_services *entry;
+	struct cached_services *entry = find(groups, key);
 
-	TABLE_FIND(groups->service_cache, span_of(&key, sizeof(key)), entry);
 	if (entry)
 		return entry;
 	entry = calloc(1, sizeof(*entry));

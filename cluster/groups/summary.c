@@ -145,6 +145,8 @@ static bool pack(struct groups *groups, struct page *page, struct span *ret_byte
 
 	/* Without a slice, one service too many makes roster_pack() fail. */
 	page->max_services = CONTENT_MAX_SERVICES + !page->slice;
+	if (page->slice && !groups->has_old_readers)
+		page->max_services = 0;
 	*ret_bytes = SPAN_NONE;
 	while ((n_rows > 0 || page->slice) &&
 	       (*ret_bytes = pack_first(groups, page, n_rows)).len == 0 && n_rows > 0) {
@@ -337,12 +339,31 @@ static bool drafts_init(const struct groups *groups, struct draft *drafts)
 	return is_any_due;
 }
 
+/* True if a live member cannot read slices, and needs services in the rows. */
+static bool has_old_readers(const struct groups *groups)
+{
+	size_t n;
+	const struct member *const *all = group_members(groups, LEVEL_WAN, &n);
+
+	for (size_t i = 0; i < n; i++) {
+		if (member_is_live(all[i]->state) &&
+		    all[i]->alive.protocol_max < SWIM_PROTOCOL_LARGE_REPORTS)
+			return true;
+	}
+	return false;
+}
+
 mono_t summary_run(struct groups *groups)
 {
 	struct draft drafts[CONTENT_ROSTER_PAGES];
 	struct news news = { .n = 0 };
 	bool is_sliced;
 
+	if (groups->is_sliced && groups->has_old_readers != has_old_readers(groups)) {
+		groups->has_old_readers = !groups->has_old_readers;
+		groups->pages[0].sum++; /* no longer matches, so all pages are drafted again */
+		groups->region_changed = true;
+	}
 	if (!groups->region_changed || groups->post < POST_REPRESENTS)
 		return MONO_NEVER;
 	if (!groups_due(groups, groups->summary_at))
@@ -352,6 +373,7 @@ mono_t summary_run(struct groups *groups)
 	if (!drafts_init(groups, drafts))
 		return MONO_NEVER;
 
+	groups->has_old_readers = has_old_readers(groups);
 	bool done = draft_all(groups, drafts, &is_sliced);
 	for (uint32_t number = 0; number < CONTENT_ROSTER_PAGES; number++) {
 		if (done && drafts[number].is_due) {

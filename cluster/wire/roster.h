@@ -58,8 +58,8 @@ struct roster {
 	/* The fact of the next page that has rows, in a ring: so who has one page sees whether he
 	 * lacks any. 0: not said. */
 	uint32_t next_key;
-	/* If set, the rows' services are in the slices of all pages. `services` then holds only
-	 * those that fit, for release 0.1.0. */
+	/* If set, the rows' services are in the slices of all pages. `services` then is empty, or
+	 * holds those that fit while a member of release 0.1.0 is alive. */
 	const struct roster_slice *slice;
 };
 

@@ -16,3 +16,16 @@ def test_a_released_gtm_steers_the_first_768_services(tmp_path):
         until(lambda: cluster.edges["eu-west-1"].says("cluster.services_truncated"), "the edge warns", DEADLINE_S)
     finally:
         cluster.stop()
+
+
+def test_a_released_gtm_reads_the_roster_of_a_region_with_more_services(tmp_path):
+    cluster = ManyServices(tmp_path, {"eu-west": 6}, 800, {"eu-west": 2})
+    RELEASED.assign(cluster.gtm)
+    try:
+        cluster.start()
+        until(lambda: any(member.get("post") == "ward" and len(member["services"]) == 768
+                          for member in cluster.status("gtm-1")["view"]["members"]),
+              "the GTM knows an edge only from the roster", DEADLINE_S, 1)
+        cluster.wait_for_answer(767, "eu-west")
+    finally:
+        cluster.stop()

@@ -200,7 +200,7 @@ static void a_wards_health_is_known_service_by_service(void **state)
 	assert_int_equal(view_service_by_name(seen, "web")->health, HEALTH_DOWN);
 }
 
-enum { MANY = 5000 };
+enum { MANY = 5000, ALL_DOWN };
 
 /* Publishes the first `n_pages` pages of a report of the services `from` to `to` - 1. */
 static void report_services(size_t host, size_t from, size_t to, size_t down, unsigned n_pages)
@@ -213,7 +213,8 @@ static void report_services(size_t host, size_t from, size_t to, size_t down, un
 		snprintf(names[i], sizeof(names[i]), "service-%zu", i);
 		services[i] =
 			(struct view_service){ .name = names[i],
-					       .health = i == down ? HEALTH_DOWN : HEALTH_UP,
+					       .health = i == down || down == ALL_DOWN ? HEALTH_DOWN
+										       : HEALTH_UP,
 					       .capacity_rps = i % 1000 ? 0 : (uint32_t)host };
 	}
 	assert_int_equal(service_pages_pack(services + from, to - from, &pages), 0);
@@ -226,6 +227,24 @@ static void report_services(size_t host, size_t from, size_t to, size_t down, un
 static const struct view_member *seen_by_gtm(size_t host)
 {
 	return view_member_by_id(view_of(GTM), &world.hosts[host].id);
+}
+
+/* In simulated time, until the GTM sees no working service in the western region. */
+static unsigned ms_until_all_down(void)
+{
+	for (unsigned ms = 0; ms < REST_MS; ms += 100) {
+		const struct view *view = view_of(GTM);
+		size_t n_up = 0;
+
+		for (size_t i = 0; i < view->n_members; i++) {
+			for (size_t k = 0; k < view->members[i].n_services; k++)
+				n_up += view->members[i].services[k].health != HEALTH_DOWN;
+		}
+		if (n_up == 0)
+			return ms;
+		world_run(&world, 100);
+	}
+	return REST_MS;
 }
 
 static void a_roster_carries_5000_services_of_every_edge(void **state)
@@ -250,6 +269,10 @@ static void a_roster_carries_5000_services_of_every_edge(void **state)
 	for (size_t i = WEST; i < EAST; i++)
 		assert_int_equal(view_service_by_name(seen_by_gtm(i), "service-4999")->health,
 				 i == ward ? HEALTH_DOWN : HEALTH_UP);
+
+	for (size_t i = WEST; i < EAST; i++)
+		report_services(i, i - WEST, MANY, ALL_DOWN, CONTENT_MAX_PAGES);
+	assert_in_range(ms_until_all_down(), 0, 1000);
 
 	report_services(ward, 100, MANY, MANY, CONTENT_MAX_PAGES - 1);
 	world_run(&world, REST_MS);
