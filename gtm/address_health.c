@@ -5,14 +5,16 @@
  */
 #include "gtm/address_health.h"
 
+#include "cluster/outside/assignment.h"
 #include "core/error.h"
 #include "core/format.h"
+#include "core/hash.h"
 #include "core/log.h"
 #include "core/metrics.h"
 #include "core/obj.h"
 #include "gtm/probe_asks.h"
 
-enum { MAX_LISTED = 100, FILE_MODE = 0600 };
+enum { MAX_LISTED = 100, MAX_WARNINGS = 10, FILE_MODE = 0600, REFRESH_MS = 60000 };
 
 struct address_health {
 	struct reachability *reachability;
@@ -20,6 +22,8 @@ struct address_health {
 	struct buf bytes;
 	struct arena arena;
 	const struct reach_request *request; /* in the arena; NULL: nothing is probed */
+	uint64_t stamp;                      /* of the last update's view */
+	mono_t refresh_at;                   /* the next update, even if the stamp is the same */
 	uint64_t saved_revision;
 	struct metric_source gauges;
 };
@@ -89,10 +93,26 @@ json_t *address_health_to_json(const struct address_health *health)
 	return root;
 }
 
+void address_health_warn(const struct unreachable *set, json_t *object)
+{
+	json_t *warnings = json_object_get(object, "warnings");
+	size_t n = set ? set->n : 0;
+	char text[UNREACHABLE_TEXT_MAX];
+
+	for (size_t i = 0; i < MIN(n, (size_t)MAX_WARNINGS); i++)
+		json_array_append_new(warnings, json_string(unreachable_text(&set->all[i], text)));
+	if (n > MAX_WARNINGS)
+		json_array_append_new(
+			warnings,
+			json_sprintf("%zu more probes fail: see `addresses` in a GTM's /status",
+				     n - MAX_WARNINGS));
+}
+
 int address_health_configure(struct address_health *health, const struct gtm_conf *gtm)
 {
 	buf_empty(&health->bytes);
 	arena_empty(&health->arena);
+	health->refresh_at = MONO_ZERO;
 	health->conf = gtm->steering.health;
 	int r = probe_request_pack(gtm, &health->bytes);
 	health->request = reach_request_read(buf_span(&health->bytes), &health->arena);
@@ -105,12 +125,32 @@ struct span address_health_request(const struct address_health *health)
 	return buf_span(&health->bytes);
 }
 
+/* Most views differ only in load, which does not change this. */
+static uint64_t stamp_of(const struct view *view)
+{
+	uint64_t stamp = assignment_stamp(view) + view->is_deaf;
+
+	for (size_t i = 0; i < view->n_members; i++)
+		stamp = hash_fixed(view->members[i].notes[NOTE_REACH],
+				   stamp + view->members[i].state);
+	return stamp;
+}
+
 int address_health_update(struct address_health *health, const struct view *view, mono_t now)
 {
 	static const struct reach_request nothing;
+	uint64_t stamp = stamp_of(view);
 
-	return err_pass(reachability_update(health->reachability, health->request ?: &nothing, view,
-					    &health->conf, now));
+	if (stamp == health->stamp && mono_before(now, health->refresh_at))
+		return 0;
+	int r = reachability_update(health->reachability, health->request ?: &nothing, view,
+				    &health->conf, now);
+	if (r < 0)
+		return err_pass(r);
+	health->stamp = stamp;
+	health->refresh_at =
+		mono_min(address_health_summary(health)->update_at, mono_add_ms(now, REFRESH_MS));
+	return 0;
 }
 
 const struct reachability_summary *address_health_summary(const struct address_health *health)

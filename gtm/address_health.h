@@ -27,3 +27,5 @@ void address_health_save(struct address_health *health, const char *path);
 
 /* For /status: the number of addresses in each state, and those that fail. Owned by the caller. */
 json_t *address_health_to_json(const struct address_health *health);
+/* Appends a message for each of the first failing addresses to `object`'s array "warnings". */
+void address_health_warn(const struct unreachable *set, json_t *object);

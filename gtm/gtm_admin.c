@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "core/error.h"
+#include "gtm/address_health.h"
 #include "gtm/dnssec_page.h"
 #include "gtm/override_page.h"
 #include "gtm/steer/sight.h"
@@ -50,6 +51,7 @@ static void on_status(struct admin_request *request, void *arg)
 	json_object_set_new(
 		root, "warnings",
 		steer_warnings(&control_plan(control)->steering.conf, control_view(control)));
+	address_health_warn(pilot_course(control_pilot(control))->unreachable, root);
 	if (control_view(control))
 		json_object_set_new(root, "view", view_to_json(control_view(control)));
 	admin_say(request, TAKE(root));

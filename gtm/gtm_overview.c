@@ -7,6 +7,7 @@
 #include <math.h>
 
 #include "cluster/dashboard/overview.h"
+#include "gtm/address_health.h"
 #include "gtm/steer/warnings.h"
 
 enum { MAX_NAMES = 4 /* that are shown of a service */ };
@@ -155,6 +156,7 @@ json_t *gtm_overview(void *control)
 		orders_to_json(pilot_orders(pilot), control_moment(control).now), "warnings",
 		steer_warnings(course->conf, control_view(control)));
 
+	address_health_warn(course->unreachable, decided);
 	json_object_set_new(decided, "drills", control_drills_json(control));
 	if (course->is_cut_off)
 		overview_warn(decided, "The GTM does not hear most regions, and answers as they "

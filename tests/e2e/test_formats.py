@@ -111,7 +111,7 @@ def test_newer_state_survives_a_run_with_saves(site, tmp_path):
             "a/store": b"mDisk2\n", "b/00000001.seg": b"mDr2" + bytes(60), "c/purges": NEWER}),
             NewerFiles(edge.folder / "identity", {"remembered": NEWER, "cluster.keys": b"# keyring\nversion 2\n"})],
         gtm: [NewerFiles(tmp_path / GTM, {
-            **dict.fromkeys(("steering.orders", "steering.gates", "steering.latency"), NEWER),
+            **dict.fromkeys(("steering.orders", "steering.gates", "steering.latency", "steering.reachable"), NEWER),
             "drills.json": NEWER_JSON, "signatures-meridian.example.": b"meridian signatures 2\n"})]}
     (tmp_path / EDGE / "a/00000001.seg").write_bytes(b"a segment")
     for program in files:

@@ -230,7 +230,7 @@ def test_broken_ipv6_moves_only_aaaa_and_then_a_black_holed_region_leaves(cluste
 
         with black_hole(cluster.ports.https, *v4):
             wait_for(cluster, set(cluster.v4.values()) - v4)
-            site = cluster.status("gtm-1")["steering"][0]["regions"][2]
+            site = cluster.status("gtm-1")["steering"][0]["regions"][0]
             assert (site["up"], site["why"]) == (False, "its addresses fail their probes")
 
             assert cluster.gtms["gtm-2"].stop() == 0
@@ -248,6 +248,7 @@ def test_a_port_that_never_worked_is_only_reported_unless_a_probe_is_configured(
     entry = until(lambda: cluster.failing().get(f"{address}:{port}"), "the GTM warns", 90, pause_s=0.2)
     assert entry["in_dns"] and "never been seen working" in entry["message"]
     assert cluster.gtms["gtm-1"].says("steer.address_unverified")
+    until(lambda: "never been seen working" in cluster.ctl("gtm-1", "status"), "status warns", 90, pause_s=0.5)
     assert address in records(cluster, "gtm-1", EVERYWHERE)
 
     with black_hole(cluster.ports.http, address):

@@ -3,6 +3,7 @@
  * fuzz: what GTMs ask to have looked at, and what members say they have seen.
  */
 #include "cluster/notes/asks.h"
+#include "cluster/notes/reach.h"
 #include "cluster/notes/sights.h"
 #include "core/net/status_set.h"
 #include "core/obj.h"
@@ -30,6 +31,40 @@ static void on_sight(const struct sight *sight, void *arg)
 	MUST(sight->n_failed <= SIGHT_MOST_FAILED && strlen(sight->region) < VIEW_NAME_MAX);
 }
 
+static void on_result(const struct reach_result *result, void *arg)
+{
+	uint64_t *least_key = arg;
+
+	MUST(result->key >= *least_key && reach_outcome_text(result->outcome));
+	*least_key = result->key + 1;
+}
+
+static void on_target(const struct reach_target *target, void *arg)
+{
+	const struct reach_request *request = arg;
+
+	MUST(addr_port(&target->addr) > 0 && target->region < request->n_regions);
+	MUST(!target->check || target->check->interval_ms >= ASK_MIN_MS);
+}
+
+static void read_reach_note(struct span bytes)
+{
+	CLEANUP(arena_fini) struct arena arena;
+	const struct view nobody = { .n_members = 0 };
+	struct reach_note note;
+	uint64_t least_key = 0;
+
+	arena_init(&arena, 32768);
+	if (!reach_note_read(bytes, &arena, &note))
+		return;
+	reach_results_each(note.results, on_result, &least_key);
+	const struct reach_request *request = reach_request_read(note.request, &arena);
+	if (!request)
+		return;
+	struct reach_request copy = *request;
+	(void)reach_targets_each(request, &nobody, 0, on_target, &copy);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	CLEANUP(arena_fini) struct arena arena;
@@ -37,5 +72,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	arena_init(&arena, 16384); /* so that it runs out, too */
 	asks_read(span_of(data, size), &arena, on_ask, NULL);
 	sights_read(span_of(data, size), on_sight, NULL);
+	read_reach_note(span_of(data, size));
 	return 0;
 }

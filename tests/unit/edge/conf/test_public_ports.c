@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * public_ports: which ports an edge publishes for which address.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "core/obj.h"
+#include "edge/conf/edge_conf.h"
+
+#define TLS "tls: {certificates: [{acme: x}]}"
+
+static void assert_ports(const char *listeners, const char *expected)
+{
+	CLEANUP(buf_fini) struct buf found;
+	struct conf *conf;
+	char text[2048];
+	void *edge;
+
+	buf_init(&found, 1024);
+	snprintf(text, sizeof(text),
+		 "node: {name: e, region: r, addresses: [192.0.2.1, '2001:db8::1']}\nlisteners: "
+		 "[%s]\n",
+		 listeners);
+	assert_int_equal(conf_read_text(span_str(text), "edge.yaml", &edge_section, &conf, &edge),
+			 0);
+	const struct public_ports ports = edge_conf_public_ports(edge);
+	for (size_t i = 0; i < ports.n; i++)
+		buf_printf(&found, "%s%u:%s%s", i ? " " : "", ports.at[i].port,
+			   ports.at[i].addresses & 1 ? "4" : "",
+			   ports.at[i].addresses & 2 ? "6" : "");
+	conf_free(conf);
+	assert_true(ports.is_published);
+	assert_string_equal(buf_text(&found), expected);
+}
+
+static void listeners_serve_their_address_or_family_and_tls_comes_first(void **state)
+{
+	(void)state;
+	assert_ports("{name: a, address: '192.0.2.1:5432', tcp: {pool: p}},"
+		     "{name: b, address: '0.0.0.0:80'}, {name: c, address: '0.0.0.0:443', " TLS "},"
+		     "{name: d, address: '[::]:443', " TLS "}",
+		     "443:46 80:4 5432:4");
+	assert_ports("{name: a, address: '192.0.2.1:80'}", "80:4");
+}
+
+static void private_listeners_are_not_published(void **state)
+{
+	(void)state;
+	assert_ports("{name: a, address: '0.0.0.0:80'}, {name: b, address: '[::]:80'},"
+		     "{name: c, address: '10.0.0.1:81'}, {name: d, address: 'unix:/run/x'},"
+		     "{name: e, address: '0.0.0.0:82', rescue: true},"
+		     "{name: f, address: '0.0.0.0:83', probe: false}",
+		     "80:46");
+}
+
+static void behind_nat_the_private_listeners_serve_the_public_addresses(void **state)
+{
+	(void)state;
+	assert_ports("{name: a, address: '10.0.0.1:8443', public_port: 443},"
+		     "{name: b, address: '10.0.0.1:80'}, {name: c, address: '127.0.0.1:81'}",
+		     "443:46 80:46");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(listeners_serve_their_address_or_family_and_tls_comes_first),
+		cmocka_unit_test(private_listeners_are_not_published),
+		cmocka_unit_test(behind_nat_the_private_listeners_serve_the_public_addresses),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
