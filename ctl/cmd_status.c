@@ -169,11 +169,12 @@ static void print_rescue(struct buf *out, const json_t *requests)
 	if (requests)
 		buf_printf(out,
 			   "\nrescued elsewhere: %lld without an origin, %lld drained, %lld over "
-			   "capacity; %lld missed\n"
+			   "capacity, %lld for errors; %lld missed\n"
 			   "rescued here: %lld; %lld declined\n",
 			   number_at(requests, "no_origin"), number_at(requests, "drained"),
-			   number_at(requests, "excess"), number_at(requests, "missed"),
-			   number_at(requests, "taken"), number_at(requests, "declined"));
+			   number_at(requests, "excess"), number_at(requests, "errors"),
+			   number_at(requests, "missed"), number_at(requests, "taken"),
+			   number_at(requests, "declined"));
 }
 
 /* By region and name, as people look for them; the view has them by id. */

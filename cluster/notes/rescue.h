@@ -15,13 +15,13 @@ enum { RESCUE_MAX_TARGETS = 3, RESCUE_FORWARD_ALL = 31 };
 struct rescue_row {
 	const char *service, *region;
 	bool is_drained; /* an operator has taken the region out: it is to serve none itself */
-	/* Its requests fail: forward this many of RESCUE_FORWARD_ALL without trying an origin. */
-	uint8_t forward;
 	struct rescue_target {
 		const char *region;
 		uint32_t room_rps;     /* for all edges of the asking region together */
 	} targets[RESCUE_MAX_TARGETS]; /* the best first */
 	size_t n_targets;
+	/* Its requests fail: forward this many of RESCUE_FORWARD_ALL without trying an origin. */
+	uint8_t forward;
 };
 
 /* A GTM's note, behind what `out` holds: each name once, and 4 bytes a row and 3 a target. A room

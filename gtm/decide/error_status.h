@@ -5,8 +5,7 @@
  */
 #pragma once
 
-#include <jansson.h>
-
+#include "core/json.h"
 #include "gtm/decide/error_limit.h"
 
 enum error_state {

@@ -60,9 +60,10 @@ static void sample_second(struct world_traffic *traffic, const double *odds, int
 		if (odds[client->region] <= 0)
 			continue;
 		double rps = client->weight * traffic->regions[provider->hub].demand;
-		for (int n = (int)(rps * odds[client->region] + rng_unit(&traffic->sampling)); n > 0;
-		     n--)
-			add_sample(traffic, &traffic->regions[client->region], at_s, (uint32_t)i << 8);
+		for (int n = (int)(rps * odds[client->region] + rng_unit(&traffic->sampling));
+		     n > 0; n--)
+			add_sample(traffic, &traffic->regions[client->region], at_s,
+				   (uint32_t)i << 8);
 	}
 }
 
@@ -79,7 +80,8 @@ static void report(struct region *region, int at_s)
 	}
 	struct error_counts counts = error_counts_of(samples, n);
 	counts.service = error_service_key("web");
-	counts.load_rps = (uint32_t)region->told_rps[(size_t)(at_s + 1) % ARRAY_LEN(region->told_rps)];
+	counts.load_rps =
+		(uint32_t)region->told_rps[(size_t)(at_s + 1) % ARRAY_LEN(region->told_rps)];
 	region->errors.n_rows = 0;
 	region->errors.is_present = true;
 	if (counts.all.failures)

@@ -30,7 +30,7 @@ struct world {
 	double rps, others_rps; /* of these networks; of each other region's own clients */
 	uint32_t n_paths;
 	double fails[N_REGIONS], capacity_rps[N_REGIONS];
-	bool hangs; /* in Dublin, a failure is a stall */
+	bool hangs;                                 /* in Dublin, a failure is a stall */
 	double broken_path_rps, broken_network_rps; /* in Dublin, whatever DNS says */
 
 	struct client_network {
@@ -290,8 +290,8 @@ static void edges_are_told_to_forward_what_still_arrives(void **state)
 	WORLD w = world_new(1);
 	w->fails[DUBLIN] = 1;
 	pass(w, 8);
-	assert_true(rescue_unpack(pilot_note(w->bridge->pilot, NOTE_RESCUE), "dublin", &arena, &rows,
-				  &n));
+	assert_true(rescue_unpack(pilot_note(w->bridge->pilot, NOTE_RESCUE), "dublin", &arena,
+				  &rows, &n));
 	assert_int_equal(rows[API].forward, 0);
 	assert_int_equal(rows[WEB].forward, RESCUE_FORWARD_ALL);
 	assert_false(rows[WEB].is_drained);

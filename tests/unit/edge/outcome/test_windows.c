@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "edge/outcome/windows.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "core/obj.h"
+
+#define WINDOWS CLEANUP(outcome_windows_fini) struct outcome_windows
+
+static void add(struct outcome_windows *windows, enum outcome_class class, uint32_t path,
+		bool failed, uint32_t n)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		const struct outcome_sample sample = { error_service_key("web"),
+						       class,
+						       { i, path, path, failed } };
+
+		outcome_windows_add(windows, &sample, 1);
+	}
+}
+
+static void a_failure_is_reported_for_one_window(void **state)
+{
+	(void)state;
+	WINDOWS windows = { 0 };
+	struct error_counts counts;
+
+	add(&windows, OUTCOME_ORIGIN, 1, true, 1);
+	for (int second = 0; second < ERROR_WINDOW_S; second++) {
+		assert_true(outcome_windows_count(&windows, "web", &counts));
+		assert_false(outcome_windows_count(&windows, "api", &counts));
+		outcome_windows_advance(&windows);
+	}
+	assert_false(outcome_windows_count(&windows, "web", &counts));
+	for (int second = 0; second < 10; second++)
+		outcome_windows_advance(&windows);
+	assert_null(windows.table);
+}
+
+static void cache_hits_do_not_dilute_failing_origins(void **state)
+{
+	(void)state;
+	WINDOWS windows = { 0 };
+	struct error_counts counts;
+
+	add(&windows, OUTCOME_EDGE, 9, false, 300);
+	add(&windows, OUTCOME_ORIGIN, 1, true, 5);
+	add(&windows, OUTCOME_ORIGIN, 2, true, 4);
+	assert_true(outcome_windows_count(&windows, "web", &counts));
+	assert_int_equal(counts.all.requests, 9);
+	assert_int_equal(counts.other_paths.failures, 4);
+}
+
+static void a_recent_success_stands_for_other_paths_until_it_fails(void **state)
+{
+	(void)state;
+	WINDOWS windows = { 0 };
+	struct error_counts counts;
+
+	add(&windows, OUTCOME_ORIGIN, 9, false, 1);
+	for (int second = 0; second < 5; second++)
+		outcome_windows_advance(&windows);
+	add(&windows, OUTCOME_ORIGIN, 1, true, 5);
+	assert_true(outcome_windows_count(&windows, "web", &counts));
+	assert_int_equal(counts.other_paths.requests, 1);
+
+	add(&windows, OUTCOME_ORIGIN, 9, true, 1);
+	for (int second = 0; second < ERROR_WINDOW_S; second++)
+		outcome_windows_advance(&windows);
+	add(&windows, OUTCOME_ORIGIN, 1, true, 5);
+	assert_true(outcome_windows_count(&windows, "web", &counts));
+	assert_int_equal(counts.other_paths.requests, 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_failure_is_reported_for_one_window),
+		cmocka_unit_test(cache_hits_do_not_dilute_failing_origins),
+		cmocka_unit_test(a_recent_success_stands_for_other_paths_until_it_fails),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
