@@ -24,8 +24,8 @@ enum {
 	BURST_MS = 100,  /* of the rate limits */
 	GATHER_MS = 100, /* results that change together are published together */
 	RETRY_MS = 10000,
-	/* A passing HTTP probe runs this much less often where the default probe watches the same
-	 * port, to spare the origins. */
+	/* While its result is steady, an HTTP probe runs this much less often if the default probe
+	 * watches the same port. This spares the origins, also when they are overloaded. */
 	RELAXED_FACTOR = 5,
 	N_PASS_SLOTS = 1024,
 	ARENA_BYTES = 32 * 1024 * 1024,
@@ -60,7 +60,7 @@ struct target {
 	struct addr addr;
 	const struct ask *ask; /* in the prober's arena; NULL: a TCP probe */
 	uint32_t interval_ms, timeout_ms;
-	uint32_t passing_interval_ms;
+	uint32_t steady_interval_ms;
 	mono_t *passed_at; /* its slot in the prober */
 	enum phase phase;
 	struct loop_timer due;
@@ -215,10 +215,11 @@ static void on_result(int result, void *arg)
 		target->n_failed = target->n_passed = 0;
 		withdraw_result(target);
 	}
-	bool passes = result == REACH_OK && target->result.outcome == REACH_OK;
+	bool is_steady = result == REACH_OK ? target->result.outcome == REACH_OK
+					    : target->n_failed == REACH_FALL;
 	loop_timer_set(&target->due,
 		       mono_add_ms(target->began_at,
-				   passes ? target->passing_interval_ms : target->interval_ms));
+				   is_steady ? target->steady_interval_ms : target->interval_ms));
 	wake(target->queue);
 }
 
@@ -324,13 +325,13 @@ static void assign(struct address_prober *prober, const struct assigned *assigne
 	target->ask = assigned->ask;
 	target->interval_ms = check ? check->interval_ms : REACH_INTERVAL_MS;
 	target->timeout_ms = check ? check->timeout_ms : REACH_TIMEOUT_MS;
-	target->passing_interval_ms =
+	target->steady_interval_ms =
 		target->interval_ms *
 		(assigned->ask && assigned->target.has_default_probe ? RELAXED_FACTOR : 1);
 
 	mono_t now = loop_now(prober->loop);
 	if (target->phase == PHASE_IDLE &&
-	    mono_before(mono_add_ms(now, target->passing_interval_ms), target->due.at))
+	    mono_before(mono_add_ms(now, target->steady_interval_ms), target->due.at))
 		loop_timer_set(&target->due,
 			       mono_add_ms(now, (int64_t)rng_below(&prober->rng, BURST_MS)));
 }

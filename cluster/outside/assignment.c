@@ -216,7 +216,7 @@ static uint64_t stamp_edge(const struct view_member *edge, bool has_checks, uint
 	for (size_t i = 0; has_checks && i < edge->n_services; i++)
 		stamp = hash_fixed(span_str(edge->services[i].name),
 				   stamp + edge->services[i].health);
-	return stamp * 31 + 2 * edge->draining + edge->ports.is_published;
+	return stamp * 31 + (edge->draining ? 2U : 0U) + edge->ports.is_published;
 }
 
 uint64_t assignment_stamp(const struct view *view)

@@ -92,12 +92,19 @@ struct update {
 	bool is_out_of_memory;
 };
 
-/* NULL: out of memory. */
-static struct entry *entry_for(struct reachability *reachability, uint64_t key)
+static struct entry *entry_find(const struct reachability *reachability, uint64_t key)
 {
 	struct entry *entry;
 
 	TABLE_FIND(reachability->entries, span_of(&key, sizeof(key)), entry);
+	return entry;
+}
+
+/* NULL: out of memory. */
+static struct entry *entry_for(struct reachability *reachability, uint64_t key)
+{
+	struct entry *entry = entry_find(reachability, key);
+
 	if (entry)
 		return entry;
 	entry = calloc(1, sizeof(*entry));
@@ -156,11 +163,9 @@ static void on_target(const struct reach_target *target, void *arg)
 static void on_result(const struct reach_result *result, void *arg)
 {
 	struct update *update = arg;
-	struct entry *entry;
-
-	TABLE_FIND(update->reachability->entries, span_of(&result->key, sizeof(result->key)),
-		   entry);
+	const struct entry *entry = entry_find(update->reachability, result->key);
 	struct candidate *candidate = entry ? entry->candidate : NULL;
+
 	if (!candidate || !candidate->target.is_probed ||
 	    ((update->voter->roles & ROLE_EDGE) &&
 	     strcmp(update->voter->region, candidate->region) == 0))
@@ -206,19 +211,25 @@ static void count_votes(struct update *update)
 /* ---- groups --------------------------------------------------------------------------------- */
 
 /* NULL: out of memory. */
+static struct group *group_new(struct update *update, uint64_t key)
+{
+	struct group *group = ARENA_NEW(&update->arena, struct group);
+
+	if (!group)
+		return NULL;
+	group->key = key;
+	return TABLE_ADD(update->groups, span_of(&group->key, sizeof(key)), group) ? group : NULL;
+}
+
+/* NULL: out of memory. */
 static struct group *join(struct update *update, const struct candidate *candidate, uint64_t key)
 {
 	struct group *group;
 
 	TABLE_FIND(update->groups, span_of(&key, sizeof(key)), group);
-	if (!group) {
-		group = ARENA_NEW(&update->arena, struct group);
-		if (!group)
-			return NULL;
-		group->key = key;
-		if (!TABLE_ADD(update->groups, span_of(&group->key, sizeof(key)), group))
-			return NULL;
-	}
+	group = group ?: group_new(update, key);
+	if (!group)
+		return NULL;
 	group->any_ok |= candidate->votes.n_ok > 0;
 	if (candidate->target.check || candidate->entry->has_worked || candidate->votes.n_failed)
 		group->regions |= UINT64_C(1) << candidate->target.region;

@@ -461,7 +461,7 @@ int steer_table_new(struct course *course, const struct steer_table *before,
 	table->rows = calloc(conf->n_names ? conf->n_names : 1, sizeof(*table->rows));
 	if (!table->rows)
 		r = err_new(-ENOMEM);
-	for (size_t i = 0; r == 0 && i < conf->n_names; i++)
+	for (size_t i = 0; table->rows && r == 0 && i < conf->n_names; i++)
 		r = make_row(table, i, i > 0 ? &table->rows[i - 1] : like);
 	if (r < 0) {
 		snapshot_unref(&table->snapshot);

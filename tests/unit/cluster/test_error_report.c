@@ -15,7 +15,7 @@ static void paths_that_differ_in_an_id_count_as_one_if_others_succeed(void **sta
 {
 	(void)state;
 	struct error_sample samples[] = {
-		{ 1, 11, 10, true }, { 2, 12, 10, true },  { 2, 13, 10, true },
+		{ 1, 11, 10, true },  { 2, 12, 10, true },  { 2, 13, 10, true },
 		{ 3, 20, 20, false }, { 4, 20, 20, false },
 	};
 	struct error_counts counts = error_counts_of(samples, ARRAY_LEN(samples));
@@ -74,12 +74,14 @@ static void sums_stay_consistent_ordered_and_survive_the_wire(void **state)
 	const struct error_counts one_more = random_counts(&rng, ERROR_MAX_SERVICES);
 	error_report_add_row(&load.errors, &one_more);
 	assert_null(error_report_find(&load.errors, ERROR_MAX_SERVICES));
-	assert_true(content_unpack_load(&door, span_of(bytes, content_pack_load(&load, bytes)), &back));
+	assert_true(
+		content_unpack_load(&door, span_of(bytes, content_pack_load(&load, bytes)), &back));
 	assert_true(back.errors.is_present && back.errors.is_truncated);
 	assert_memory_equal(back.errors.rows, load.errors.rows, sizeof(load.errors.rows));
 
 	load.errors.rows[0].all.requests = 0;
-	assert_false(content_unpack_load(&door, span_of(bytes, content_pack_load(&load, bytes)), &back));
+	assert_false(
+		content_unpack_load(&door, span_of(bytes, content_pack_load(&load, bytes)), &back));
 }
 
 int main(void)

@@ -32,7 +32,8 @@ static int world_pack(size_t n_services, struct buf *out)
 					     { { regions[(at + 1) % N_REGIONS], 4095 },
 					       { regions[(at + 2) % N_REGIONS], 1000001 },
 					       { regions[(at + 3) % N_REGIONS], RESCUE_ANY_RPS } },
-					     3 };
+					     3,
+					     (uint8_t)(service % (RESCUE_FORWARD_ALL + 1)) };
 	}
 	buf_init(out, NOTE_MAX_BYTES);
 	return rescue_pack(rows, N_REGIONS * n_services, out);
@@ -51,6 +52,8 @@ static void a_region_reads_its_rows_of_a_hundred_services(void **state)
 	assert_true(rescue_unpack(buf_span(&note), "ap-southeast-19", &arena, &rows, &n));
 	assert_int_equal(n, 100);
 	assert_true(rows[7].is_drained && !rows[8].is_drained);
+	assert_int_equal(rows[31].forward, RESCUE_FORWARD_ALL);
+	assert_true(!rows[31].is_drained && rows[31].n_targets == 3);
 	assert_string_equal(rows[7].targets[0].region, "ap-southeast-0");
 	assert_int_equal(rows[7].targets[0].room_rps, 4095);
 	assert_in_range(rows[7].targets[1].room_rps, 999500, 1000001);

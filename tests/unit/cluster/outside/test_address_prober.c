@@ -42,7 +42,7 @@ static int on_note(enum note which, struct span bytes, void *arg)
 	struct reach_note note;
 
 	arena_init(&arena, REACH_ARENA_BYTES);
-	assert_true(which == NOTE_REACH && reach_note_read(bytes, &arena, &note));
+	MUST(which == NOTE_REACH && reach_note_read(bytes, &arena, &note));
 	memset(stage->n_results, 0, sizeof(stage->n_results));
 	reach_results_each(note.results, on_result, stage);
 	buf_empty(&stage->note);

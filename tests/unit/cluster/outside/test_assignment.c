@@ -84,7 +84,7 @@ static void assert_results_fit(const struct assignment *assignment)
 	for (size_t i = 0; i < assignment->n; i++)
 		results[i].key = assignment->all[i].target.key;
 	assert_int_equal(reach_note_pack(true, SPAN_NONE, results, assignment->n, &note), 0);
-	assert_true(note.len <= 25 * 1024);
+	assert_true(note.len <= (size_t)25 * 1024);
 }
 
 static void every_address_is_probed_within_the_limits_of_each_member(void **state)
@@ -95,7 +95,7 @@ static void every_address_is_probed_within_the_limits_of_each_member(void **stat
 	struct view *view = make_view();
 	struct assignment assignment;
 
-	arena_init(&arena, 2 * REACH_ARENA_BYTES);
+	arena_init(&arena, (size_t)2 * REACH_ARENA_BYTES);
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *self = &view->members[i];
 
