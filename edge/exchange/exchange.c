@@ -266,7 +266,11 @@ static enum close_reason client_arrive(struct exchange *x)
 	if (!conn_covers(x->conn, x->request->host))
 		return REASON_MISDIRECTED;
 	x->service = service_find(x->world->services, x->request->host);
-	return x->service ? REASON_DONE : REASON_NO_SERVICE;
+	if (!x->service)
+		return REASON_NO_SERVICE;
+	/* On arrival: requests that hang are load now, and not when they time out. */
+	demand_count(x->world->demand, exchange_service_at(x));
+	return REASON_DONE;
 }
 
 static enum exchange_step step_route(struct exchange *x)
@@ -451,10 +455,8 @@ static void count(const struct exchange *x, int64_t duration_us)
 	else
 		metric_observe_us(of_service, EDGE_METRIC_REQUEST_TIME, (uint64_t)duration_us);
 	edge_metrics_ended(metrics, x->reason);
-	if (x->guest) /* it is demand where its client has come */
+	if (x->guest)
 		guest_count(x);
-	else if (x->service)
-		demand_count(x->world->demand, exchange_service_at(x));
 	if (x->carry)
 		carry_count(x);
 	if (x->lookup)

@@ -169,6 +169,8 @@ static void step(struct error_limit *limit, const struct error_limit_input *inpu
 
 	if (share == limit->cut_to_permille)
 		limit->settled_ratio = error_mean_ratio(limit->since_step);
+	if (limit->is_returning && limit->since_step.requests >= TRIAL_REQUESTS)
+		limit->is_on_trial = false;
 	share = next_share(limit, share);
 	limit->shed_permille = (uint16_t)(ALL_PERMILLE - share);
 	limit->is_returning = true;
@@ -203,9 +205,6 @@ static void count_requests(struct error_limit *limit, const struct error_rate *r
 	limit->since_step.requests += rate->window.requests * elapsed_s / ERROR_WINDOW_S;
 	limit->since_step.failures += rate->window.failures * elapsed_s / ERROR_WINDOW_S;
 	limit->step_cost += rate->failed_rps * elapsed_s;
-	if (limit->is_returning && limit->is_on_trial && !rate->window.failures &&
-	    limit->since_step.requests >= TRIAL_REQUESTS)
-		limit->is_on_trial = false;
 }
 
 static void follow(struct error_limit *limit, const struct error_limit_input *input)

@@ -98,7 +98,7 @@ void error_rate_update(struct error_rate *rate, const struct errors_conf *conf,
 					       : load_rps * ERROR_WINDOW_S;
 	double all = counts->all.requests + unlisted;
 
-	/* Stalled requests are no load until they end. */
+	/* The reported load is smoothed and rounded, so it may be 0 under light traffic. */
 	rate->load_rps = fmax(load_rps, (double)counts->all.requests / ERROR_WINDOW_S);
 	rate->failed_rps = all > 0 ? rate->load_rps * counts->all.failures / all : 0;
 	track_paths(rate, elapsed_s);
