@@ -14,9 +14,9 @@ struct gossip_times gossip_times_of(const struct cluster_timing *timing)
 
 	(void)timing_resolve(timing, &swim);
 	return (struct gossip_times){
-		.spread_ms = SPREAD_ROUNDS * swim.gossip_period_ms,
+		.spread_ms = (int64_t)SPREAD_ROUNDS * swim.gossip_period_ms,
 		.failure_detection_ms = 2 * (swim.probe_period_ms + swim.probe_timeout_max_ms) +
 					swim.suspicion_min_ms * swim.suspicion_max_factor,
-		.rejoin_ms = 2 * swim.redial_ms,
+		.rejoin_ms = 2 * (int64_t)swim.redial_ms,
 	};
 }

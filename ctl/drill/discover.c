@@ -324,6 +324,16 @@ static int fill(struct search *search)
 	return drill->clients.n_resolvers ? COMMAND_OK : fill_resolvers(search);
 }
 
+static int fail_without_settings(const struct search *search, const struct ask_answer *answer)
+{
+	static const char too_old[] = "it is too old to report them; upgrade it, or state the "
+				      "target, clients, observers and objectives in the file";
+
+	return command_fail(search->ctl, COMMAND_FAILED,
+			    "cannot read the cluster's settings from %s: %s", search->gtm,
+			    answer->status == 404 ? too_old : refusal_of(answer));
+}
+
 int discover(struct ctl *ctl, const struct discovery *discovery, json_t **ret_settings)
 {
 	struct drill *drill = discovery->drill;
@@ -332,21 +342,17 @@ int discover(struct ctl *ctl, const struct discovery *discovery, json_t **ret_se
 	struct ask_answer answer;
 	CLEANUP(json_drop)
 	json_t *settings = ask_settings(ctl, NULL, "name", drill->clients.steered_name, &answer);
-	CLEANUP(json_drop) json_t *refusal = answer.json;
 	struct search search = { ctl, discovery->conf, drill, discovery->gtm, settings, false };
+	int status =
+		!settings && needs_settings ? fail_without_settings(&search, &answer) : COMMAND_OK;
 
-	if (!settings && needs_settings)
-		return command_fail(
-			ctl, COMMAND_FAILED, "cannot read the cluster's settings from %s: %s",
-			discovery->gtm,
-			answer.status == 404
-				? "it is too old to report them; upgrade it, or state the target, "
-				  "clients, observers and objectives in the file"
-				: refusal_of(&answer));
+	json_decref(answer.json);
+	if (status != COMMAND_OK)
+		return status;
 	if (discovery->target)
 		set_target(&search, discovery->target,
 			   drill->target.n_members || drill->target.pick == DRILL_PICK_GTM);
-	const int status = settings ? fill(&search) : COMMAND_OK;
+	status = settings ? fill(&search) : COMMAND_OK;
 	if (status != COMMAND_OK)
 		return status;
 	if (search.is_out_of_memory)

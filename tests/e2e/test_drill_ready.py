@@ -27,8 +27,10 @@ stub-zone:
   stub-addr: 127.0.53.1@5353
   stub-addr: 127.0.53.2@5353
 """
-SHIPPED = sorted(file.stem for file in (ROOT / "deploy/drills").glob("*.yaml"))
-SLOWEST = ("origin-errors", "origin-hang", "partition")
+# origin-hang takes as long as origin-errors and differs only in its fault, which test_faults.py covers.
+# test_drill_defaults.py runs it.
+SHIPPED = sorted(file.stem for file in (ROOT / "deploy/drills").glob("*.yaml") if file.stem != "origin-hang")
+SLOWEST = ("origin-errors", "partition")
 TIME_SCALE = 3
 FAILOVER_OBJECTIVES = ("decided_within", "moved_within", "errors_end_within")
 OBJECTIVE_KEYS = {"decided_ms": "decided_within", "moved_ms": "moved_within", "errors_end_ms": "errors_end_within",
@@ -203,8 +205,7 @@ def test_port_blackhole(runs):
     assert not any(event["text"] == "is dead" for event in report["steering"]["events"]), "gossip keeps working"
 
 
-@pytest.mark.parametrize("name, error", [("origin-errors", "5xx"), ("origin-hang", "timeout")])
-def test_origins_that_pass_their_health_checks(runs, name, error):
-    report = report_of(runs, name)
+def test_origin_errors(runs):
+    report = report_of(runs, "origin-errors")
     assert_in_order(report, MOVES)
-    assert seen_from(report, "eu-west")["errors"][error] > 0 and seen_from(report, "us-east")["failed"] == 0
+    assert seen_from(report, "eu-west")["errors"]["5xx"] > 0 and seen_from(report, "us-east")["failed"] == 0
