@@ -5,6 +5,8 @@
  */
 #include "cluster/dashboard/overview.h"
 
+#include <stdio.h>
+
 #include "core/arena.h"
 #include "core/table.h"
 
@@ -293,6 +295,25 @@ static void conclude(json_t *overview)
 			    json_integer((json_int_t)(n - json_object_size(services))));
 }
 
+static void warn_of_stale(json_t *overview, const struct view *view)
+{
+	const char *name = NULL;
+	size_t n = 0;
+	char text[256];
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		if (member_is_stale(&view->members[i]) && n++ == 0)
+			name = view->members[i].name;
+	}
+	if (!name)
+		return;
+	snprintf(text, sizeof(text),
+		 "The control thread of %s has stalled, so its health reports are stale. Stale "
+		 "members: %zu.",
+		 name, n);
+	overview_warn(overview, text);
+}
+
 json_t *overview_new(const struct view *view, json_t *decided)
 {
 	CLEANUP(json_drop)
@@ -312,6 +333,8 @@ json_t *overview_new(const struct view *view, json_t *decided)
 	if (view && view->is_deaf)
 		overview_warn(overview,
 			      "No other member is heard: those shown as dead may well live.");
+	if (view)
+		warn_of_stale(overview, view);
 	return TAKE(overview);
 }
 

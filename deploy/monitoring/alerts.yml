@@ -35,6 +35,30 @@ groups:
           summary: "{{ $labels.instance }} does not reach regions that count as up"
           runbook: runbooks.md#meridianprobesfail
 
+      - alert: MeridianAddressDown
+        expr: max(meridian_gtm_addresses{state="unreachable"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} addresses fail their probes and are left out of DNS"
+          runbook: runbooks.md#meridianaddressdown
+
+      - alert: MeridianClientsMovedForErrors
+        expr: max by (service, region) (meridian_gtm_site_error_shed_ratio) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "requests for {{ $labels.service }} fail in {{ $labels.region }}, and its clients are sent elsewhere"
+          runbook: runbooks.md#meridianclientsmovedforerrors
+
+      - alert: MeridianReportsStale
+        expr: max(meridian_cluster_members_stale) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "the control threads of {{ $value }} members have stalled"
+          runbook: runbooks.md#meridianreportsstale
+
       - alert: MeridianErrors
         expr: |
           sum by (service, region) (rate(meridian_edge_responses_total{class="5xx"}[5m]))

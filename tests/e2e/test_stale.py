@@ -7,6 +7,7 @@ import dns.message
 import dns.query
 import pytest
 
+from clients import admin_get
 from cluster import CLIENTS, WWW
 from rescue_site import AP, US, Rescuing
 from stall import stalled
@@ -70,6 +71,7 @@ def test_stalled_edges_leave_dns_and_rescue_and_come_back(site):
         status = site.ctl("gtm-1", "status")
         assert re.search(rf"^{US} .*, stale ", status, re.M) and "draining" not in status.split("SERVICE")[0], status
         assert "its health reports are stale" in status
+        assert "Stale members: 2." in admin_get(site.admin("gtm-1"), "/overview")
         for member in site.edges[US], site.gtms["gtm-1"]:
             until(lambda: re.search(rf"cluster\.report_stale.*member={US}", member.log()), "it is logged", DEADLINE_S)
         assert site.ask("/", US).status == 200, "its workers still serve"

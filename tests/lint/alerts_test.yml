@@ -47,6 +47,27 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'meridian_gtm_addresses{state="unreachable"}', values: 0+0x40 1+0x49}
+      - {series: 'meridian_gtm_addresses{state="unverified"}', values: 3+0x90}
+      - {series: 'meridian_cluster_members_stale', values: 0+0x40 1+0x49}
+      - {series: 'meridian_gtm_site_error_shed_ratio{region="bad",service="web"}', values: 0+0x40 0.6+0x49}
+      - {series: 'meridian_gtm_site_error_shed_ratio{region="good",service="web"}', values: 0+0x90}
+    promql_expr_test:
+      - expr: ALERTS{severity="warning"}
+        eval_time: 30m
+        exp_samples: []
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianAddressDown",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianReportsStale",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianClientsMovedForErrors",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{region="bad",service="web"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'meridian_edge_responses_total{region="bad",service="web",class="5xx"}', values: 0+60x90}
       - {series: 'meridian_edge_responses_total{region="good",service="web",class="5xx"}', values: 0+6x90}
       - {series: 'meridian_edge_responses_total{region="bad",service="web",class="2xx"}', values: 0+600x90}
