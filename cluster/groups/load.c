@@ -29,12 +29,22 @@ static struct heard_load *find(struct heard_load *table, const struct member_id 
 	return heard;
 }
 
+static bool is_same(const struct content_load *a, const struct content_load *b)
+{
+	return memcmp(a, b, offsetof(struct content_load, traffic) + sizeof(a->traffic)) == 0 &&
+	       a->errors.is_present == b->errors.is_present &&
+	       a->errors.is_truncated == b->errors.is_truncated &&
+	       a->errors.n_rows == b->errors.n_rows &&
+	       memcmp(a->errors.rows, b->errors.rows, a->errors.n_rows * sizeof(*a->errors.rows)) ==
+		       0;
+}
+
 /* True: it is news. */
 static bool note(struct groups *groups, struct heard_load **table, const struct member_id *from,
 		 const struct content_load *load)
 {
 	struct heard_load *heard = find(*table, from);
-	bool is_news = !heard || memcmp(&heard->load, load, sizeof(*load)) != 0;
+	bool is_news = !heard || !is_same(&heard->load, load);
 
 	if (!heard) {
 		heard = calloc(1, sizeof(*heard));

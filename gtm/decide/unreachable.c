@@ -133,11 +133,11 @@ const char *unreachable_text(const struct unreachable_address *address, char *te
 		[UNREACHABLE_REMOVED] = "it is left out of DNS answers",
 		[UNREACHABLE_DAMPED] = "it has been flapping, and stays out of DNS answers for now",
 		[UNREACHABLE_NEVER_WORKED] =
-			"it has never been seen working, so it stays in DNS answers and its "
-			"failure "
-			"would go unnoticed; check the firewall and the port (docs/probes.md)",
-		[UNREACHABLE_EVERYWHERE] = "the probe passes nowhere else either, so the address "
-					   "stays in DNS answers (fail open)",
+			("it has never been seen working, so it stays in DNS answers and its "
+			 "failure would go unnoticed; check the firewall and the port "
+			 "(docs/probes.md)"),
+		[UNREACHABLE_EVERYWHERE] = ("the probe passes nowhere else either, so the address "
+					    "stays in DNS answers (fail open)"),
 	};
 	char addr[ADDR_TEXT_MAX], votes[96] = " again";
 	bool passes = address->state == UNREACHABLE_DAMPED;

@@ -8,8 +8,7 @@ set(main
 	grpc guard guard_access guard_ask guard_basic guard_jwt guard_limit harness headers health http1 http2 isolation
 	life logs overview rescue retry routing steering tcp tls tracing waf websocket)
 # `tests/run --long`: soaks and packaging.
-set(long chain delivery dns_soak drill_defaults soak)
-set(long chain delivery dns_soak scale soak)
+set(long chain delivery dns_soak drill_defaults scale soak)
 # libfaketime conflicts with the sanitizers; the others build, package or grade the release programs.
 set(release_only clocks delivery graders manifests quickstart)
 # The paths that every request takes also run on the release build.
@@ -19,7 +18,7 @@ set(needs_network delivery node quickstart)
 # These keep a CPU busy, so each takes the place of three files.
 set(cpu_heavy capacity change docs drill_ready graders idle)
 # Started first, because they take longest.
-set(slow acme acme_cluster change docs drill_ready drill_run failover faults graders idle quickstart)
+set(slow acme acme_cluster change docs drill_ready drill_run error_steering failover faults graders idle quickstart)
 
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")

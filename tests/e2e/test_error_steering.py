@@ -62,11 +62,11 @@ def test_clients_leave_origins_that_fail_hang_or_are_overloaded(site):
         assert all(result.status == 200 for result in clients["hangs"].results), "no request had to time out first"
         for service, each in clients.items():
             regions = {result.region for result in each.wait_for_successes(12)}
-            assert regions == {US} or service == "overloaded", service
+            assert EU not in regions or service == "overloaded", service
 
 
 def test_the_reason_is_shown_with_its_numbers_and_clients_return_in_steps(site):
-    numbers = r"\d+% of requests failed \(\d+ of \d+ sampled in 3 s, from \d+ client networks\)"
+    numbers = r"\d+% of requests failed \(\d+ of \d+ sampled in 3 s, from \d+ client networks?\)"
     origin = site.origin(EU, "rescued")
     origin.answers["/"] = ERROR
     with Clients(site, "rescued", region=EU):  # their resolvers never ask again

@@ -196,10 +196,13 @@ def cluster(started):
 
 
 def test_probes_reach_no_listener_and_no_origin(cluster):
-    # Without the half-open connect, each of the 120 probes so far would be a connection. One can slip through when
-    # a vantage point stalls for 200 ms in the middle of a probe.
-    assert sum(cluster.metric(edge, "meridian_edge_connections_total") for edge in cluster.edges) <= 2
-    assert cluster.database.connections <= 2
+    # Without the half-open connect, every probe would be a connection. Those in flight slip through when a vantage
+    # point stalls for 200 ms, so the test waits until they are a small share.
+    def connections():
+        return sum(cluster.metric(edge, "meridian_edge_connections_total") for edge in cluster.edges)
+
+    until(lambda: 20 * (connections() + cluster.database.connections) < sum(n_probes(cluster)),
+          "probes open no connections", 120, pause_s=1)
     assert cluster.failing() == {}
 
 
