@@ -61,7 +61,8 @@ static bool count_paths(struct error_sample *samples, size_t n, enum group_by by
 	counts->worst_path = find_worst(samples, n, by);
 	*others = (struct error_tally){ 0 };
 	for (size_t i = 0; i < n; i++) {
-		if (!samples[i].path || key_of(&samples[i], by) == counts->worst_path.key)
+		if (!samples[i].path || key_of(&samples[i], by) == counts->worst_path.key ||
+		    (samples[i].failed && samples[i].network == counts->worst_network.key))
 			continue;
 		others->requests++;
 		others->failures += samples[i].failed;

@@ -34,7 +34,7 @@ struct error_counts {
 	uint32_t load_rps; /* of the edges that contributed; the others had no failure */
 	struct error_tally all;
 	struct error_group worst_network, worst_path;
-	struct error_tally other_paths;
+	struct error_tally other_paths;     /* without the failures of the worst network */
 	uint64_t networks, failed_networks; /* bitmaps, by hash */
 };
 

@@ -22,8 +22,7 @@
 
 enum {
 	MAX_HEAD_BYTES = 8 << 10,
-	MAX_BODY_BYTES = 1 << 20,
-	MAX_UNREAD_BYTES = MAX_BODY_BYTES + (64 << 10),
+	MAX_OVERHEAD_BYTES = 64 << 10,
 	IDLE_S = 30,
 	SWEEP_MS = 500,
 	TLS_FRESH_MS = 10000,
@@ -131,14 +130,25 @@ static struct bufferevent *tls_accept(struct admin *admin, struct event_base *ba
 
 /* evhttp reads on while an answer waits, and looks for the end of a chunk's size for ever: anybody
  * who can connect could fill our memory. */
-static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev)
+static void limit_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev,
+			size_t max_body_bytes)
 {
 	static const struct linger reset = { .l_onoff = 1 };
 
-	if (!info->n_added || evbuffer_get_length(input) <= MAX_UNREAD_BYTES)
+	if (!info->n_added || evbuffer_get_length(input) <= max_body_bytes + MAX_OVERHEAD_BYTES)
 		return;
 	(void)setsockopt(bufferevent_getfd(bev), SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
 	shutdown(bufferevent_getfd(bev), SHUT_RDWR);
+}
+
+static void on_port_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev)
+{
+	limit_input(input, info, bev, ADMIN_MAX_BODY_BYTES);
+}
+
+static void on_socket_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev)
+{
+	limit_input(input, info, bev, ADMIN_MAX_SOCKET_BODY_BYTES);
 }
 
 /* evhttp has accepted a connection and wants its bufferevent; the socket is put into it when we
@@ -153,7 +163,9 @@ static struct bufferevent *on_accepted(struct event_base *base, void *arg)
 				 ? tls_accept(door->admin, base)
 				 : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
 	if (door->accepted) {
-		evbuffer_add_cb(bufferevent_get_input(door->accepted), on_input, door->accepted);
+		evbuffer_add_cb(bufferevent_get_input(door->accepted),
+				door->kind == ADMIN_DOOR_SOCKET ? on_socket_input : on_port_input,
+				door->accepted);
 		bufferevent_incref(door->accepted);
 		loop_defer(door->admin->loop, &door->turn_end);
 	}
@@ -301,7 +313,9 @@ static int door_open(struct admin_door *door, struct sock_registry *socks, const
 	if (!door->http)
 		return err_new(-ENOMEM);
 	evhttp_set_max_headers_size(door->http, MAX_HEAD_BYTES);
-	evhttp_set_max_body_size(door->http, MAX_BODY_BYTES);
+	evhttp_set_max_body_size(door->http, door->kind == ADMIN_DOOR_SOCKET
+						     ? ADMIN_MAX_SOCKET_BODY_BYTES
+						     : ADMIN_MAX_BODY_BYTES);
 	evhttp_set_timeout(door->http, IDLE_S);
 	evhttp_set_allowed_methods(door->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_POST |
 						       EVHTTP_REQ_PUT | EVHTTP_REQ_DELETE);

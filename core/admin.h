@@ -30,6 +30,8 @@ const struct addr *admin_addr(const struct admin *admin);
 enum admin_method { ADMIN_GET = 1, ADMIN_POST = 2, ADMIN_PUT = 4, ADMIN_DELETE = 8 };
 
 enum { ADMIN_WHO_MAX = 256 };
+/* Only the owner reaches the unix socket, so it takes a whole configuration file. */
+enum { ADMIN_MAX_BODY_BYTES = 1 << 20, ADMIN_MAX_SOCKET_BODY_BYTES = 8 << 20 };
 
 struct admin_caller {
 	const char *who; /* for people: "uid 0 (says alice) through gtm-1"; printable ASCII */

@@ -15,12 +15,31 @@ enum { RUN_GAP_US = 60 * 1000000, MAX_TEXT_BYTES = 2 * TIMELINE_MAX_BYTES };
 
 /* Beginnings of events' names. Each of these is kept. */
 static const char *const steps[] = {
-	"acme.",          "certificates.",  "cluster.evicted", "cluster.keyring",
-	"cluster.member", "cluster.post",   "cluster.started", "config.",
-	"dnssec.key",     "drill.",         "edge.drain",      "edge.phase",
-	"gtm.serving",    "origin.down",    "origin.ejected",  "origin.returned",
-	"origin.up",      "pool.",          "steer.fail_",     "steer.override",
-	"steer.region_",  "takeover.given",
+	"acme.",
+	"certificates.",
+	"cluster.evicted",
+	"cluster.keyring",
+	"cluster.member",
+	"cluster.post",
+	"cluster.started",
+	"config.",
+	"dnssec.key",
+	"drill.",
+	"edge.drain",
+	"edge.phase",
+	"gtm.serving",
+	"origin.down",
+	"origin.ejected",
+	"origin.returned",
+	"origin.up",
+	"pool.",
+	"steer.fail_",
+	"steer.override",
+	"steer.region_",
+	"steer.address_down",
+	"steer.address_up",
+	"cluster.report_",
+	"takeover.given",
 };
 /* These come in runs, as other errors may: a ramp has a step each second. */
 static const char *const runs[] = { "admin.change", "cluster.alone", "steer.admits" };

@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 
+#include "core/admin.h"
 #include "core/change/diff.h"
 #include "core/change/reload.h"
 #include "core/conf_text.h"
@@ -70,6 +71,15 @@ static int attempt(struct ctl *ctl, struct ask ask, const struct given *given, b
 {
 	struct ask_answer answer;
 
+	if (ask.body.len > ADMIN_MAX_BODY_BYTES &&
+	    !span_starts(span_str(ctl->door.admin), SPAN_LIT("unix:"))) {
+		buf_printf(&ctl->err,
+			   "%s has %zu bytes, over the limit of %d MiB for an admin port; use the "
+			   "member's unix socket, which takes %d MiB\n",
+			   given->path, ask.body.len, ADMIN_MAX_BODY_BYTES >> 20,
+			   ADMIN_MAX_SOCKET_BODY_BYTES >> 20);
+		return COMMAND_CONFIG;
+	}
 	ask.method = "POST";
 	ask.timeout_ms = RELOAD_PATIENCE_MS;
 	ctl->ask(&ctl->door, &ask, &answer);
@@ -278,7 +288,10 @@ static int run_with(struct ctl *ctl, verb_fn verb, const char *path)
 
 	buf_init(&given.text, MAX_FILE_BYTES);
 	int r = path ? small_file_read(path, &given.text) : 0;
-	if (path && (r < 0 || given.text.len == 0))
+	if (r == -EFBIG)
+		status = command_fail(ctl, COMMAND_CONFIG, "%s is larger than the limit of %d MiB",
+				      path, MAX_FILE_BYTES >> 20);
+	else if (path && (r < 0 || given.text.len == 0))
 		status = command_fail(ctl, COMMAND_CONFIG, "%s: %s", path,
 				      r < 0 ? err_text(r) : "it is empty");
 	else

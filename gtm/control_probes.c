@@ -10,13 +10,14 @@
 #include "gtm/control_priv.h"
 #include "gtm/probe_asks.h"
 
-enum { REVIEW_MS = 250, SAVE_MS = 5000 };
+enum { REVIEW_MS = 250, SAVE_MS = 1000 };
 
 struct control_probes {
 	struct prober *prober;
 	struct address_health *addresses;
 	struct gtm_plan *plan; /* a reference: the one that `addresses` is configured for */
 	struct loop_timer review, save;
+	bool has_begun;
 	size_t n_left_out;
 };
 
@@ -147,6 +148,11 @@ void control_review_probes(struct control *control)
 {
 	struct loop_timer *review = &control->probes->review;
 
+	/* At once, so that the first answers leave out what the previous process had left out. */
+	if (control->view && !control->probes->has_begun) {
+		control->probes->has_begun = true;
+		on_review(control);
+	}
 	loop_timer_set(review,
 		       mono_min(review->at, mono_add_ms(loop_now(control->loop), REVIEW_MS)));
 }

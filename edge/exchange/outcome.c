@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * outcome: see the header. A request yields at most one sample for its origin. Waiting begins when
- * the request is complete, and ends with the response's header; if that announces a length, with
- * the first byte of the body. Uploads, streams and tunnels therefore never stall.
+ * outcome: see the header. A request yields one sample for its origin, and another before that if
+ * it stalls. Waiting begins when the request is complete, and ends with the response's header; if
+ * that announces a length, with the first byte of the body. Uploads, streams and tunnels therefore
+ * never stall.
  */
 #include "edge/exchange/outcome.h"
 
@@ -25,7 +26,7 @@ struct outcome {
 	mono_t waits_since; /* MONO_NEVER: the request is not complete */
 	int64_t header_ms;  /* after that */
 	bool awaits_body;   /* a successful header has announced one */
-	bool is_recorded, client_closed;
+	bool has_stalled, is_recorded, client_closed;
 };
 
 /* ---- the keys of a sample ------------------------------------------------------------------- */
@@ -63,6 +64,7 @@ static struct outcome_sample sample_of(const struct exchange *x, enum outcome_cl
 	return (struct outcome_sample){
 		.service = service,
 		.class = class,
+		.pool = x->pool,
 		.request = { .network = (uint32_t)hash_fixed(span_of(&network, sizeof(network)),
 							     brownout_drill_client(x)),
 			     .path = MAX((uint32_t)hash_fixed(request->path, 0), 1U),
@@ -94,6 +96,7 @@ static void record(struct exchange *x, bool failed)
 
 	loop_timer_stop(&outcome->stall);
 	outcome->sample.request.failed = failed;
+	outcome->sample.evidence = outcome->has_stalled ? OUTCOME_AFTER_STALL : OUTCOME_FINAL;
 	if (!outcome->is_recorded && !carry_is_away(x))
 		outcome_recorder_add(x->env->outcomes, &outcome->sample);
 	outcome->is_recorded = true;
@@ -129,9 +132,13 @@ static bool is_waiting(const struct exchange *x)
 static void on_stall(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
+	struct outcome_sample sample = x->outcome->sample;
 
-	if (is_waiting(x))
-		record(x, true);
+	if (!is_waiting(x) || carry_is_away(x))
+		return;
+	x->outcome->has_stalled = sample.request.failed = true;
+	sample.evidence = OUTCOME_STALL;
+	outcome_recorder_add(x->env->outcomes, &sample);
 }
 
 /* Server-sent events, and RFC 7240's `Prefer: wait`. */
@@ -243,7 +250,7 @@ void outcome_on_finish(struct exchange *x)
 		outcome_on_client_close(x);
 	if (x->outcome->awaits_body && is_failure(reason_status(x->reason)))
 		record(x, true);
-	else if (x->outcome->awaits_body && !is_waiting(x)) /* if recorded, its body was late */
-		record_success(x, x->outcome->is_recorded ? waited_ms(x) : x->outcome->header_ms);
+	else if (x->outcome->awaits_body && !is_waiting(x)) /* a stall was its body's */
+		record_success(x, x->outcome->has_stalled ? waited_ms(x) : x->outcome->header_ms);
 	loop_timer_stop(&x->outcome->stall);
 }

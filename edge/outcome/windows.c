@@ -7,15 +7,18 @@
 #include "core/obj.h"
 #include "core/table.h"
 
-enum { MAX_SAMPLES = 4096, RECENT_S = 10 };
+enum { MAX_SAMPLES = 4096, RECENT_S = 10, PATTERN_BITS = 4096 };
 
 struct outcome_window {
 	UT_hash_handle hh;
 	uint32_t service, last_second;
+	uint32_t ignores_stalls_until; /* a second */
 	struct kept_sample {
 		uint32_t second;
 		enum outcome_class class;
 		struct error_sample request;
+		enum outcome_evidence evidence;
+		uint32_t pool;
 	} * samples; /* owned; the oldest first */
 	size_t n, max;
 	/* The last two paths that succeeded and have not failed since. They stand for "other paths"
@@ -83,7 +86,8 @@ void outcome_windows_add(struct outcome_windows *windows, const struct outcome_s
 	for (size_t i = 0; i < n; i++) {
 		struct outcome_window *window = find_or_add(windows, samples[i].service);
 		const struct kept_sample sample = { windows->second, samples[i].class,
-						    samples[i].request };
+						    samples[i].request, samples[i].evidence,
+						    samples[i].pool };
 
 		if (!window)
 			continue;
@@ -93,14 +97,42 @@ void outcome_windows_add(struct outcome_windows *windows, const struct outcome_s
 	}
 }
 
+/* True if, while requests stall, their pools answer mostly other paths. An origin that hangs does
+ * not choose. Only the last two seconds count: older answers may precede the hang. */
+static bool stalls_are_selective(const struct outcome_window *window, uint32_t second)
+{
+	uint64_t patterns[PATTERN_BITS / 64] = { 0 }, pools = 0;
+	int balance = 0;
+
+	for (size_t i = 0; i < window->n; i++) {
+		const struct kept_sample *sample = &window->samples[i];
+		uint32_t bit = sample->request.pattern % PATTERN_BITS;
+
+		if (sample->evidence != OUTCOME_STALL)
+			continue;
+		patterns[bit / 64] |= UINT64_C(1) << bit % 64;
+		pools |= UINT64_C(1) << sample->pool % 64;
+	}
+	for (size_t i = 0; pools && i < window->n; i++) {
+		const struct kept_sample *sample = &window->samples[i];
+		uint32_t bit = sample->request.pattern % PATTERN_BITS;
+
+		if (sample->class == OUTCOME_ORIGIN && !sample->request.failed &&
+		    sample->evidence == OUTCOME_FINAL && second - sample->second < 2 &&
+		    (pools >> sample->pool % 64 & 1))
+			balance += patterns[bit / 64] >> bit % 64 & 1 ? -1 : 1;
+	}
+	return balance > 0;
+}
+
 static struct error_counts count_class(const struct outcome_window *window,
-				       enum outcome_class class)
+				       enum outcome_class class, enum outcome_evidence ignored)
 {
 	struct error_sample samples[MAX_SAMPLES];
 	size_t n = 0;
 
 	for (size_t i = 0; i < window->n; i++) {
-		if (window->samples[i].class == class)
+		if (window->samples[i].class == class && window->samples[i].evidence != ignored)
 			samples[n++] = window->samples[i].request;
 	}
 	return error_counts_of(samples, n);
@@ -114,12 +146,17 @@ static double ratio_of(const struct error_counts *counts)
 bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 			   struct error_counts *ret_counts)
 {
-	const struct outcome_window *window = find(windows, error_service_key(service));
+	struct outcome_window *window = find(windows, error_service_key(service));
 
 	if (!window)
 		return false;
-	const struct error_counts origin = count_class(window, OUTCOME_ORIGIN),
-				  edge = count_class(window, OUTCOME_EDGE);
+	if (stalls_are_selective(window, windows->second))
+		window->ignores_stalls_until = windows->second + RECENT_S;
+	enum outcome_evidence ignored = windows->second < window->ignores_stalls_until
+						? OUTCOME_STALL
+						: OUTCOME_AFTER_STALL;
+	const struct error_counts origin = count_class(window, OUTCOME_ORIGIN, ignored),
+				  edge = count_class(window, OUTCOME_EDGE, ignored);
 	struct error_counts counts = ratio_of(&edge) > ratio_of(&origin) ? edge : origin;
 	if (!counts.all.failures)
 		return false;

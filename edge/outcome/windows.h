@@ -14,10 +14,19 @@ enum outcome_class {
 	N_OUTCOME_CLASSES,
 };
 
+/* Waiting is weak evidence: a long poll that has so far answered at once looks the same. */
+enum outcome_evidence {
+	OUTCOME_FINAL,
+	OUTCOME_STALL,       /* counts unless other paths of its pool are being answered */
+	OUTCOME_AFTER_STALL, /* the final result of such a request; counts if stalls do not */
+};
+
 struct outcome_sample {
 	uint32_t service; /* error_service_key() */
 	enum outcome_class class;
 	struct error_sample request;
+	enum outcome_evidence evidence;
+	uint32_t pool; /* its index */
 };
 
 struct outcome_windows { /* begins as zeros */

@@ -18,6 +18,8 @@ enum {
 	LARGEST_TRIAL = 50,
 	TRIAL_REQUESTS = 20,
 	MAX_WEAK_FAILURES = 6,
+	WEAK_FAILURES = 2,
+	FEW_NETWORKS = 3,
 	MAX_HOLDS = 5,
 };
 #define HEADROOM       0.8 /* networks differ in size, so a share is only an estimate of the load */
@@ -36,7 +38,7 @@ struct error_evidence error_evidence_of(const struct error_rate *rate,
 					const struct error_baseline *baseline)
 {
 	return (struct error_evidence){
-		.requests = rate->counts.all.requests,
+		.requests = (uint32_t)fmin(round(rate->n_requests), UINT32_MAX),
 		.failures = rate->counts.all.failures,
 		.n_networks = (uint32_t)__builtin_popcountll(rate->counts.failed_networks),
 		.others_permille = baseline->working.requests >= 1
@@ -86,11 +88,12 @@ static void begin_cut(struct error_limit *limit, const struct error_limit_input 
 	plan_step(limit, input->conf);
 }
 
-static void cut(struct error_limit *limit, const struct error_limit_input *input)
+static void cut(struct error_limit *limit, const struct error_limit_input *input, bool is_weak)
 {
 	double ratio = error_mean_ratio(input->rate->recent);
-	bool is_no_overload = limit->is_on_trial || (limit->shed_permille && !limit->is_returning &&
-						     2 * ratio > limit->ratio);
+	bool is_no_overload =
+		is_weak || limit->is_on_trial ||
+		(limit->shed_permille && !limit->is_returning && 2 * ratio > limit->ratio);
 
 	begin_cut(limit, input);
 	keep_at_most(limit, input, is_no_overload ? 1 : ratio);
@@ -107,17 +110,23 @@ static void settle(struct error_limit *limit, const struct error_limit_input *in
 	if (mono_diff_ms(input->now, limit->cut_at) < settle_ms)
 		return;
 	limit->is_settling = false;
-	limit->since_step = (struct error_mean){ 0 };
+	limit->since_step = limit->raw_since_step = (struct error_mean){ 0 };
 	error_rate_restart(input->rate);
 }
 
-/* A trial may have a single client. That ends it only a few times in a row, or one network could
- * keep the region out. */
+/* A small share may have a single failing network. That takes the region out only a few times in a
+ * row, or one network could keep it out. */
 static bool fails_weakly(const struct error_limit *limit, const struct error_rate *rate)
 {
-	return limit->is_on_trial && limit->n_weak_failures < MAX_WEAK_FAILURES &&
-	       !rate->is_one_path && rate->counts.all.failures &&
-	       2 * rate->counts.all.failures >= rate->counts.all.requests;
+	const struct error_tally now = rate->counts.all;
+
+	if (limit->n_weak_failures >= MAX_WEAK_FAILURES || rate->is_one_path || !now.failures)
+		return false;
+	if (limit->is_on_trial)
+		return 2 * now.failures >= now.requests;
+	return __builtin_popcountll(rate->counts.networks) <= FEW_NETWORKS &&
+	       limit->raw_since_step.failures >= WEAK_FAILURES &&
+	       2 * error_mean_ratio(limit->raw_since_step) > limit->ratio;
 }
 
 /* ---- steps ---------------------------------------------------------------------------------- */
@@ -174,7 +183,7 @@ static void step(struct error_limit *limit, const struct error_limit_input *inpu
 	share = next_share(limit, share);
 	limit->shed_permille = (uint16_t)(ALL_PERMILLE - share);
 	limit->is_returning = true;
-	limit->since_step = (struct error_mean){ 0 };
+	limit->since_step = limit->raw_since_step = (struct error_mean){ 0 };
 	limit->step_cost = 0;
 	limit->step_at = mono_add_ms(input->now, step_ms(limit, input->conf, input->ttl_s, share));
 }
@@ -204,6 +213,8 @@ static void count_requests(struct error_limit *limit, const struct error_rate *r
 {
 	limit->since_step.requests += rate->window.requests * elapsed_s / ERROR_WINDOW_S;
 	limit->since_step.failures += rate->window.failures * elapsed_s / ERROR_WINDOW_S;
+	limit->raw_since_step.requests += rate->load_rps * elapsed_s;
+	limit->raw_since_step.failures += rate->failed_rps * elapsed_s;
 	limit->step_cost += rate->failed_rps * elapsed_s;
 }
 
@@ -213,11 +224,11 @@ static void follow(struct error_limit *limit, const struct error_limit_input *in
 		settle(limit, input);
 	} else if (error_rate_alarms(input->rate, input->conf)) {
 		limit->n_weak_failures = 0;
-		cut(limit, input);
+		cut(limit, input, false);
 	} else if (fails_weakly(limit, input->rate)) {
-		/* Failures before the trial has begun are not those of its clients. */
+		/* Failures that no step has caused may be any client's, and count for more. */
 		limit->n_weak_failures += limit->is_returning ? 1 : MAX_WEAK_FAILURES / 2;
-		cut(limit, input);
+		cut(limit, input, true);
 	} else if (is_slightly_overloaded(limit, input->baseline)) {
 		step_back(limit, input);
 	} else if (!mono_before(input->now, limit->step_at)) {
@@ -242,7 +253,7 @@ void error_limit_update(struct error_limit *limit, const struct error_limit_inpu
 							 rate->load_rps) };
 	if (error_rate_alarms(rate, input->conf) && !input->is_over_capacity &&
 	    error_baseline_is_better(input->baseline, rate))
-		cut(limit, input);
+		cut(limit, input, false);
 }
 
 void error_limit_adopt(struct error_limit *limit, const struct errors_conf *conf,

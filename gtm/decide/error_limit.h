@@ -33,9 +33,10 @@ struct error_limit {
 	bool is_settling;     /* resolvers still follow the last cut */
 	double settled_ratio; /* of failures with the share that the cut left */
 	struct error_mean since_step;
-	double step_cost; /* the requests that the last step made fail */
+	struct error_mean raw_since_step; /* with the worst network */
+	double step_cost;                 /* the requests that the last step made fail */
 	bool step_failed;
-	unsigned n_weak_failures; /* trials in a row that ended on too few requests for an alarm */
+	unsigned n_weak_failures; /* cuts in a row on too few networks for an alarm */
 };
 
 struct error_limit_input {

@@ -10,6 +10,7 @@
 
 #define ALARM_SCORE     4.0
 #define MAX_SCORE       8.0
+#define RECOVERY_RATIO  0.5   /* 16 successes without a failure end an alarm */
 #define IDLE_FORGET_S   300.0 /* the highest score decays to 0 without traffic */
 #define RECENT_S        1.5
 #define PATHS_S         3.0
@@ -64,11 +65,18 @@ static struct error_mean without_outliers(const struct error_rate *rate)
 	return mean;
 }
 
+/* Every window weighs the same, so that a past burst does not outweigh the present. */
+static struct error_mean as_one_request(struct error_tally tally)
+{
+	return (struct error_mean){ tally.requests > 0, error_mean_ratio(mean_of(tally)) };
+}
+
 static void track_paths(struct error_rate *rate, double elapsed_s)
 {
-	add_to(&rate->worst_path, mean_of(rate->counts.worst_path.tally), elapsed_s, PATHS_S);
-	add_to(&rate->other_paths, mean_of(rate->counts.other_paths), elapsed_s, PATHS_S);
-	if (rate->other_paths.requests < FORGOTTEN_PATHS)
+	add_to(&rate->worst_path, as_one_request(rate->counts.worst_path.tally), elapsed_s,
+	       PATHS_S);
+	add_to(&rate->other_paths, as_one_request(rate->counts.other_paths), elapsed_s, PATHS_S);
+	if (rate->other_paths.requests < FORGOTTEN_PATHS || !rate->counts.all.failures)
 		rate->other_paths = (struct error_mean){ 0 };
 	rate->is_one_path =
 		error_is_one_path(error_mean_ratio(rate->worst_path), rate->other_paths.requests,
@@ -77,7 +85,10 @@ static void track_paths(struct error_rate *rate, double elapsed_s)
 
 static void track_score(struct error_rate *rate, const struct errors_conf *conf, double elapsed_s)
 {
-	double excess = rate->window.failures - rate->window.requests * conf->threshold_pct / 100;
+	double allowed = rate->is_failing && !rate->counts.all.failures
+				 ? RECOVERY_RATIO
+				 : conf->threshold_pct / 100.0;
+	double excess = rate->window.failures - rate->window.requests * allowed;
 
 	rate->score += excess * fmin(elapsed_s / ERROR_WINDOW_S, 1) -
 		       elapsed_s * MAX_SCORE / IDLE_FORGET_S;
@@ -96,11 +107,11 @@ void error_rate_update(struct error_rate *rate, const struct errors_conf *conf,
 	counts = &rate->counts;
 	double unlisted = counts->all.requests ? unlisted_requests(counts, load_rps)
 					       : load_rps * ERROR_WINDOW_S;
-	double all = counts->all.requests + unlisted;
 
+	rate->n_requests = counts->all.requests + unlisted;
 	/* The reported load is smoothed and rounded, so it may be 0 under light traffic. */
 	rate->load_rps = fmax(load_rps, (double)counts->all.requests / ERROR_WINDOW_S);
-	rate->failed_rps = all > 0 ? rate->load_rps * counts->all.failures / all : 0;
+	rate->failed_rps = rate->load_rps * counts->all.failures / fmax(rate->n_requests, 1);
 	track_paths(rate, elapsed_s);
 	rate->window = without_outliers(rate);
 	rate->window.requests += unlisted;

@@ -28,6 +28,7 @@ static inline double error_mean_ratio(struct error_mean mean)
 struct error_rate {
 	bool is_measured; /* its edges report failures, and this service's would be listed */
 	struct error_counts counts; /* the latest window; zeros: no failure */
+	double n_requests;          /* in it, with those of the edges that had no failure */
 	double load_rps, failed_rps;
 
 	/* Without the worst client network, and without a path that fails alone. */

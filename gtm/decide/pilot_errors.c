@@ -89,7 +89,9 @@ static enum error_state state_of(const struct error_limit *limit,
 	if (rate->score > 0 ||
 	    100.0 * all.failures <= (double)all.requests * input->conf->threshold_pct)
 		return ERRORS_FEW;
-	return rate->is_one_path ? ERRORS_ONE_PATH : ERRORS_ONE_NETWORK;
+	return rate->is_one_path && __builtin_popcountll(rate->counts.failed_networks) > 1
+		       ? ERRORS_ONE_PATH
+		       : ERRORS_ONE_NETWORK;
 }
 
 static void decide(const struct errors_step *step, struct pilot_service *service, size_t region)

@@ -24,6 +24,7 @@ enum {
 	SCRATCH_BYTES = 256 * 1024 * 1024,
 };
 #define MAX_PENALTY 8.0
+enum { SAVED_HAS_WORKED = 0x80, SAVED_IS_OUT = 0x40, SAVED_OUTCOME = 0x0f };
 
 struct votes {
 	uint16_t n_ok;
@@ -330,14 +331,17 @@ static void take_out(const struct update *update, const struct candidate *candid
 	char text[UNREACHABLE_TEXT_MAX];
 
 	entry->is_out = true;
+	update->reachability->summary.memory_revision++;
 	entry->penalty = fmin(left + 1, MAX_PENALTY);
 	entry->removed_at = update->now;
 	LOG_WARN("steer.address_down", KV_CANDIDATE(candidate),
 		 kv_str("msg", unreachable_text(&address, text)));
 }
 
-static void bring_back(const struct candidate *candidate, const char *reason)
+static void bring_back(const struct update *update, const struct candidate *candidate,
+		       const char *reason)
 {
+	update->reachability->summary.memory_revision += candidate->entry->is_out;
 	if (candidate->entry->is_out)
 		LOG_INFO("steer.address_up", KV_CANDIDATE(candidate), kv_str("reason", reason));
 	candidate->entry->is_out = false;
@@ -356,7 +360,7 @@ static void follow(struct update *update, const struct candidate *candidate, enu
 		bool works = evidence == EVIDENCE_WORKS;
 		if (has_come(update, mono_add_ms(entry->failed_at,
 						 works ? (int64_t)wait_ms : NO_EVIDENCE_MS)))
-			bring_back(candidate,
+			bring_back(update, candidate,
 				   works ? "it passes its probe"
 					 : "no vantage point reports a failure any more");
 		return;
@@ -381,7 +385,7 @@ static void hold(const struct update *update, const struct candidate *candidate)
 	if (entry->is_out && (edge->state == MEMBER_DEAD || update->view->is_deaf) &&
 	    mono_diff_ms(update->now, entry->removed_at) < SAME_OUTAGE_MS) {
 		entry->penalty--;
-		bring_back(candidate, "its edge is not heard, so gossip decides");
+		bring_back(update, candidate, "its edge is not heard, so gossip decides");
 	}
 }
 
@@ -433,7 +437,7 @@ static enum address_state judge(struct update *update, const struct candidate *c
 		entry->failed_at = update->now;
 	if (evidence >= EVIDENCE_WEAK_FAILURE && fails_everywhere(candidate)) {
 		entry->failing_since = MONO_NEVER;
-		bring_back(candidate, "the probe fails everywhere");
+		bring_back(update, candidate, "the probe fails everywhere");
 		list(update, candidate, UNREACHABLE_EVERYWHERE);
 		return ADDRESS_UNVERIFIED;
 	}
@@ -572,14 +576,18 @@ const struct reachability_summary *reachability_summary(const struct reachabilit
 	return &reachability->summary;
 }
 
-/* Each key as 8 bytes, big-endian. */
+/* Each key as 8 bytes, big-endian, and a byte of SAVED_ bits. */
 void reachability_save(const struct reachability *reachability, struct buf *out)
 {
 	struct entry *entry, *next;
 
 	TABLE_FOREACH (reachability->entries, entry, next) {
-		for (int shift = 56; entry->has_worked && shift >= 0; shift -= 8)
+		if (!entry->has_worked && !entry->is_out)
+			continue;
+		for (int shift = 56; shift >= 0; shift -= 8)
 			buf_add_byte(out, (uint8_t)(entry->key >> shift));
+		buf_add_byte(out, (uint8_t)((entry->has_worked ? SAVED_HAS_WORKED : 0) |
+					    (entry->is_out ? SAVED_IS_OUT | entry->outcome : 0)));
 	}
 }
 
@@ -589,11 +597,16 @@ void reachability_load(struct reachability *reachability, struct span bytes, mon
 
 	for (;;) {
 		uint64_t key = cursor_u64(&cursor);
+		uint8_t bits = cursor_u8(&cursor);
 		struct entry *entry = cursor.failed ? NULL : entry_for(reachability, key);
 
 		if (!entry)
 			return;
-		entry->has_worked = true;
-		entry->listed_at = now;
+		entry->has_worked = bits & SAVED_HAS_WORKED;
+		entry->is_out = (bits & SAVED_IS_OUT) && (bits & SAVED_OUTCOME) < N_REACH_OUTCOMES;
+		entry->outcome =
+			entry->is_out ? (enum reach_outcome)(bits & SAVED_OUTCOME) : REACH_OK;
+		entry->listed_at = entry->failed_at = now;
+		entry->removed_at = mono_add_ms(now, -SAME_OUTAGE_MS);
 	}
 }

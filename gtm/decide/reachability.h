@@ -38,7 +38,8 @@ struct reachability_summary {
 };
 const struct reachability_summary *reachability_summary(const struct reachability *reachability);
 
-/* The targets that have been seen working, for the next process. Saving appends to `out`. */
+/* The targets that have been seen working or are out, for the next process. Saving appends to
+ * `out`. */
 enum { REACHABILITY_MAX_SAVED_BYTES = 16 * 1024 * 1024 };
 void reachability_save(const struct reachability *reachability, struct buf *out);
 void reachability_load(struct reachability *reachability, struct span bytes, mono_t now);

@@ -142,7 +142,10 @@ const char *unreachable_text(const struct unreachable_address *address, char *te
 	char addr[ADDR_TEXT_MAX], votes[96] = " again";
 	bool passes = address->state == UNREACHABLE_DAMPED;
 
-	if (!passes)
+	if (!passes && !address->n_vantage_points)
+		snprintf(votes, sizeof(votes), " since before this GTM started (%s)",
+			 reach_outcome_text(address->outcome));
+	else if (!passes)
 		snprintf(votes, sizeof(votes), " from %u of %u vantage points (%s)",
 			 address->n_failing, address->n_vantage_points,
 			 reach_outcome_text(address->outcome));

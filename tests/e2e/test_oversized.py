@@ -7,7 +7,7 @@ from program import run_tool
 
 YAML = {
     "limit of 64 levels": "pools: " + "[" * 200_000,
-    "more than 50000 anchors": "".join(f"- &{number:x}\n" for number in range(100_000)),
+    "more than 50000 anchors": "".join(f"- &anchor{number} value\n" for number in range(100_000)),
     "more than 32 MiB of text": "- &a " + "x" * 500_000 + "\n" + "- *a\n" * 50_000,
 }
 RECORDS = "$GENERATE 0-65535 h$ A 192.0.2.1\n"
@@ -40,6 +40,12 @@ def test_yaml(cluster, tmp_path, limit):
     assert limit in run_tool("meridian-gtm", "--check", path, status=78, deadline_s=120)
     assert limit in run_tool("meridianctl", "config", "check", path, status=78, deadline_s=120)
     assert limit in cluster.ctl("eu-west-1", "config", "diff", path, status=78)
+
+
+def test_a_large_file_at_the_admin_port_names_the_limit(cluster, tmp_path):
+    path = tmp_path / "big.yaml"
+    path.write_text("# comment\n" * 200_000)
+    assert "limit of 1 MiB" in run_tool("meridianctl", "config", "diff", path, "--admin", cluster.admin("eu-west-1"), status=78)
 
 
 @pytest.mark.parametrize("limit", ZONES)

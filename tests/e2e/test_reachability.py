@@ -218,7 +218,7 @@ def test_a_black_holed_edge_leaves_dns_and_returns(cluster):
         assert f'address="{address}:{cluster.ports.https}"' in admin_get(cluster.admin("gtm-1"), "/metrics")
         assert f"{address}:{cluster.ports.https} ({FAR}-1 in {FAR}) fails the default probe" in cluster.ctl(
             "gtm-1", "explain", WWW, "--client", CLIENTS[FAR])
-        assert cluster.gtms["gtm-1"].says("steer.address_down")
+        assert "steer.address_down" in cluster.ctl("gtm-1", "events")
     wait_for(cluster, cluster.v4.values())
 
 
@@ -238,6 +238,7 @@ def test_broken_ipv6_moves_only_aaaa_and_then_a_black_holed_region_leaves(cluste
 
             assert cluster.gtms["gtm-2"].stop() == 0
             cluster.gtms["gtm-2"].start()
+            assert not until(lambda: records(cluster, "gtm-2", EVERYWHERE), "the new GTM answers", 90) & v4
             wait_for(cluster, set(cluster.v4.values()) - v4)
     wait_for(cluster, cluster.v4.values())
     wait_for(cluster, cluster.v6.values(), "AAAA")

@@ -15,14 +15,14 @@ static void paths_that_differ_in_an_id_count_as_one_if_others_succeed(void **sta
 {
 	(void)state;
 	struct error_sample samples[] = {
-		{ 1, 11, 10, true },  { 2, 12, 10, true },  { 2, 13, 10, true },
-		{ 3, 20, 20, false }, { 4, 20, 20, false },
+		{ 1, 11, 10, true }, { 2, 12, 10, true },  { 2, 13, 10, true },
+		{ 5, 14, 10, true }, { 3, 20, 20, false }, { 4, 20, 20, false },
 	};
 	struct error_counts counts = error_counts_of(samples, ARRAY_LEN(samples));
 
 	assert_int_equal(counts.worst_network.key, 2);
 	assert_int_equal(counts.worst_path.key, 10);
-	assert_int_equal(counts.worst_path.tally.failures, 3);
+	assert_int_equal(counts.worst_path.tally.failures, 4);
 	assert_int_equal(counts.other_paths.requests, 2);
 	assert_int_equal(counts.other_paths.failures, 0);
 

@@ -30,6 +30,7 @@ struct world {
 	double rps, others_rps; /* of these networks; of each other region's own clients */
 	uint32_t n_paths;
 	double fails[N_REGIONS], capacity_rps[N_REGIONS];
+	bool second_edge_fails;
 	bool hangs;                                 /* in Dublin, a failure is a stall */
 	double broken_path_rps, broken_network_rps; /* in Dublin, whatever DNS says */
 
@@ -68,13 +69,13 @@ static bool request(struct world *w, int region, uint32_t ip, uint32_t path, boo
 	uint32_t network = (uint32_t)hash_fixed(span_of(&ip, sizeof(ip)), 0);
 	size_t edge = region == DUBLIN && network >> 31 ? SECOND : (size_t)region;
 
+	fails |= edge == SECOND && w->second_edge_fails;
 	fails |= rng_unit(&w->rng) < w->fails[region];
 	fails |= w->capacity_rps[region] > 0 && w->served[region] >= w->capacity_rps[region];
 	w->served[region] += !fails;
 	w->n_now[edge]++;
-	const struct outcome_sample sample = { error_service_key("web"),
-					       OUTCOME_ORIGIN,
-					       { network, path, path, fails } };
+	const struct outcome_sample sample = { .service = error_service_key("web"),
+					       .request = { network, path, path, fails } };
 	size_t slot = (size_t)w->now_s % STALL_S;
 	if (fails && w->hangs && region == DUBLIN)
 		w->stalled[slot][w->n_stalled[slot]++] = (struct stalled){ edge, sample };
@@ -230,6 +231,37 @@ static void clients_leave_origins_that_hang(void **state)
 {
 	(void)state;
 	assert_total_failure_is_avoided(true);
+}
+
+static void clients_leave_a_region_in_which_one_of_two_edges_fails(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
+		WORLD w = world_new(seed);
+
+		w->n_networks = MAX(w->n_networks, (size_t)20);
+		w->second_edge_fails = true;
+		pass(w, 30);
+		count_from_now(w);
+		pass(w, 300);
+		assert_true(50 * w->n_failed < w->n_requests);
+	}
+}
+
+static void a_past_bad_deploy_does_not_delay_the_next_failover(void **state)
+{
+	(void)state;
+	WORLD w = world_new(1);
+
+	w->others_rps = 2;
+	for (int region = 0; region < N_REGIONS; region++)
+		w->fails[region] = 1;
+	pass(w, 15);
+	memset(w->fails, 0, sizeof(w->fails));
+	pass(w, 28);
+	w->fails[DUBLIN] = 1;
+	pass(w, 10);
+	assert_int_equal(status(w, DUBLIN)->shed_permille, ALL_PERMILLE);
 }
 
 static void an_overloaded_region_keeps_a_part_of_its_clients(void **state)
@@ -402,6 +434,22 @@ static void one_path_moves_nobody_while_others_succeed(void **state)
 	}
 }
 
+static void one_path_moves_nobody_after_or_beside_one_network(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
+		WORLD w = world_new(seed);
+
+		w->broken_network_rps = 15;
+		pass(w, 15);
+		w->broken_network_rps = seed < 4 ? 15 : 0;
+		pass(w, (int)seed % 5);
+		w->broken_path_rps = 3;
+		pass(w, 30);
+		assert_int_equal(w->n_limited_s, 0);
+	}
+}
+
 static void a_burst_of_one_second_moves_nobody(void **state)
 {
 	(void)state;
@@ -460,6 +508,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(clients_leave_origins_that_answer_500),
 		cmocka_unit_test(clients_leave_origins_that_hang),
+		cmocka_unit_test(clients_leave_a_region_in_which_one_of_two_edges_fails),
+		cmocka_unit_test(a_past_bad_deploy_does_not_delay_the_next_failover),
 		cmocka_unit_test(an_overloaded_region_keeps_a_part_of_its_clients),
 		cmocka_unit_test(clients_return_in_steps_with_or_without_traffic),
 		cmocka_unit_test(edges_are_told_to_forward_what_still_arrives),
@@ -470,6 +520,7 @@ int main(void)
 		cmocka_unit_test(one_network_moves_nobody),
 		cmocka_unit_test(one_network_cannot_keep_a_region_out),
 		cmocka_unit_test(one_path_moves_nobody_while_others_succeed),
+		cmocka_unit_test(one_path_moves_nobody_after_or_beside_one_network),
 		cmocka_unit_test(a_burst_of_one_second_moves_nobody),
 		cmocka_unit_test(errors_remove_at_most_half_of_the_capacity),
 		cmocka_unit_test(regions_that_report_no_failures_are_no_comparison),
