@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The commands of each page work when pasted beside a fresh quickstart."""
+import contextlib
 import subprocess
 
 import pytest
 
 import pages
+from conductor import raised_priority
 from demo import Demo
 from wait import until
 
@@ -19,7 +21,9 @@ READER_HAS = {"docs/discovery.md": start_etcd}
 
 @pytest.mark.parametrize("page", pages.having("sh"))
 def test_its_commands_work(page):
-    with Demo() as demo:
+    # A drill aborts when its requests are slow, so it must not wait for the CPU behind other tests.
+    runs_a_drill = "drill run" in pages.script(page, "sh")
+    with raised_priority() if runs_a_drill else contextlib.nullcontext(), Demo() as demo:
         if page in READER_HAS:
             READER_HAS[page](demo)
         print(demo.run(pages.script(page, "sh"), deadline_s=300))
