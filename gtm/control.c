@@ -212,8 +212,10 @@ static int join_cluster(struct control *control)
 	if (!gtm->cluster.set)
 		return 0;
 	int r = cluster_start(&start, &control->cluster);
-	if (r == 0) /* before a worker takes a query, which a predecessor could have answered */
+	if (r == 0) { /* before a worker takes a query, which a predecessor could have answered */
+		control_review_probes_now(control);
 		control_steer(control);
+	}
 	if (r == 0)
 		r = cluster_subscribe(control->cluster, &control->mailbox, control_on_view,
 				      control);

@@ -156,6 +156,7 @@ int control_open_probes(struct control *control);
 void control_close_probes(struct control *control);
 /* The plan or the view is another. */
 void control_review_probes(struct control *control);
+void control_review_probes_now(struct control *control);
 
 /* ---- control_sockets.c ---------------------------------------------------------------------- */
 

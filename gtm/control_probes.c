@@ -17,7 +17,6 @@ struct control_probes {
 	struct address_health *addresses;
 	struct gtm_plan *plan; /* a reference: the one that `addresses` is configured for */
 	struct loop_timer review, save;
-	bool has_begun;
 	size_t n_left_out;
 };
 
@@ -144,15 +143,15 @@ static void on_review(void *arg)
 	control->probes->n_left_out = n_left_out;
 }
 
+void control_review_probes_now(struct control *control)
+{
+	on_review(control);
+}
+
 void control_review_probes(struct control *control)
 {
 	struct loop_timer *review = &control->probes->review;
 
-	/* At once, so that the first answers leave out what the previous process had left out. */
-	if (control->view && !control->probes->has_begun) {
-		control->probes->has_begun = true;
-		on_review(control);
-	}
 	loop_timer_set(review,
 		       mono_min(review->at, mono_add_ms(loop_now(control->loop), REVIEW_MS)));
 }

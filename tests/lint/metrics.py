@@ -23,6 +23,8 @@ LABELS = {
     "_edge_(guard|limit|waf)_": "guard rule",
     "_edge_pool_": "pool",
     "_edge_(responses|request_duration)_": "service",
+    "_gtm_address_down": "region address service reason",
+    "_gtm_addresses": "state",
     "_gtm_region_": "region",
     "_gtm_site_": "service region",
     "_gtm_type_": "type",
