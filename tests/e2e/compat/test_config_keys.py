@@ -15,6 +15,7 @@ from versions import CTL, CURRENT, EDGE, GTM, RELEASED, Version
 MIN_KEYS = {EDGE: 600, GTM: 200, CTL: 50}
 LINK = r"\[`.+`\]\(#(.*?)\)"
 QUANTITY = r"(?<![\w.])(-?\d[\d.]*(?:e\+\d+)?)(ms|[smhd]|[KMGT]iB|B|/s)?"
+OR_AUTO = "as released or auto"
 UNITS = {"s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000,
          "KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "TiB": 2**40}
 
@@ -37,11 +38,15 @@ def reference(version: Version, program: str) -> str:
 def parse(text: str) -> dict[str, Key]:
     """Each key by its full path. A section that is used in several places appears under each."""
     tables = {re.sub(r"[^\w-]", "", title.lower().replace(" ", "-")):
-              re.findall(r"^\| (.+?) \| (.+?) \| (.*?) \|", body, re.M)[1:]
+              re.findall(r"^\| (.+?) \| (.+?) \| (.*?) \|(.*)", body, re.M)[1:]
               for title, body in re.findall(r"^#+ (.+)\n((?:(?!#).*\n)*)", text, re.M)}
 
     def walk(anchor: str, prefix: str):
-        for name, value, default in tables[anchor]:
+        for name, value, default, meaning in tables[anchor]:
+            # A number or duration that may now be `auto` is read as text, and states its range in the last column.
+            or_auto = re.search(r"(\S+ to \S+), or `auto`", meaning)
+            if value == "text" and or_auto:
+                value = f"{OR_AUTO}, {or_auto[1]}"
             path = prefix + (name.strip("`") if name.startswith("`") else "(value)")
             link = re.search(LINK, value)
             value = re.sub(LINK, "section", value)
@@ -59,12 +64,12 @@ def breaks(released: dict[str, Key], current: dict[str, Key]) -> set[str]:
     # The current word for a released type, and for "required", is the one that most of those keys have now.
     types = collections.defaultdict(collections.Counter)
     for old, new in pairs.values():
-        types[old.type][new.type] += 1
+        types[old.type][new.type] += new.type != OR_AUTO
     required = collections.Counter(new.default for old, new in pairs.values() if old.default == "required")
     required = required.most_common(1)[0][0]
     for path, (old, new) in pairs.items():
         found |= {f"{path}: {choice} removed" for choice in old.choices - new.choices}
-        if new.type != types[old.type].most_common(1)[0][0]:
+        if new.type not in (OR_AUTO, types[old.type].most_common(1)[0][0]):
             found.add(f"{path}: type changed")
         if new.limits and not (old.limits and new.limits[0] <= old.limits[0] and old.limits[1] <= new.limits[1]):
             found.add(f"{path}: range narrowed")

@@ -67,7 +67,7 @@ static void sample_second(struct world_traffic *traffic, const double *odds, int
 	}
 }
 
-static void report(struct region *region, int at_s)
+static void report(struct region *region, int from_s, int at_s)
 {
 	struct error_sample samples[ERROR_WINDOW_S * ARRAY_LEN(region->seconds[0].samples)];
 	size_t n = 0;
@@ -82,10 +82,9 @@ static void report(struct region *region, int at_s)
 	counts.service = error_service_key("web");
 	counts.load_rps =
 		(uint32_t)region->told_rps[(size_t)(at_s + 1) % ARRAY_LEN(region->told_rps)];
-	region->errors.n_rows = 0;
-	region->errors.is_present = true;
-	if (counts.all.failures)
-		error_report_add_row(&region->errors, &counts);
+	region->had_failures = counts.all.failures > 0;
+	for (int s = from_s; s <= at_s; s++)
+		region->told_errors[(size_t)(s + 1) % ARRAY_LEN(region->told_errors)] = counts;
 }
 
 void errors_step(struct world_traffic *traffic)
@@ -95,7 +94,7 @@ void errors_step(struct world_traffic *traffic)
 
 	for (size_t i = 0; i < N_PLACES; i++) {
 		const struct region *region = &traffic->regions[i];
-		bool is_sampled = has_failures(region) || region->errors.n_rows;
+		bool is_sampled = has_failures(region) || region->had_failures;
 
 		odds[i] = is_sampled ? fmin(1, SAMPLES_PER_S / fmax(region->load_rps, 1)) : 0;
 		any |= is_sampled;
@@ -107,5 +106,5 @@ void errors_step(struct world_traffic *traffic)
 			sample_second(traffic, odds, at_s);
 	}
 	for (size_t i = 0; i < N_PLACES; i++)
-		report(&traffic->regions[i], traffic->now_s + traffic->step_s - 1);
+		report(&traffic->regions[i], traffic->now_s, traffic->now_s + traffic->step_s - 1);
 }

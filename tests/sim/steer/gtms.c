@@ -133,11 +133,14 @@ static struct span sights_of(const struct world_traffic *traffic, size_t from, s
 static void tell_load(const struct world_traffic *traffic, const struct gtm *gtm,
 		      const struct region *region, struct view *view, struct view_member *edge)
 {
-	double rps = region->told_rps[(size_t)MAX(traffic->now_s - gtm->stale_s, 0) %
-				      ARRAY_LEN(region->told_rps)];
+	size_t at = (size_t)MAX(traffic->now_s - gtm->stale_s, 0) % ARRAY_LEN(region->told_rps);
+	double rps = region->told_rps[at];
+	struct error_report errors = { .is_present = true };
 
 	edge->load_rps = edge->services->load_rps = (uint32_t)rps;
-	edge->errors = view_errors(view, &region->errors);
+	if (region->told_errors[at].all.failures)
+		error_report_add_row(&errors, &region->told_errors[at]);
+	edge->errors = view_errors(view, &errors);
 	if (traffic->scenario->hides_capacity)
 		return;
 	edge->capacity_rps = (uint32_t)region->said_rps;

@@ -72,7 +72,8 @@ struct region {
 		struct error_sample samples[512];
 		size_t n;
 	} seconds[ERROR_WINDOW_S + STALL_S];
-	struct error_report errors;
+	struct error_counts told_errors[2 * TTL_S]; /* as `told_rps`: they travel together */
+	bool had_failures;                          /* in the last of these */
 };
 
 struct gtm {
