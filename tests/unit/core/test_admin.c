@@ -387,29 +387,38 @@ static void head_over_8_kib_is_refused(void **state)
 	expect_healthy();
 }
 
-static void body_over_1_mib_is_refused(void **state)
+/* A body within the limit would get 200 at the socket, and 403 at the port. */
+static void expect_too_large(const struct addr *addr, size_t max_bytes)
 {
 	struct buf text;
 
-	(void)state;
-	buf_init(&text, 4 << 20);
-	buf_add_str(&text, "POST /drain HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"
-			   "Content-Length: 1048577\r\n\r\n");
-	for (size_t i = 0; i <= 1 << 20; i++)
+	buf_init(&text, 2 * max_bytes);
+	buf_printf(&text,
+		   "POST /drain HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"
+		   "Content-Length: %zu\r\n\r\n",
+		   max_bytes + 1);
+	for (size_t i = 0; i <= max_bytes; i++)
 		buf_add_byte(&text, 'x');
-	const char *reply = ask(&fix.unix_addr, buf_span(&text));
-	assert_null(strstr(reply, "HTTP/1.1 200"));
+	const char *reply = ask(addr, buf_span(&text));
+	assert_true(!strstr(reply, "HTTP/1.1 200") && !strstr(reply, "HTTP/1.1 403"));
 
 	buf_empty(&text);
 	buf_add_str(&text, "POST /drain HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"
 			   "Transfer-Encoding: chunked\r\n\r\n");
-	for (size_t i = 0; i < 20; i++)
+	for (size_t i = 0; i < max_bytes / 65536 + 4; i++)
 		buf_printf(&text, "10000\r\n%065536d\r\n", 0);
 	buf_add_str(&text, "0\r\n\r\n");
-	reply = ask(&fix.unix_addr, buf_span(&text));
-	assert_null(strstr(reply, "HTTP/1.1 200"));
-	assert_int_equal(fix.n_changes, 0);
+	reply = ask(addr, buf_span(&text));
+	assert_true(!strstr(reply, "HTTP/1.1 200") && !strstr(reply, "HTTP/1.1 403"));
 	buf_fini(&text);
+}
+
+static void body_over_the_limit_is_refused(void **state)
+{
+	(void)state;
+	expect_too_large(admin_addr(fix.admin), 1 << 20);
+	expect_too_large(&fix.unix_addr, 8 << 20);
+	assert_int_equal(fix.n_changes, 0);
 	expect_healthy();
 }
 
@@ -668,7 +677,7 @@ int main(void)
 		TEST(long_answer_arrives_whole),
 		TEST(pipelined_requests_are_answered_in_order),
 		TEST(head_over_8_kib_is_refused),
-		TEST(body_over_1_mib_is_refused),
+		TEST(body_over_the_limit_is_refused),
 		TEST(connection_65_is_refused_and_the_others_live),
 		TEST(descriptor_of_an_ended_connection_is_heard_for_whoever_gets_it_next),
 		TEST(malformed_bytes_do_no_harm),
