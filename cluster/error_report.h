@@ -46,6 +46,7 @@ struct error_report {
 	struct error_counts rows[ERROR_MAX_SERVICES]; /* the most failures first */
 };
 
+/* Identifies a service on the wire, here and in the load fact's request rates. */
 uint32_t error_service_key(const char *service);
 /* Counts the samples of one window, and reorders them. Leaves `service` and `load_rps` at 0. */
 struct error_counts error_counts_of(struct error_sample *samples, size_t n);

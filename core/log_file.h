@@ -10,7 +10,7 @@
 #include "core/span.h"
 
 struct log_file {
-	int fd;                    /* owned, but for standard error; -1: none */
+	int fd;                    /* owned, except standard error; -1: none */
 	const char *deferred_path; /* borrowed; each write tries to open it; NULL: it is open */
 	int64_t patience_ms;
 	bool is_plain; /* a file on a disk */

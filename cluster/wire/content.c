@@ -8,7 +8,6 @@
 #include <math.h>
 
 #include "cluster/wire/errors_wire.h"
-#include "core/hash.h"
 #include "core/obj.h"
 #include "proto/cluster.pb-c.h"
 
@@ -170,11 +169,6 @@ static void add_up(uint32_t *sum, uint32_t more)
 	*sum += MIN(more, UINT32_MAX - *sum);
 }
 
-static uint32_t mark_of(const char *service)
-{
-	return (uint32_t)hash_fixed(span_str(service), 0);
-}
-
 static size_t place_of(const struct content_load *load, uint32_t mark)
 {
 	size_t at = 0;
@@ -204,12 +198,12 @@ static void add_service(struct content_load *load, uint32_t mark, uint32_t rps)
 
 void content_add_service_load(struct content_load *load, const char *service, uint32_t rps)
 {
-	add_service(load, mark_of(service), rps);
+	add_service(load, error_service_key(service), rps);
 }
 
 size_t content_find_service_load(const struct content_load *load, const char *service)
 {
-	return load->n_services > 0 ? place_of(load, mark_of(service)) : 0;
+	return load->n_services > 0 ? place_of(load, error_service_key(service)) : 0;
 }
 
 void content_add_load(struct content_load *sum, const struct content_load *more)
