@@ -6,6 +6,7 @@ set(CMAKE_C_EXTENSIONS ON) # cleanup, typeof, statement expressions
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
 set(MERIDIAN_SANITIZE "" CACHE STRING "list for -fsanitize=, empty for none")
+option(MERIDIAN_WERROR "treat compiler warnings as errors, for development and CI" OFF)
 option(MERIDIAN_SLOW_CHECKS "compile MUST_SLOW in" OFF)
 option(MERIDIAN_FUZZ "build the libFuzzer targets (clang)" OFF)
 option(MERIDIAN_HARDEN "link-time optimisation and hardening for what is shipped" OFF)
@@ -16,11 +17,12 @@ target_compile_definitions(meridian-flags INTERFACE
 	_GNU_SOURCE
 	MERIDIAN_VERSION="${PROJECT_VERSION}")
 target_compile_options(meridian-flags INTERFACE
-	-Wall -Wextra -Werror -Wshadow -Wswitch-enum -Wconversion -Wmissing-prototypes
+	-Wall -Wextra $<$<BOOL:${MERIDIAN_WERROR}>:-Werror> -Wshadow -Wswitch-enum -Wconversion -Wmissing-prototypes
 	-Wstrict-prototypes -Wvla -Wformat=2 -Wcast-qual -Wundef -Wpointer-arith
 	-Wno-sign-conversion
 	$<$<NOT:$<BOOL:$<TARGET_PROPERTY:MERIDIAN_TEST>>>:-Wnull-dereference>
 	-fno-omit-frame-pointer -fno-strict-overflow
+	-fsigned-char # as on x86-64, where the tests run
 	-fmacro-prefix-map=${CMAKE_SOURCE_DIR}/=)
 
 if(MERIDIAN_SLOW_CHECKS)
@@ -53,7 +55,12 @@ endif()
 
 if(MERIDIAN_HARDEN)
 	target_compile_definitions(meridian-flags INTERFACE _FORTIFY_SOURCE=2)
-	target_compile_options(meridian-flags INTERFACE -fstack-protector-strong -fcf-protection)
+	target_compile_options(meridian-flags INTERFACE -fstack-protector-strong)
+	if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+		target_compile_options(meridian-flags INTERFACE -fcf-protection)
+	elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
+		target_compile_options(meridian-flags INTERFACE -mbranch-protection=standard)
+	endif()
 	target_link_options(meridian-flags INTERFACE -Wl,-z,relro,-z,now -pie)
 	set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
 endif()

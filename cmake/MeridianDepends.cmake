@@ -5,6 +5,8 @@ find_package(Threads REQUIRED)
 pkg_check_modules(LIBEVENT REQUIRED IMPORTED_TARGET libevent_core>=2.1 libevent_extra>=2.1 libevent_openssl>=2.1)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET libssl>=3.0 libcrypto>=3.0)
 pkg_check_modules(CARES REQUIRED IMPORTED_TARGET libcares>=1.18)
+# c-ares 1.28 deprecates the calls that take raw DNS messages, but Debian 12's 1.18 does not have their replacements.
+target_compile_definitions(PkgConfig::CARES INTERFACE CARES_NO_DEPRECATED)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)

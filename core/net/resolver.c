@@ -149,6 +149,11 @@ static int channel_open(struct resolver *resolver, const struct resolver_conf *c
 	};
 	int mask = ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_LOOKUPS | ARES_OPT_SOCK_STATE_CB;
 
+#ifdef ARES_OPT_QUERY_CACHE
+	/* A maximum TTL of 0 turns off the cache of c-ares 1.31 and later. It would override
+	 * resolver.max_ttl, and it ignores the client subnet. */
+	mask |= ARES_OPT_QUERY_CACHE;
+#endif
 	if (ares_init_options(&resolver->channel, &options, mask) != ARES_SUCCESS)
 		return err_new(-ENOMEM);
 	if (conf->servers &&
