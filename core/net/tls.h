@@ -17,7 +17,7 @@ struct tls_server_conf {
 	int max_version;
 	const char *ciphers;       /* TLS 1.2 list; NULL: Mozilla's intermediate */
 	const char *cipher_suites; /* TLS 1.3 list; NULL: AES-128-GCM first */
-	const char *groups;        /* of key exchange; NULL: X25519:P-256:P-384 */
+	const char *groups;        /* of key exchange; NULL: the default */
 	const uint8_t *alpn;       /* wire form, server's preference; NULL: none */
 	size_t alpn_len;
 	struct tls_tickets

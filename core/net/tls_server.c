@@ -250,12 +250,25 @@ static bool has_weak_cipher(const SSL_CTX *ctx)
 	return false;
 }
 
+#define CLASSICAL_GROUPS "X25519:P-256:P-384"
+
+/* False if this OpenSSL does not have one of the groups. */
+static bool groups_set(SSL_CTX *ctx, const char *groups)
+{
+	char list[256];
+
+	snprintf(list, sizeof(list), "%s", groups); /* OpenSSL's macro wants it writable */
+	if (SSL_CTX_set1_groups_list(ctx, list) == 1)
+		return true;
+	ERR_clear_error();
+	return false;
+}
+
 static int ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr)
 {
 	const char *ciphers = conf->ciphers ? conf->ciphers : intermediate_ciphers;
 	const char *suites = conf->cipher_suites ? conf->cipher_suites : usual_suites;
-	const char *groups = conf->groups ? conf->groups : "X25519:P-256:P-384";
-	char list[256];
+	const char *groups = conf->groups ? conf->groups : CLASSICAL_GROUPS;
 
 	if (SSL_CTX_set_min_proto_version(ctx, conf->min_version) != 1 ||
 	    SSL_CTX_set_max_proto_version(ctx, conf->max_version) != 1)
@@ -271,11 +284,10 @@ static int ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *r
 		ERR_clear_error();
 		return tls_refuse(reterr, suites, "not cipher suites of TLS 1.3", -EINVAL);
 	}
-	snprintf(list, sizeof(list), "%s", groups); /* OpenSSL's macro wants it writable */
-	if (SSL_CTX_set1_groups_list(ctx, list) != 1) {
-		ERR_clear_error();
+	if (!conf->groups && groups_set(ctx, "X25519MLKEM768:" CLASSICAL_GROUPS))
+		return 0;
+	if (!groups_set(ctx, groups))
 		return tls_refuse(reterr, groups, "not a list of groups", -EINVAL);
-	}
 	return 0;
 }
 
