@@ -7,6 +7,7 @@
 
 #include <time.h>
 
+#include "cluster/cluster_conf.h"
 #include "cluster/cluster_priv.h"
 #include "cluster/wire/service_pages.h"
 #include "core/error.h"
@@ -28,24 +29,6 @@ static int wrong(const char *what, const char *reason)
 	return err_new(-EINVAL);
 }
 
-static int check_certificate(const struct cluster *cluster, enum member_role role)
-{
-	const struct certificate *certificate = &cluster->identity->certificate;
-
-	if ((certificate->roles & (unsigned)role) == 0)
-		return wrong(cluster->conf->identity,
-			     role == ROLE_EDGE
-				     ? "its certificate does not allow the role of an edge"
-				     : "its certificate does not allow the role of a gtm");
-	if (strcmp(certificate->name, cluster->node->name) != 0)
-		return wrong(cluster->conf->identity,
-			     "its certificate has another name than node.name");
-	if (strcmp(certificate->region, cluster->node->region) != 0)
-		return wrong(cluster->conf->identity,
-			     "its certificate has another region than node.region");
-	return 0;
-}
-
 static int open_identity(struct cluster *cluster, enum member_role role)
 {
 	char reterr[IDENTITY_ERROR_MAX] = "";
@@ -64,8 +47,9 @@ static int open_identity(struct cluster *cluster, enum member_role role)
 	cluster->self = (struct handshake_self){ &cluster->keyring, cluster->identity,
 						 &cluster->evictions };
 	memcpy(cluster->authority, cluster->keyring.cluster_public, CRYPTO_KEY_BYTES);
-	r = check_certificate(cluster, role);
-	return r < 0 ? r : err_pass(drive_keys_load(cluster));
+	if (!node_matches_certificate(cluster->node, role, &cluster->identity->certificate, reterr))
+		return wrong(cluster->conf->identity, reterr);
+	return err_pass(drive_keys_load(cluster));
 }
 
 static struct sock_wish socket_wish(enum sock_type type, const struct addr *addr)
@@ -85,11 +69,13 @@ static int open_sockets(struct cluster *cluster, struct sock_registry *socks)
 {
 	bool chosen = addr_port(&cluster->conf->listen) == 0;
 	struct sock_wish wish;
-	struct addr bound, tcp_bound;
+	struct addr listen = cluster->conf->listen, bound, tcp_bound;
 	int r = 0;
 
+	if (addr_is_dual_stack(&listen)) /* a member gossips in one address family */
+		listen = addr_any(cluster->conf->advertise.any.sa_family, addr_port(&listen));
 	for (int tries = chosen ? MAX_PORT_TRIES : 1; tries > 0; tries--) {
-		wish = socket_wish(SOCK_TYPE_DATAGRAM, &cluster->conf->listen);
+		wish = socket_wish(SOCK_TYPE_DATAGRAM, &listen);
 		r = sock_get(socks, &wish, &cluster->udp_fd, &bound);
 		if (r < 0)
 			break;

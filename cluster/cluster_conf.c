@@ -4,7 +4,11 @@
  */
 #include "cluster/cluster_conf.h"
 
-#include "cluster/identity/certificate.h"
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "cluster/identity/identity.h"
 #include "cluster/swim/swim_conf.h"
 
 /* clang-format off */
@@ -72,7 +76,7 @@ const struct conf_section node_section = {
 };
 
 static const struct conf_key cluster_keys[] = {
-	CONF_SCALAR(struct cluster_conf, CONF_TYPE_ADDRESS, listen, CONF_REQUIRED,
+	CONF_SCALAR(struct cluster_conf, CONF_TYPE_LISTEN, listen, CONF_REQUIRED,
 		    "address and port of gossip, UDP and TCP"),
 	CONF_SCALAR(struct cluster_conf, CONF_TYPE_ADDRESS, advertise, CONF_OPTIONAL,
 		    "where the others reach `listen`, when it is behind a translation of addresses"),
@@ -150,4 +154,58 @@ void cluster_section_check(struct conf *conf, const struct cluster_conf *cluster
 	    (addr_is_any(&cluster->advertise) || addr_port(&cluster->advertise) == 0))
 		conf_fault(conf, &cluster->advertise,
 			   "expected the address and port where others reach us");
+}
+
+bool node_matches_certificate(const struct node_conf *node, enum member_role role,
+			      const struct certificate *certificate, char *reterr)
+{
+	if ((certificate->roles & (unsigned)role) == 0)
+		snprintf(reterr, IDENTITY_ERROR_MAX,
+			 "its certificate does not allow the role of %s; run meridianctl cluster "
+			 "admit with that --role",
+			 role == ROLE_EDGE ? "an edge" : "a gtm");
+	else if (strcmp(certificate->name, node->name) != 0)
+		snprintf(reterr, IDENTITY_ERROR_MAX,
+			 "its certificate has another name than node.name: %s, not %s",
+			 certificate->name, node->name);
+	else if (strcmp(certificate->region, node->region) != 0)
+		snprintf(reterr, IDENTITY_ERROR_MAX,
+			 "its certificate has another region than node.region: %s, not %s",
+			 certificate->region, node->region);
+	else
+		return true;
+	return false;
+}
+
+void cluster_credentials_check(struct conf *conf, const struct node_conf *node,
+			       const struct cluster_conf *cluster, enum member_role role)
+{
+	char problem[IDENTITY_ERROR_MAX] = "";
+	struct certificate certificate;
+	struct keyring keyring;
+
+	if (!cluster->keyring || !cluster->identity || !node->name || !node->region)
+		return;
+	if (keyring_load(cluster->keyring, &keyring, problem) < 0) {
+		conf_warn(conf, &cluster->keyring, "cannot start without a valid keyring: %s: %s",
+			  cluster->keyring, problem);
+		if (access(cluster->identity, F_OK) < 0)
+			conf_warn(conf, &cluster->identity,
+				  "cannot start without the identity directory %s; create it with "
+				  "meridianctl cluster admit",
+				  cluster->identity);
+	} else if (identity_check(cluster->identity, &keyring, time(NULL), &certificate, problem) <
+			   0 ||
+		   !node_matches_certificate(node, role, &certificate, problem)) {
+		conf_warn(conf, &cluster->identity, "cannot start without a valid identity: %s",
+			  problem);
+	}
+	crypto_wipe(&keyring, sizeof(keyring));
+}
+
+void drills_section_check(struct conf *conf, const struct drills_conf *drills, bool has_cluster)
+{
+	if (drills->allow && !has_cluster)
+		conf_warn(conf, &drills->allow,
+			  "drills need a `cluster` section; add it, or remove `drills`");
 }

@@ -20,3 +20,13 @@ extern const struct conf_section drills_section;
  * to conf's errors. */
 void node_section_check(struct conf *conf, const struct node_conf *node);
 void cluster_section_check(struct conf *conf, const struct cluster_conf *cluster);
+/* Warns if the keyring or the identity would fail the start. These are not errors, because a file
+ * may be checked on a machine that has no keys. */
+void cluster_credentials_check(struct conf *conf, const struct node_conf *node,
+			       const struct cluster_conf *cluster, enum member_role role);
+void drills_section_check(struct conf *conf, const struct drills_conf *drills, bool has_cluster);
+
+struct certificate;
+/* If not, `reterr` (IDENTITY_ERROR_MAX) has the difference. */
+bool node_matches_certificate(const struct node_conf *node, enum member_role role,
+			      const struct certificate *certificate, char *reterr);

@@ -17,7 +17,9 @@ target_sources(core PRIVATE
 	conf_scalar.c
 	conf_text.c
 	conf_tree.c
+	conf_units.c
 	conf_yaml.c
+	cpu_count.c
 	errands.c
 	error.c
 	file_watch.c

@@ -5,6 +5,8 @@
 #include "core/common_conf.h"
 
 #include "core/error.h"
+#include "core/obj.h"
+#include "core/rights.h"
 #include "core/sandbox.h"
 #include "core/small_file.h"
 
@@ -73,7 +75,7 @@ const struct conf_section log_section = {
 };
 
 static const struct conf_key admin_tls_keys[] = {
-	CONF_SCALAR(struct admin_tls_conf, CONF_TYPE_ADDRESS, listen, CONF_REQUIRED, "any address of this machine"),
+	CONF_SCALAR(struct admin_tls_conf, CONF_TYPE_LISTEN, listen, CONF_REQUIRED, "any address of this machine"),
 	CONF_PATH  (struct admin_tls_conf, certificate, CONF_REQUIRED, CONF_NO_INITIAL, "PEM, the leaf first"),
 	CONF_PATH  (struct admin_tls_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM; none: it stands in the certificate's file"),
 	CONF_PATH  (struct admin_tls_conf, client_ca, CONF_OPTIONAL, CONF_NO_INITIAL, "whoever has a certificate of these authorities may read and change everything: use one that signs operators alone"),
@@ -86,7 +88,7 @@ static const struct conf_section admin_tls_section = {
 };
 
 static const struct conf_key admin_keys[] = {
-	CONF_SCALAR(struct admin_section, CONF_TYPE_ADDRESS, listen, CONF_OPTIONAL, "plain HTTP for reading: `/metrics`, `/status`, `/healthz`; a loopback address, unless `allow` is given"),
+	CONF_SCALAR(struct admin_section, CONF_TYPE_LISTEN, listen, CONF_OPTIONAL, "plain HTTP for reading: `/metrics`, `/status`, `/healthz`; a loopback address, unless `allow` is given"),
 	CONF_LIST_OF(struct admin_section, allow, n_allow, CONF_TYPE_PREFIX, CONF_OPTIONAL, "who else than this machine may read without token or certificate: `[10.0.0.0/8]`"),
 	CONF_PATH  (struct admin_section, socket, CONF_OPTIONAL, CONF_NO_INITIAL, "a unix socket for reading and changing, by root and our own user"),
 	CONF_PATH  (struct admin_section, token_file, CONF_OPTIONAL, CONF_NO_INITIAL, "a secret of 16 bytes or more: who sends it as `Authorization: Bearer` may change things over `tls`, and from this machine over `listen`"),
@@ -133,6 +135,13 @@ void secret_file_check(struct conf *conf, const char *const *path)
 			  *path);
 }
 
+void syslog_section_check(struct conf *conf, const struct syslog_conf *syslog)
+{
+	if (syslog->framing == SYSLOG_FRAMING_NEWLINE && syslog->transport != SYSLOG_TCP)
+		conf_warn(conf, &syslog->framing,
+			  "`framing` has no effect without `transport: tcp`");
+}
+
 void log_section_check(struct conf *conf, const struct log_section *log)
 {
 	if (log->target == LOG_TARGET_FILE && !log->file)
@@ -142,6 +151,7 @@ void log_section_check(struct conf *conf, const struct log_section *log)
 	if (log->target != LOG_TARGET_SYSLOG && log->syslog.set)
 		conf_fault(conf, &log->syslog,
 			   "a server is given, but \"target\" is not \"syslog\"");
+	syslog_section_check(conf, &log->syslog.conf);
 }
 
 int log_section_open(const struct log_section *log, const char *program)
@@ -170,8 +180,22 @@ static void listen_check(struct conf *conf, const struct addr *listen, bool may_
 		conf_fault(
 			conf, listen,
 			"expected a loopback address such as 127.0.0.1:9100 or [::1]:9100, found "
-			"\"%s\"",
+			"\"%s\"; to listen on other addresses, list the clients in `allow`",
 			addr_text(listen, text));
+}
+
+static void admin_files_check(struct conf *conf, const struct admin_section *admin)
+{
+	const char *const *paths[] = { &admin->token_file, &admin->tls.certificate, &admin->tls.key,
+				       &admin->tls.client_ca, &admin->tls.client_crl };
+
+	for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+		if (*paths[i] && access(*paths[i], F_OK) < 0 && errno == ENOENT)
+			conf_warn(conf, paths[i], "cannot start without %s, which does not exist",
+				  *paths[i]);
+	}
+	secret_file_check(conf, &admin->token_file);
+	secret_file_check(conf, &admin->tls.key);
 }
 
 void admin_section_check(struct conf *conf, const struct admin_section *admin)
@@ -190,8 +214,12 @@ void admin_section_check(struct conf *conf, const struct admin_section *admin)
 		conf_fault(conf, &admin->socket,
 			   "longer than %d bytes, which is the most for a unix socket: %s",
 			   MAX_PATH_BYTES, admin->socket);
-	secret_file_check(conf, &admin->token_file);
-	secret_file_check(conf, &admin->tls.key);
+	admin_files_check(conf, admin);
+	if (admin->n_allow && !admin->listen.len && !admin->tls.set)
+		conf_warn(conf, &admin->allow, "`allow` has no effect without `listen` or `tls`");
+	if (admin->tls.client_crl && !admin->tls.client_ca)
+		conf_warn(conf, &admin->tls.client_crl,
+			  "`client_crl` has no effect without `client_ca`");
 	if (admin->token_file && !admin->listen.len && !admin->tls.set)
 		conf_fault(conf, &admin->token_file, "of no use without \"listen\"");
 }
@@ -199,9 +227,13 @@ void admin_section_check(struct conf *conf, const struct admin_section *admin)
 void process_section_check(struct conf *conf, const struct process_section *process)
 {
 	enum { MAX_PATH_BYTES = sizeof(((struct sockaddr_un *)0)->sun_path) - 1 };
+	struct rights_user user;
 
 	if (process->takeover && strlen(process->takeover) > MAX_PATH_BYTES)
 		conf_fault(conf, &process->takeover,
 			   "longer than %d bytes, which is the most for a unix socket: %s",
 			   MAX_PATH_BYTES, process->takeover);
+	if (process->user && rights_user_find(process->user, &user) == -ENOENT)
+		conf_warn(conf, &process->user, "cannot start as user \"%s\", which does not exist",
+			  process->user);
 }

@@ -112,9 +112,10 @@ static void conf_parse(struct conf *conf, struct span text, const struct conf_se
 	}
 	CLEANUP(conf_yaml_fini) struct conf_yaml yaml;
 
-	conf->is_unread = !conf_yaml_load(&yaml, conf->text);
-	if (!conf->is_unread)
+	if (conf_yaml_load(&yaml, conf->text))
 		conf_bind_document(conf, &yaml.document, section, root);
+	else
+		conf->is_unread = true;
 	conf->no_memory |= yaml.error.no_memory;
 	if (yaml.error.text[0])
 		conf_error_add(conf, yaml.error.line, yaml.error.column, "%s", yaml.error.text);
@@ -187,6 +188,7 @@ int conf_read_file(const char *path, const struct conf_section *section, struct 
 		r = conf_new(path, section, &conf, ret_root);
 		if (r == 0) {
 			conf_error_add(conf, 0, 0, "cannot be read: %s", why);
+			conf->is_unread = true;
 			*ret_conf = conf;
 		}
 	} else {

@@ -23,18 +23,20 @@ enum conf_type {
 	CONF_TYPE_STRING,   /* const char * */
 	CONF_TYPE_PATH,     /* const char *: relative to the file's folder, made absolute */
 	CONF_TYPE_BOOL,     /* bool */
-	CONF_TYPE_COUNT,    /* uint32_t */
+	CONF_TYPE_COUNT,    /* uint32_t; if the default is "auto", that word is 0 */
 	CONF_TYPE_REAL,     /* double */
-	CONF_TYPE_DURATION, /* int64_t in ms: 250ms, 30s, 5m, 2h, 1d */
-	CONF_TYPE_SIZE,     /* uint64_t in bytes: 512, 16KiB, 512MiB, 4GiB */
+	CONF_TYPE_DURATION, /* int64_t in ms: 250ms, 1.5s, 1m30s, 2h, 1d */
+	CONF_TYPE_SIZE,     /* uint64_t in bytes: 512, 16k, 512MB, 4GiB */
 	CONF_TYPE_RATE,     /* double a second: 100/s, 30/m */
 	CONF_TYPE_ADDRESS,  /* struct addr with a port: 127.0.0.1:80, [::1]:443, unix:/run/x */
-	CONF_TYPE_IP,       /* struct addr without a port */
-	CONF_TYPE_PREFIX,   /* struct prefix */
-	CONF_TYPE_ENDPOINT, /* const char *: host:port or address:port, checked, not resolved */
-	CONF_TYPE_CHOICE,   /* int: an enum's value, by its word */
-	CONF_TYPE_SECTION,  /* a struct in place */
-	CONF_TYPE_LIST,     /* an array of structs or scalars, and its length */
+	CONF_TYPE_LISTEN, /* as ADDRESS, and :443 is addr_all_interfaces(); in a list, two items */
+	CONF_TYPE_NAME_SERVER, /* as ADDRESS, with 53 as the default port */
+	CONF_TYPE_IP,          /* struct addr without a port */
+	CONF_TYPE_PREFIX,      /* struct prefix */
+	CONF_TYPE_ENDPOINT,    /* const char *: host:port or address:port, checked, not resolved */
+	CONF_TYPE_CHOICE,      /* int: an enum's value, by its word */
+	CONF_TYPE_SECTION,     /* a struct in place */
+	CONF_TYPE_LIST,        /* an array of structs or scalars, and its length */
 	CONF_TYPE_MAP, /* keys of the user's choosing: an array of structs with the key in it */
 };
 
@@ -59,7 +61,7 @@ struct conf_key {
 	size_t n_offset;     /* LIST, MAP: of the size_t count */
 	size_t set_offset;   /* of a bool that is set when the key was given; 0: none */
 	uint32_t max_items;  /* LIST, MAP; 0: 65536 */
-	bool one_will_do;    /* LIST of sections: one without a list is a list of one */
+	bool one_will_do;    /* LIST: a mapping is one item, even if none of its keys is known */
 	const char *help;
 };
 
@@ -125,13 +127,16 @@ void conf_free(struct conf *conf); /* NULL is fine; all that was bound goes with
 struct conf_error {
 	char file[256];
 	unsigned line, column; /* from 1; 0: the file as a whole */
-	char text[256];
+	char text[512];
 };
 enum { CONF_MAX_ERRORS = 100 };
 size_t conf_n_errors(const struct conf *conf);
 /* Sorted by line. NULL past the end. */
 const struct conf_error *conf_error_at(const struct conf *conf, size_t i);
-/* Adds what a later check found, at the place of a bound value: `value` is the address of the field
+/* Both functions ignore a finding about a section with an unknown key or an invalid value, which
+ * would only be a consequence of that error.
+ *
+ * Adds what a later check found, at the place of a bound value: `value` is the address of the field
  * (or of the list's element) in the bound struct. A key that was not given: its section's place. */
 __attribute__((format(printf, 3, 4))) void conf_fault(struct conf *conf, const void *value,
 						      const char *fmt, ...);

@@ -54,14 +54,26 @@ __attribute__((format(printf, 3, 4))) static void fault_at(struct conf *conf, ya
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
 	conf_error_add(conf, (unsigned)mark.line + 1, (unsigned)mark.column + 1, "%s", text);
+	if (conf->n_damaged < ARRAY_LEN(conf->damaged))
+		conf->damaged[conf->n_damaged++] = conf->current;
 }
 
 static void fault_kind(struct conf *conf, struct spot spot, enum conf_type expected)
 {
 	char quote[CONF_QUOTE_BYTES];
+	bool is_address = expected == CONF_TYPE_ADDRESS || expected == CONF_TYPE_LISTEN;
+	bool needs_quotes = is_address && spot.node->type != YAML_SCALAR_NODE;
 
-	fault_at(conf, spot.mark, "expected %s, found %s", conf_type_example(expected),
-		 node_found(spot.node, quote));
+	fault_at(conf, spot.mark, "expected %s, found %s%s", conf_type_example(expected),
+		 node_found(spot.node, quote),
+		 needs_quotes ? "; write one address, and put it in quotes" : "");
+}
+
+/* Call this when a key is left without its value. Checks anywhere in the file refer to names and to
+ * top-level lists and sections, so none of them can be trusted after that. */
+static void note_unset(struct conf *conf, const struct conf_key *key)
+{
+	conf->is_unread |= strcmp(key->name, "name") == 0 || (key->section && conf->depth == 1);
 }
 
 /* False if binding must stop: the list of errors is full, or `more_bytes` would exceed the memory
@@ -147,6 +159,7 @@ static void fault_range(struct conf *conf, const struct conf_key *key, enum conf
 static void fault_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
 			 struct spot spot)
 {
+	note_unset(conf, key);
 	if (type == CONF_TYPE_CHOICE)
 		fault_choice(conf, key, spot);
 	else if (type == CONF_TYPE_COUNT && key->has_range)
@@ -204,8 +217,10 @@ static const struct conf_key *key_find(const struct conf_section *section, struc
 	return NULL;
 }
 
-static void fault_unknown_key(struct conf *conf, const struct conf_section *section,
-			      struct span name, yaml_mark_t mark)
+/* Returns the key that was probably meant, or NULL. */
+static const struct conf_key *fault_unknown_key(struct conf *conf,
+						const struct conf_section *section,
+						struct span name, yaml_mark_t mark)
 {
 	const char *words[CONF_MAX_KEYS];
 	char quote[CONF_QUOTE_BYTES];
@@ -213,7 +228,7 @@ static void fault_unknown_key(struct conf *conf, const struct conf_section *sect
 	size_t n = 0;
 	struct buf list;
 
-	buf_init(&list, 140);
+	buf_init(&list, 400);
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
 		if (!key->name[0])
 			continue;
@@ -230,6 +245,7 @@ static void fault_unknown_key(struct conf *conf, const struct conf_section *sect
 			 conf_quote(name, quote), SPAN_FMT(buf_span(&list)),
 			 list.failed ? ", ..." : "");
 	buf_fini(&list);
+	return near ? key_find(section, span_str(near)) : NULL;
 }
 
 /* The key's text, or nothing and an error. */
@@ -254,6 +270,7 @@ struct binding {
 	const struct conf_section *section;
 	void *at;
 	size_t given_at[CONF_MAX_KEYS];
+	bool is_misspelt[CONF_MAX_KEYS];
 	bool merging; /* another's keys, of which those that are there already do not count */
 };
 
@@ -268,8 +285,12 @@ static void bind_pair(struct conf *conf, struct binding *binding, const yaml_nod
 		return;
 	const struct conf_key *key = key_find(section, name);
 	if (!key) {
-		if (!conf->skips_unknown_keys)
-			fault_unknown_key(conf, section, name, key_node->start_mark);
+		if (conf->skips_unknown_keys)
+			return;
+		key = fault_unknown_key(conf, section, name, key_node->start_mark);
+		if (key)
+			binding->is_misspelt[key - section->keys] = true;
+		conf->is_unread |= conf->depth == 1 && spot.node->type != YAML_SCALAR_NODE;
 		return;
 	}
 	size_t *given = &binding->given_at[key - section->keys];
@@ -278,6 +299,7 @@ static void bind_pair(struct conf *conf, struct binding *binding, const yaml_nod
 	if (*given) {
 		fault_at(conf, key_node->start_mark, "\"%s\" is given twice: first on line %zu",
 			 key->name, *given);
+		note_unset(conf, key);
 		return;
 	}
 	*given = key_node->start_mark.line + 1;
@@ -333,18 +355,33 @@ static void bind_mapping(struct conf *conf, const struct conf_section *section, 
 	if (conf->is_too_large)
 		return;
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
-		if (key->required && key->name[0] && !binding.given_at[key - section->keys])
+		if (!key->required || !key->name[0] || binding.given_at[key - section->keys])
+			continue;
+		note_unset(conf, key);
+		if (!binding.is_misspelt[key - section->keys])
 			fault_at(conf, spot.mark, "\"%s\" is missing: %s", key->name,
 				 key->help ? key->help : "it is required");
 	}
+}
+
+static bool requires_only_address(const struct conf_section *section)
+{
+	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
+		if (key->required != (key == section->keys))
+			return false;
+	}
+	return strcmp(section->keys->name, "address") == 0;
 }
 
 const struct conf_key *conf_direct_key(const struct conf_section *section, const yaml_node_t *node)
 {
 	const struct conf_key *key = section->keys;
 
-	if (key->type == CONF_TYPE_END || key->name[0])
+	if (key->type == CONF_TYPE_END)
 		return NULL;
+	if (key->name[0])
+		return node->type == YAML_SCALAR_NODE && requires_only_address(section) ? key
+											: NULL;
 	bool single = key[1].type == CONF_TYPE_END;
 	return single || node->type != YAML_MAPPING_NODE ? key : NULL;
 }
@@ -359,14 +396,20 @@ static void bind_struct(struct conf *conf, const struct conf_section *section, s
 		fault_at(conf, spot.mark, "nested deeper than %d levels", CONF_MAX_DEPTH);
 		return;
 	}
+	const struct conf_place outer = conf->current;
+
+	conf->current = (struct conf_place){ .at = at, .len = section->struct_size };
 	conf->depth++;
-	if (direct)
+	if (direct) {
 		bind_value(conf, direct, spot, at);
-	else if (spot.node->type == YAML_MAPPING_NODE)
+	} else if (spot.node->type == YAML_MAPPING_NODE) {
 		bind_mapping(conf, section, spot, at);
-	else
+	} else {
 		fault_kind(conf, spot, CONF_TYPE_SECTION);
+		conf->is_unread |= conf->depth <= 2 || key_find(section, SPAN_LIT("name"));
+	}
 	conf->depth--;
+	conf->current = outer;
 }
 
 /* The array for a list's or a map's items, put into its field. NULL: nothing can be bound. */
@@ -384,53 +427,81 @@ static uint8_t *items_new(struct conf *conf, const struct conf_key *key, struct 
 	}
 	if (n_items == 0 || !may_bind(conf, spot, n_items * size))
 		return NULL;
-	uint8_t *items = bind_alloc(conf, n_items, size);
+	uint8_t *items =
+		bind_alloc(conf, key->item == CONF_TYPE_LISTEN ? 2 * n_items : n_items, size);
 	if (items)
 		memcpy((uint8_t *)base + key->offset, &items, sizeof(items));
 	return items;
 }
 
-static void bind_one(struct conf *conf, const struct conf_key *key, struct spot spot, void *base)
+/* Whether a value that is not a YAML list can only be meant as a list of one item. */
+static bool is_single_item(struct conf *conf, const struct conf_key *key, const yaml_node_t *node)
 {
-	uint8_t *at = items_new(conf, key, spot, 1, base);
+	if (node->type == YAML_SCALAR_NODE) {
+		struct span text = conf_node_text(node);
 
-	if (!at)
-		return;
-	conf_bind_defaults(conf, key->section, at);
-	bind_struct(conf, key->section, spot, at);
-	*(size_t *)(void *)((uint8_t *)base + key->n_offset) = 1;
+		return !node_is_null(node) && text.len &&
+		       !strpbrk((const char *)text.at, ", \t\n") &&
+		       (!key->section || conf_direct_key(key->section, node));
+	}
+	if (!key->section || key->one_will_do)
+		return key->one_will_do;
+	const yaml_node_pair_t *first = node->data.mapping.pairs.start;
+
+	return first < node->data.mapping.pairs.top &&
+	       node_at(conf, first->key)->type == YAML_SCALAR_NODE &&
+	       key_find(key->section, conf_node_text(node_at(conf, first->key)));
+}
+
+/* Returns how many items it has written at `at`. */
+static size_t bind_item(struct conf *conf, const struct conf_key *key, struct spot spot, void *at)
+{
+	struct addr *addrs = at;
+
+	if (key->item == CONF_TYPE_SECTION) {
+		conf_bind_defaults(conf, key->section, at);
+		bind_struct(conf, key->section, spot, at);
+		return 1;
+	}
+	if (!bind_scalar(conf, key, key->item, spot, at))
+		return 0;
+	if (key->item != CONF_TYPE_LISTEN || !addr_is_dual_stack(&addrs[0]))
+		return 1;
+	addrs[0] = addr_any(AF_INET, addr_port(&addrs[0]));
+	addrs[1] = addr_any(AF_INET6, addr_port(&addrs[0]));
+	conf_place_add(conf, &addrs[1], 1, spot.mark);
+	return 2;
 }
 
 static void bind_list(struct conf *conf, const struct conf_key *key, struct spot spot, void *base)
 {
 	size_t *n = (size_t *)(void *)((uint8_t *)base + key->n_offset);
+	size_t size = key->section ? key->section->struct_size : conf_scalar_size(key->item);
+	char quote[CONF_QUOTE_BYTES];
+	uint8_t *at;
 
-	if (key->one_will_do && spot.node->type == YAML_MAPPING_NODE) {
-		bind_one(conf, key, spot, base);
-		return;
-	}
-	if (spot.node->type != YAML_SEQUENCE_NODE) {
-		fault_kind(conf, spot, CONF_TYPE_LIST);
-		return;
-	}
-	yaml_node_item_t *node_items = spot.node->data.sequence.items.start;
-	size_t n_items = (size_t)(spot.node->data.sequence.items.top - node_items);
-	uint8_t *at = items_new(conf, key, spot, n_items, base);
-	for (size_t i = 0; at && i < n_items; i++) {
-		yaml_node_t *node = node_at(conf, node_items[i]);
-		struct spot item = { .node = node, .mark = node->start_mark };
-		if (!may_bind(conf, item, 0))
-			return;
-		if (key->item == CONF_TYPE_SECTION) {
-			conf_bind_defaults(conf, key->section, at);
-			bind_struct(conf, key->section, item, at);
-			at += key->section->struct_size;
-		} else if (bind_scalar(conf, key, key->item, item, at)) {
-			at += conf_scalar_size(key->item);
-		} else {
-			continue;
+	if (spot.node->type == YAML_SEQUENCE_NODE) {
+		yaml_node_item_t *items = spot.node->data.sequence.items.start;
+		size_t n_items = (size_t)(spot.node->data.sequence.items.top - items);
+
+		at = items_new(conf, key, spot, n_items, base);
+		for (size_t i = 0; at && i < n_items; i++) {
+			yaml_node_t *node = node_at(conf, items[i]);
+			struct spot item = { .node = node, .mark = node->start_mark };
+
+			if (!may_bind(conf, item, 0))
+				return;
+			*n += bind_item(conf, key, item, at + *n * size);
 		}
-		(*n)++;
+	} else if (is_single_item(conf, key, spot.node)) {
+		at = items_new(conf, key, spot, 1, base);
+		*n = at ? bind_item(conf, key, spot, at) : 0;
+	} else {
+		fault_at(conf, spot.mark,
+			 "expected a list, found %s; write [a, b], or begin each item's line with "
+			 "\"- \"",
+			 node_found(spot.node, quote));
+		note_unset(conf, key);
 	}
 }
 
@@ -491,6 +562,7 @@ static void bind_map(struct conf *conf, const struct conf_key *key, struct spot 
 
 	if (spot.node->type != YAML_MAPPING_NODE) {
 		fault_kind(conf, spot, CONF_TYPE_MAP);
+		note_unset(conf, key);
 		return;
 	}
 	yaml_node_pair_t *pairs = spot.node->data.mapping.pairs.start;

@@ -93,12 +93,27 @@ static const struct conf_place *error_place(const struct conf *conf,
 	return errors->n < CONF_MAX_ERRORS ? place_find(conf, value) : NULL;
 }
 
+/* Whether the value is in, or contains, a section that binding left incomplete. */
+static bool is_damaged(const struct conf *conf, const void *value)
+{
+	const struct conf_place *place = conf->n_damaged ? place_find(conf, value) : NULL;
+
+	for (size_t i = 0; place && i < conf->n_damaged; i++) {
+		const struct conf_place *section = &conf->damaged[i];
+		uintptr_t start = (uintptr_t)place->at, section_start = (uintptr_t)section->at;
+
+		if (start < section_start + section->len && section_start < start + place->len)
+			return true;
+	}
+	return conf->is_unread;
+}
+
 void conf_fault(struct conf *conf, const void *value, const char *fmt, ...)
 {
 	va_list args;
 
 	MUST(conf->kind == CONF_KIND);
-	if (conf->is_unread)
+	if (conf->errors.more || is_damaged(conf, value))
 		return;
 	va_start(args, fmt);
 	error_insert(conf, &conf->errors, error_place(conf, &conf->errors, value), fmt, args);
@@ -110,7 +125,7 @@ void conf_warn(struct conf *conf, const void *value, const char *fmt, ...)
 	va_list args;
 
 	MUST(conf->kind == CONF_KIND);
-	if (conf->is_unread)
+	if (conf->warnings.more || is_damaged(conf, value))
 		return;
 	va_start(args, fmt);
 	error_insert(conf, &conf->warnings, error_place(conf, &conf->warnings, value), fmt, args);

@@ -53,10 +53,13 @@ struct conf {
 	struct conf_path *paths; /* all that are bound */
 	bool no_memory;          /* sticks: the reading ends in -ENOMEM */
 	bool skips_unknown_keys;
-	bool is_unread; /* nothing is bound: what later checks find would mislead */
+	bool is_unread; /* so much is missing that what later checks find would mislead */
+	struct conf_place damaged[CONF_MAX_ERRORS]; /* sections with an error from binding */
+	size_t n_damaged;
 	/* While binding: */
 	yaml_document_t *document;
 	unsigned depth;
+	struct conf_place current; /* the innermost section */
 	bool is_too_large;
 };
 
@@ -91,8 +94,16 @@ const char *conf_type_word(enum conf_type type);
 /* "1s to 10m"; nothing without a range. */
 void conf_range_print(const struct conf_key *key, enum conf_type type, struct buf *out);
 
+/* -1, 2.5, 1e3: a number as JSON writes it. */
+bool conf_parse_number(struct span text, double *ret_value);
+
+/* conf_units.c */
+/* A duration in ms or a size in bytes, in the largest unit that divides it. */
+void conf_quantity_print(enum conf_type type, uint64_t value, struct buf *out);
+
 /* conf_bind.c */
-/* The key named "" that takes a value which is written without keys; NULL: this one has keys. */
+/* The key that takes a value which is written without keys: the one named "", or the `address` of
+ * a section that requires nothing else. NULL: the node must be a mapping. */
 const struct conf_key *conf_direct_key(const struct conf_section *section, const yaml_node_t *node);
 static inline struct span conf_node_text(const yaml_node_t *node)
 {

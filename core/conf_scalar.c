@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_scalar: single values as people write them, read strictly: a number without its unit, a unit
- * that is not ours, or a byte too many is no value.
+ * conf_scalar: parses single values. Every spelling with one possible meaning is accepted, and
+ * anything else is refused. conf_units.c parses the values that have a unit.
  */
 #include "core/conf_priv.h"
 
@@ -10,23 +10,7 @@
 
 #include "core/obj.h"
 
-struct unit {
-	const char *name;
-	uint64_t factor;
-};
-
-static const struct unit duration_units[] = {
-	{ "d", 86400000 }, { "h", 3600000 }, { "m", 60000 }, { "s", 1000 }, { "ms", 1 },
-};
-static const struct unit size_units[] = {
-	{ "TiB", 1ULL << 40 },
-	{ "GiB", 1ULL << 30 },
-	{ "MiB", 1ULL << 20 },
-	{ "KiB", 1ULL << 10 },
-	{ "B", 1 },
-	{ "", 1 },
-};
-static const struct unit rate_units[] = { { "h", 3600 }, { "m", 60 }, { "s", 1 } };
+enum { DNS_PORT = 53 };
 
 static const struct {
 	size_t size;
@@ -38,12 +22,20 @@ static const struct {
 	[CONF_TYPE_BOOL] = { sizeof(bool), "yes or no", "yes or no" },
 	[CONF_TYPE_COUNT] = { sizeof(uint32_t), "whole number", "a whole number" },
 	[CONF_TYPE_REAL] = { sizeof(double), "number", "a number" },
-	[CONF_TYPE_DURATION] = { sizeof(int64_t), "duration", "a duration such as 30s" },
+	[CONF_TYPE_DURATION] = { sizeof(int64_t), "duration",
+				 "a duration with a unit, such as 30s or 1m30s" },
 	[CONF_TYPE_SIZE] = { sizeof(uint64_t), "size", "a size such as 16MiB" },
 	[CONF_TYPE_RATE] = { sizeof(double), "rate", "a rate such as 100/s" },
 	[CONF_TYPE_ADDRESS] = { sizeof(struct addr), "address and port",
 				"an address and port such as 192.0.2.1:443, [::1]:443 or "
 				"unix:/run/x.sock" },
+	[CONF_TYPE_LISTEN] = { sizeof(struct addr), "address and port",
+			       "an IP address and port such as :443, 192.0.2.1:443 or [::1]:443, "
+			       "or "
+			       "unix:/run/x.sock" },
+	[CONF_TYPE_NAME_SERVER] = { sizeof(struct addr), "address and port",
+				    "an IP address such as 192.0.2.53, 192.0.2.53:5353 or "
+				    "[::1]:53" },
 	[CONF_TYPE_IP] = { sizeof(struct addr), "IP address",
 			   "an IP address such as 192.0.2.1 or 2001:db8::1" },
 	[CONF_TYPE_PREFIX] = { sizeof(struct prefix), "prefix",
@@ -73,25 +65,6 @@ const char *conf_type_word(enum conf_type type)
 	return types[type].word;
 }
 
-/* Digits and one of the units right behind them. */
-static bool quantity_parse(struct span text, const struct unit *units, size_t n_units,
-			   uint64_t *ret_value)
-{
-	uint64_t value;
-	size_t n_digits = 0;
-
-	while (n_digits < text.len && isdigit(text.at[n_digits]))
-		n_digits++;
-	if (!span_to_u64(span_first(text, n_digits), UINT64_MAX, &value))
-		return false;
-	struct span unit = span_from(text, n_digits);
-	for (size_t i = 0; i < n_units; i++) {
-		if (span_eq(unit, span_str(units[i].name)))
-			return !__builtin_mul_overflow(value, units[i].factor, ret_value);
-	}
-	return false;
-}
-
 static size_t skip_digits(struct span text, size_t at)
 {
 	while (at < text.len && isdigit(text.at[at]))
@@ -101,7 +74,7 @@ static size_t skip_digits(struct span text, size_t at)
 
 /* -1, 2.5, 1e3: what JSON takes as a number. strtod() alone would take " 0x1p3", "inf" and "nan".
  */
-static bool number_parse(struct span text, double *ret_value)
+bool conf_parse_number(struct span text, double *ret_value)
 {
 	char copy[64];
 	size_t at = text.len && text.at[0] == '-';
@@ -137,42 +110,6 @@ static bool number_parse(struct span text, double *ret_value)
 	return true;
 }
 
-bool conf_parse_duration_ms(struct span text, int64_t *ret_ms)
-{
-	uint64_t ms;
-
-	if (span_eq(text, SPAN_LIT("0"))) { /* nothing needs no unit */
-		*ret_ms = 0;
-		return true;
-	}
-	if (!quantity_parse(text, duration_units, ARRAY_LEN(duration_units), &ms) || ms > INT64_MAX)
-		return false;
-	*ret_ms = (int64_t)ms;
-	return true;
-}
-
-bool conf_parse_size(struct span text, uint64_t *ret_bytes)
-{
-	return quantity_parse(text, size_units, ARRAY_LEN(size_units), ret_bytes);
-}
-
-bool conf_parse_rate(struct span text, double *ret_per_s)
-{
-	size_t slash = span_find(text, '/');
-	struct span unit = span_from(text, slash + 1);
-	double n;
-
-	if (slash == text.len || !number_parse(span_first(text, slash), &n) || n < 0)
-		return false;
-	for (size_t i = 0; i < ARRAY_LEN(rate_units); i++) {
-		if (span_eq(unit, span_str(rate_units[i].name))) {
-			*ret_per_s = n / (double)rate_units[i].factor;
-			return true;
-		}
-	}
-	return false;
-}
-
 static bool bool_parse(struct span text, bool *ret_value)
 {
 	static const char *const yes[] = { "yes", "on", "true" };
@@ -188,10 +125,13 @@ static bool bool_parse(struct span text, bool *ret_value)
 	return false;
 }
 
-static bool count_parse(struct span text, uint32_t *ret_count)
+static bool count_parse(const struct conf_key *key, struct span text, uint32_t *ret_count)
 {
 	uint64_t value;
 
+	if (key && key->initial && strcmp(key->initial, "auto") == 0 &&
+	    span_ieq(text, SPAN_LIT("auto")))
+		text = SPAN_LIT("0");
 	if (!span_to_u64(text, UINT32_MAX, &value))
 		return false;
 	*ret_count = (uint32_t)value;
@@ -213,6 +153,7 @@ static bool label_is_good(struct span label)
 /* A name of the DNS. One whose last label is a number is a mistyped IPv4 address. */
 static bool host_is_good(struct span host)
 {
+	host.len -= span_ends(host, SPAN_LIT("."));
 	struct span rest = host;
 	struct span label = SPAN_NONE;
 
@@ -236,6 +177,41 @@ static bool endpoint_is_good(struct span text)
 	struct span digits = span_from(text, colon + 1);
 	return host_is_good(span_first(text, colon)) && digits.len <= 5 &&
 	       span_to_u64(digits, UINT16_MAX, &port) && port > 0;
+}
+
+/* As addr_parse(), and `localhost:PORT` is the IPv4 loopback address. */
+static bool address_parse(struct span text, struct addr *ret_addr)
+{
+	const struct span localhost = SPAN_LIT("localhost:");
+	uint64_t port;
+
+	if (!span_ieq(span_first(text, localhost.len), localhost))
+		return addr_parse(text, ret_addr);
+	if (!span_to_u64(span_from(text, localhost.len), UINT16_MAX, &port))
+		return false;
+	*ret_addr = addr_from_ip(SPAN_LIT("\x7f\0\0\1"), (uint16_t)port);
+	return true;
+}
+
+/* `:443`, `*:443` and `443` are all addresses of the host. */
+static bool listen_parse(struct span text, struct addr *ret_addr)
+{
+	struct span digits = span_from(text, span_starts(text, SPAN_LIT("*:")));
+	uint64_t port;
+
+	digits = span_from(digits, span_starts(digits, SPAN_LIT(":")));
+	if (!span_to_u64(digits, UINT16_MAX, &port))
+		return address_parse(text, ret_addr);
+	*ret_addr = addr_all_interfaces((uint16_t)port);
+	return port > 0;
+}
+
+static bool name_server_parse(struct span text, struct addr *ret_addr)
+{
+	if (!addr_parse_ip(text, ret_addr))
+		return address_parse(text, ret_addr);
+	addr_set_port(ret_addr, DNS_PORT);
+	return true;
 }
 
 static bool string_keep(struct conf *conf, struct span text, const char **ret_text)
@@ -271,7 +247,7 @@ static bool path_keep(struct conf *conf, struct span text, const char **ret_path
 static bool choice_parse(const struct conf_choice *choices, struct span text, int *ret_value)
 {
 	for (; choices->word; choices++) {
-		if (span_eq(text, span_str(choices->word))) {
+		if (span_ieq(text, span_str(choices->word))) {
 			*ret_value = choices->value;
 			return true;
 		}
@@ -290,9 +266,9 @@ bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_
 	case CONF_TYPE_BOOL:
 		return bool_parse(text, at);
 	case CONF_TYPE_COUNT:
-		return count_parse(text, at);
+		return count_parse(key, text, at);
 	case CONF_TYPE_REAL:
-		return number_parse(text, at);
+		return conf_parse_number(text, at);
 	case CONF_TYPE_DURATION:
 		return conf_parse_duration_ms(text, at);
 	case CONF_TYPE_SIZE:
@@ -300,7 +276,11 @@ bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_
 	case CONF_TYPE_RATE:
 		return conf_parse_rate(text, at);
 	case CONF_TYPE_ADDRESS:
-		return addr_parse(text, at);
+		return address_parse(text, at);
+	case CONF_TYPE_LISTEN:
+		return listen_parse(text, at);
+	case CONF_TYPE_NAME_SERVER:
+		return name_server_parse(text, at);
 	case CONF_TYPE_IP:
 		return addr_parse_ip(text, at);
 	case CONF_TYPE_PREFIX:
@@ -343,26 +323,10 @@ bool conf_scalar_in_range(const struct conf_key *key, enum conf_type type, const
 	return value >= key->min && value <= key->max;
 }
 
-/* With the largest unit that leaves no rest. */
-static void quantity_print(double value, const struct unit *units, size_t n_units, struct buf *out)
-{
-	for (size_t i = 0; i < n_units; i++) {
-		uint64_t whole = (uint64_t)value;
-		if (whole >= units[i].factor && whole % units[i].factor == 0) {
-			buf_printf(out, "%llu%s", (unsigned long long)(whole / units[i].factor),
-				   units[i].name);
-			return;
-		}
-	}
-	buf_add_str(out, "0");
-}
-
 static void number_print(enum conf_type type, double value, struct buf *out)
 {
-	if (type == CONF_TYPE_DURATION)
-		quantity_print(value, duration_units, ARRAY_LEN(duration_units), out);
-	else if (type == CONF_TYPE_SIZE)
-		quantity_print(value, size_units, ARRAY_LEN(size_units), out);
+	if (type == CONF_TYPE_DURATION || type == CONF_TYPE_SIZE)
+		conf_quantity_print(type, (uint64_t)value, out);
 	else
 		buf_printf(out, "%.15g%s", value, type == CONF_TYPE_RATE ? "/s" : "");
 }

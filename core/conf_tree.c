@@ -90,6 +90,8 @@ static json_t *section_tree(struct walk walk, const struct conf_section *section
 {
 	const struct conf_key *key = conf_direct_key(section, node);
 
+	if (key && key->name[0])
+		return json_pack("{so}", key->name, value_tree(walk, key, node));
 	if (key)
 		return value_tree(walk, key, node);
 	CLEANUP(json_drop) json_t *tree = json_object();
@@ -101,18 +103,21 @@ static json_t *section_tree(struct walk walk, const struct conf_section *section
 	return TAKE(tree);
 }
 
+static json_t *item_tree(struct walk walk, const struct conf_key *key, const yaml_node_t *node)
+{
+	walk.is_secret &= key->item == CONF_TYPE_SECTION; /* plain lists are of names */
+	return key->item == CONF_TYPE_SECTION ? section_tree(walk, key->section, node)
+					      : scalar_tree(walk, key->item, node);
+}
+
 static json_t *list_tree(struct walk walk, const struct conf_key *key, const yaml_node_t *node)
 {
-	if (node->type == YAML_MAPPING_NODE) /* one_will_do */
-		return json_pack("[o]", section_tree(walk, key->section, node));
+	if (node->type != YAML_SEQUENCE_NODE)
+		return json_pack("[o]", item_tree(walk, key, node));
 	CLEANUP(json_drop) json_t *tree = json_array();
-	walk.is_secret &= key->item == CONF_TYPE_SECTION; /* plain lists are of names */
 	for (const yaml_node_item_t *at = node->data.sequence.items.start;
 	     at < node->data.sequence.items.top; at++) {
-		json_t *item = key->item == CONF_TYPE_SECTION
-				       ? section_tree(walk, key->section, node_at(walk, *at))
-				       : scalar_tree(walk, key->item, node_at(walk, *at));
-		if (json_array_append_new(tree, item) < 0)
+		if (json_array_append_new(tree, item_tree(walk, key, node_at(walk, *at))) < 0)
 			return NULL;
 	}
 	return TAKE(tree);

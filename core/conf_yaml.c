@@ -5,6 +5,7 @@
  */
 #include "core/conf_yaml.h"
 
+#include <fnmatch.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -50,6 +51,34 @@ static yaml_mark_t mark_at(struct span text, size_t offset)
 	return mark;
 }
 
+static bool line_has(struct span line, const char *pattern)
+{
+	char copy[256];
+
+	snprintf(copy, sizeof(copy), "%.*s", SPAN_FMT(line));
+	return fnmatch(pattern, copy, 0) == 0;
+}
+
+/* The remedy for the usual causes of a syntax error on a line. */
+static const char *syntax_advice(struct span text, size_t line_index)
+{
+	struct span line = SPAN_NONE;
+
+	for (size_t i = 0; i <= line_index; i++) {
+		if (!span_cut(&text, '\n', &line))
+			return "";
+	}
+	if (line_has(line, "\t*") || line_has(line, " * \t*") || line_has(line, " \t*"))
+		return "; indent with spaces, not tabs";
+	if (line_has(line, "*[[ ,]\\*[!a-zA-Z]*") || line_has(line, "* \\*"))
+		return "; put a value that begins with * in quotes, as in \"*.example.com\"";
+	if (line_has(line, "*[[ ,]:[0-9]*") || line_has(line, "*[[ ,]\\[[0-9a-f:]*]:[0-9]*"))
+		return "; put an address that begins with : or [ in quotes, as in \"[::]:443\"";
+	if (line_has(line, "*\"*\\\\[.dw]*\"*"))
+		return "; put a regular expression in single quotes";
+	return "";
+}
+
 static bool fail_parser(struct conf_yaml_reader *reader)
 {
 	const yaml_parser_t *parser = &reader->parser;
@@ -62,10 +91,12 @@ static bool fail_parser(struct conf_yaml_reader *reader)
 		return false;
 	if (parser->error == YAML_MEMORY_ERROR)
 		return fail_memory(reader);
+	const char *advice = syntax_advice(reader->text, mark.line);
+
 	if (!parser->context)
-		return fail(reader, &mark, "%s", problem);
-	return fail(reader, &mark, "%s, %s that began on line %zu", problem, parser->context,
-		    parser->context_mark.line + 1);
+		return fail(reader, &mark, "YAML syntax error: %s%s", problem, advice);
+	return fail(reader, &mark, "YAML syntax error: %s, %s that began on line %zu%s", problem,
+		    parser->context, parser->context_mark.line + 1, advice);
 }
 
 /* libyaml reads all %TAG directives in one call, in quadratic time. Only this callback can stop
@@ -339,7 +370,11 @@ static bool on_alias(struct builder *builder)
 	const struct anchor *anchor = find_anchor(builder, name);
 
 	if (!anchor)
-		return fail(&builder->reader, &event->start_mark, "found undefined alias");
+		return fail(
+			&builder->reader, &event->start_mark,
+			"found undefined alias *%.64s; define the anchor first, or put the value "
+			"in quotes",
+			name);
 	if (!anchor->is_open)
 		return add_child(builder, anchor->node, anchor->size);
 	return drop_self_merge(builder, anchor) ||

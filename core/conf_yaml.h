@@ -25,7 +25,7 @@ enum {
 
 struct conf_yaml_error {
 	unsigned line, column; /* from 1; 0: the file as a whole */
-	char text[256];        /* empty: no error */
+	char text[512];        /* empty: no error */
 	bool no_memory;
 };
 

@@ -7,7 +7,6 @@
 #include "core/process.h"
 
 #include <fcntl.h>
-#include <sched.h>
 #include <signal.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -19,6 +18,7 @@
 #include <sys/un.h>
 
 #include "core/common_conf.h"
+#include "core/cpu_count.h"
 #include "core/error.h"
 #include "core/log.h"
 #include "core/metrics.h"
@@ -394,17 +394,9 @@ int process_settle(struct process *process, const struct process_section *sectio
 	return err_pass(sandbox_start(process, section));
 }
 
-static size_t n_processors(void)
-{
-	cpu_set_t cpus;
-
-	return sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? (size_t)MAX(CPU_COUNT(&cpus), 1)
-							      : 1;
-}
-
 size_t process_n_workers(uint32_t configured, size_t n_slots)
 {
-	size_t n = configured ? configured : n_processors();
+	size_t n = configured ? configured : cpu_count();
 
 	if (n < n_slots)
 		LOG_WARN("process.workers_kept", kv_uint("wanted", n), kv_uint("workers", n_slots),

@@ -26,7 +26,7 @@ static void print_usage(const struct program *program, FILE *to)
 {
 	fprintf(to,
 		"usage: %1$s [--ready-fd N] FILE   serve as FILE says\n"
-		"       %1$s --check FILE          say all that is wrong with FILE\n"
+		"       %1$s --check FILE          validate FILE\n"
 		"       %1$s --reload FILE         reload the one that serves FILE, or upgrade it\n"
 		"       %1$s --print-config-help   print every key of the file, in Markdown\n"
 		"       %1$s --version\n",
@@ -128,6 +128,9 @@ static void *read_plan(const struct program *program, const struct options *opti
 		program->check(plan, path, &errors);
 	if (r >= 0)
 		fputs(buf_text(&errors), stderr);
+	if (plan && options->check)
+		printf("%s: the configuration is valid%s\n", path,
+		       errors.len ? ", but see the warnings above" : "");
 	if (r == PROGRAM_WRONG) {
 		*ret_exit = PROCESS_EXIT_CONFIG;
 	} else if (r < 0) {

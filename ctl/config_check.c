@@ -28,6 +28,9 @@ static int start(const char *program, const char *path, int err_fd, pid_t *ret_p
 	posix_spawn_file_actions_init(&actions);
 	int r = -posix_spawn_file_actions_adddup2(&actions, err_fd, STDERR_FILENO);
 	if (r == 0)
+		r = -posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null",
+						      O_WRONLY, 0);
+	if (r == 0)
 		r = -posix_spawnp(ret_pid, program, &actions, NULL, words.taken, environ);
 	posix_spawn_file_actions_destroy(&actions);
 	return r < 0 ? err_new(r) : 0;

@@ -103,7 +103,7 @@ static const struct conf_section dnssec_section = {
 };
 
 static const struct conf_key secondary_keys[] = {
-	CONF_SCALAR(struct gtm_secondary_conf, CONF_TYPE_ADDRESS, address, CONF_REQUIRED, "where it hears that the zone has changed (NOTIFY): port 53. From this IP address it may ask for the zone"),
+	CONF_SCALAR(struct gtm_secondary_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "where it hears that the zone has changed (NOTIFY): port 53. From this IP address it may ask for the zone"),
 	CONF_STRING(struct gtm_secondary_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "the name of a key of `dns.keys` that it must sign with (TSIG), and that we sign with"),
 	CONF_END
 };
@@ -113,7 +113,7 @@ static const struct conf_section secondary_section = {
 };
 
 static const struct conf_key primary_keys[] = {
-	CONF_SCALAR(struct gtm_secondary_conf, CONF_TYPE_ADDRESS, address, CONF_REQUIRED, "where it answers, over TCP: port 53. From this IP address it may say that the zone has changed"),
+	CONF_SCALAR(struct gtm_secondary_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "where it answers, over TCP: port 53. From this IP address it may say that the zone has changed"),
 	CONF_STRING(struct gtm_secondary_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "the name of a key of `dns.keys` that both sides sign with (TSIG)"),
 	CONF_END
 };
@@ -201,7 +201,7 @@ static const struct conf_section query_log_section = {
 };
 
 static const struct conf_key tls_keys[] = {
-	CONF_LIST_OF(struct gtm_tls_conf, listen, n_listen, CONF_TYPE_ADDRESS, CONF_REQUIRED, "where they arrive: port 853"),
+	CONF_LIST_OF(struct gtm_tls_conf, listen, n_listen, CONF_TYPE_LISTEN, CONF_REQUIRED, "where they arrive: port 853"),
 	CONF_PATH   (struct gtm_tls_conf, certificate, CONF_REQUIRED, CONF_NO_INITIAL, "PEM, the server's own first"),
 	CONF_PATH   (struct gtm_tls_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM; without it, it stands in `certificate`"),
 	CONF_END
@@ -212,8 +212,8 @@ static const struct conf_section tls_section = {
 };
 
 static const struct conf_key dns_keys[] = {
-	CONF_LIST_OF (struct gtm_dns_conf, listen, n_listen, CONF_TYPE_ADDRESS, CONF_REQUIRED, "where queries arrive, over UDP and TCP"),
-	CONF_COUNT   (struct gtm_dns_conf, workers, 0, 512, "0", "threads that answer; 0: one for each processor. A change needs a restart"),
+	CONF_LIST_OF (struct gtm_dns_conf, listen, n_listen, CONF_TYPE_LISTEN, CONF_REQUIRED, "where queries arrive, over UDP and TCP"),
+	CONF_COUNT   (struct gtm_dns_conf, workers, 0, 512, "auto", "worker threads. `auto` or 0: one for each CPU that the affinity mask and the cgroup's CPU quota allow. A change needs a restart"),
 	CONF_BOOL    (struct gtm_dns_conf, pin_workers, "false", "each worker stays on one processor, and gets the queries that arrive there (SO_INCOMING_CPU). A change needs a restart"),
 	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, tls, &tls_section, "queries over TLS (RFC 7858)"),
 	CONF_DURATION(struct gtm_dns_conf, "tcp_idle_timeout", tcp.idle_timeout_ms, 100, 600 * S, "10s", "a connection over TCP or TLS without a whole query is closed"),
@@ -231,7 +231,7 @@ static const struct conf_key dns_keys[] = {
 	CONF_STRING  (struct gtm_dns_conf, version,  CONF_OPTIONAL, CONF_NO_INITIAL, "the answer to `version.server` and `version.bind`; without it they are refused"),
 	CONF_PATH    (struct gtm_dns_conf, cookie_secrets, CONF_OPTIONAL, CONF_NO_INITIAL, "a file, the same on all servers of a name, with up to 4 secrets for DNS cookies (RFC 9018): 32 hexadecimal digits a line, the first in use; without it, the GTMs of the cluster share secrets by themselves, and change them once a day"),
 	CONF_LIST    (struct gtm_dns_conf, keys, n_keys, &key_section, CONF_OPTIONAL, "secrets shared with other name servers"),
-	CONF_LIST_OF (struct gtm_dns_conf, ds_resolvers, n_ds_resolvers, CONF_TYPE_ADDRESS, CONF_OPTIONAL, "resolvers, port 53, that are asked whether a parent zone has the DS that a new key of `dnssec.policy` waits for; the change goes on when all say so. Without them, `meridianctl dnssec ds-seen` does"),
+	CONF_LIST_OF (struct gtm_dns_conf, ds_resolvers, n_ds_resolvers, CONF_TYPE_NAME_SERVER, CONF_OPTIONAL, "resolvers, port 53, that are asked whether a parent zone has the DS that a new key of `dnssec.policy` waits for; the change goes on when all say so. Without them, `meridianctl dnssec ds-seen` does"),
 	CONF_LIST    (struct gtm_dns_conf, zones, n_zones, &zone_section, CONF_REQUIRED, "what we answer for"),
 	CONF_END
 };
@@ -434,8 +434,11 @@ static void check_address_count(struct conf *conf, struct addr *const *place, si
 void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 {
 	node_section_check(conf, &gtm->node);
-	if (gtm->cluster.set)
+	if (gtm->cluster.set) {
 		cluster_section_check(conf, &gtm->cluster.conf);
+		cluster_credentials_check(conf, &gtm->node, &gtm->cluster.conf, ROLE_GTM);
+	}
+	drills_section_check(conf, &gtm->drills, gtm->cluster.set);
 	log_section_check(conf, &gtm->log);
 	admin_section_check(conf, &gtm->admin);
 	secret_file_check(conf, gtm->dns.tls.key ? &gtm->dns.tls.key : &gtm->dns.tls.certificate);

@@ -140,16 +140,40 @@ static int load_incarnation(struct identity *identity, const char *folder, char 
 	return r;
 }
 
-static int open_parts(struct identity *identity, const char *folder, const struct keyring *keyring,
-		      int64_t wall_s, char *reterr)
+static int load_credentials(struct identity *identity, const char *folder,
+			    const struct keyring *keyring, int64_t wall_s, char *reterr)
 {
-	char path[SMALL_FILE_PATH_MAX];
 	int r = verify_key_new(keyring->cluster_public, &identity->authority);
 
+	snprintf(reterr, IDENTITY_ERROR_MAX, "%s: cannot be used", folder);
 	if (r == 0)
 		r = load_key(identity, folder, reterr);
 	if (r == 0)
 		r = load_certificate(identity, folder, wall_s, reterr);
+	return err_pass(r);
+}
+
+int identity_check(const char *folder, const struct keyring *keyring, int64_t wall_s,
+		   struct certificate *ret_certificate, char *reterr)
+{
+	struct identity *identity = OBJ_NEW(struct identity, IDENTITY_KIND);
+
+	if (!identity)
+		return err_new(-ENOMEM);
+	int r = load_credentials(identity, folder, keyring, wall_s, reterr);
+
+	if (r == 0)
+		*ret_certificate = identity->certificate;
+	identity_close(identity);
+	return err_pass(r);
+}
+
+static int open_parts(struct identity *identity, const char *folder, const struct keyring *keyring,
+		      int64_t wall_s, char *reterr)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	int r = load_credentials(identity, folder, keyring, wall_s, reterr);
+
 	if (r == 0)
 		r = small_file_path(folder, IDENTITY_INCARNATION_FILE, path);
 	if (r < 0)
@@ -167,7 +191,6 @@ int identity_open(const char *folder, const struct keyring *keyring, int64_t wal
 
 	if (!identity)
 		return err_new(-ENOMEM);
-	snprintf(reterr, IDENTITY_ERROR_MAX, "%s: cannot be used", folder);
 	int r = open_parts(identity, folder, keyring, wall_s, reterr);
 	if (r < 0) {
 		identity_close(identity);

@@ -48,6 +48,9 @@ struct identity {
  * (IDENTITY_ERROR_MAX) names the file and what to do. Errors: -EINVAL, -ENOENT, -EPERM, … */
 int identity_open(const char *folder, const struct keyring *keyring, int64_t wall_s,
 		  struct identity **ret_identity, char *reterr);
+/* The same checks, but nothing is written. */
+int identity_check(const char *folder, const struct keyring *keyring, int64_t wall_s,
+		   struct certificate *ret_certificate, char *reterr);
 void identity_close(struct identity *identity); /* NULL is fine */
 
 /* Ours is `incarnation` from now on (never lower than it was). It is on disk when this returns,

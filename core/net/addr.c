@@ -7,6 +7,7 @@
 #include "core/net/addr.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <stdio.h>
 
 #include "core/obj.h"
@@ -108,6 +109,8 @@ struct addr addr_from_sockaddr(const struct sockaddr *sa, socklen_t len)
 		memcpy(&addr.v6, sa, sizeof(addr.v6));
 		addr.v6.sin6_flowinfo = 0;
 		addr.len = sizeof(addr.v6);
+		if (addr_ip(&addr).len == V4_BYTES)
+			addr = addr_from_ip(addr_ip(&addr), addr_port(&addr));
 	} else if (sa->sa_family == AF_UNIX) {
 		memcpy(&addr.un, sa, MIN((size_t)len, sizeof(addr.un) - 1));
 		addr.len = sizeof(addr.un);
@@ -141,6 +144,8 @@ const char *addr_text(const struct addr *addr, char *text)
 	} else if (addr->any.sa_family == AF_INET) {
 		inet_ntop(AF_INET, &addr->v4.sin_addr, ip, sizeof(ip));
 		snprintf(text, ADDR_TEXT_MAX, "%s:%u", ip, addr_port(addr));
+	} else if (addr_is_dual_stack(addr)) {
+		snprintf(text, ADDR_TEXT_MAX, ":%u", addr_port(addr));
 	} else if (addr->any.sa_family == AF_INET6) {
 		inet_ntop(AF_INET6, &addr->v6.sin6_addr, ip, sizeof(ip));
 		snprintf(text, ADDR_TEXT_MAX, "[%s]:%u", ip, addr_port(addr));
@@ -234,7 +239,8 @@ bool addr_ip_eq(const struct addr *a, const struct addr *b)
 
 bool addr_eq(const struct addr *a, const struct addr *b)
 {
-	return addr_port(a) == addr_port(b) && addr_ip_eq(a, b);
+	return addr_port(a) == addr_port(b) && addr_ip_eq(a, b) &&
+	       addr_is_dual_stack(a) == addr_is_dual_stack(b);
 }
 
 bool addr_is_loopback(const struct addr *addr)
@@ -254,6 +260,35 @@ bool addr_is_any(const struct addr *addr)
 	struct span ip = addr_ip(addr);
 
 	return ip.len > 0 && span_eq(ip, span_of(zeros, ip.len));
+}
+
+struct addr addr_any(int family, uint16_t port)
+{
+	return addr_from_ip(span_of(&in6addr_any, family == AF_INET ? V4_BYTES : V6_BYTES), port);
+}
+
+struct addr addr_all_interfaces(uint16_t port)
+{
+	CLEANUP(fd_drop) int fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	struct addr addr = addr_any(AF_INET6, port);
+
+	if (fd < 0 && errno == EAFNOSUPPORT)
+		return addr_any(AF_INET, port);
+	memcpy(&addr.v6.sin6_addr, mapped_prefix, sizeof(mapped_prefix));
+	return addr;
+}
+
+bool addr_is_dual_stack(const struct addr *addr)
+{
+	return addr->any.sa_family == AF_INET6 && addr_ip(addr).len == V4_BYTES &&
+	       addr_is_any(addr);
+}
+
+bool addr_shares_socket(const struct addr *a, const struct addr *b)
+{
+	if (addr_is_dual_stack(a) || addr_is_dual_stack(b))
+		return addr_port(a) == addr_port(b) && addr_is_any(a) && addr_is_any(b);
+	return addr_eq(a, b);
 }
 
 static struct prefix prefix_none(void)

@@ -28,6 +28,7 @@ enum { ADDR_TEXT_MAX = 128, IP_TEXT_MAX = 64 };
 bool addr_parse(struct span text, struct addr *ret_addr);
 /* An IP without a port: `192.0.2.1`, `2001:db8::1`, `[::1]`; the port is 0. */
 bool addr_parse_ip(struct span text, struct addr *ret_addr);
+/* An IPv4 peer of a dual-stack socket becomes a plain IPv4 address. */
 struct addr addr_from_sockaddr(const struct sockaddr *sa, socklen_t len);
 /* 4 or 16 raw bytes, network order; none when len is another. */
 struct addr addr_from_ip(struct span ip, uint16_t port);
@@ -44,6 +45,13 @@ bool addr_eq(const struct addr *a, const struct addr *b); /* address and port */
 bool addr_ip_eq(const struct addr *a, const struct addr *b);
 bool addr_is_loopback(const struct addr *addr); /* unix counts */
 bool addr_is_any(const struct addr *addr);      /* 0.0.0.0 or :: */
+struct addr addr_any(int family, uint16_t port);
+/* What `:PORT` listens on: one socket for IPv4 and IPv6, or 0.0.0.0 if the kernel has no IPv6. The
+ * dual-stack address is stored as ::ffff:0.0.0.0, which no IPv6-only socket can be bound to. */
+struct addr addr_all_interfaces(uint16_t port);
+bool addr_is_dual_stack(const struct addr *addr);
+/* Whether listeners on both would get the same clients: equal, or `:80` and `[::]:80`. */
+bool addr_shares_socket(const struct addr *a, const struct addr *b);
 /* Where somebody is, not who: the first address of its /24, or /48; a unix one as it is. */
 struct addr addr_network(const struct addr *addr);
 

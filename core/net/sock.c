@@ -103,13 +103,15 @@ static int socket_new(const struct sock_fact *fact, int *ret_fd)
 {
 	int type = fact->type == SOCK_TYPE_STREAM ? SOCK_STREAM : SOCK_DGRAM;
 	int family = fact->asked.any.sa_family;
+	const int is_v6_only = !addr_is_dual_stack(&fact->asked);
 	CLEANUP(fd_drop) int fd = socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	int r = 0;
 
 	if (fd < 0)
 		return err_new(-errno);
-	if (family == AF_INET6)
-		r = option_on(fd, IPPROTO_IPV6, IPV6_V6ONLY);
+	if (family == AF_INET6 &&
+	    setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &is_v6_only, sizeof(is_v6_only)) < 0)
+		r = err_new(-errno);
 	/* For what was closed a moment ago (TIME_WAIT); on UDP it would let strangers in. */
 	if (r == 0 && family != AF_UNIX && fact->type == SOCK_TYPE_STREAM)
 		r = option_on(fd, SOL_SOCKET, SO_REUSEADDR);
@@ -117,6 +119,13 @@ static int socket_new(const struct sock_fact *fact, int *ret_fd)
 		return err_pass(r);
 	*ret_fd = TAKE_FD(fd);
 	return 0;
+}
+
+static int bind_to(int fd, struct addr addr)
+{
+	if (addr_is_dual_stack(&addr))
+		addr = addr_any(AF_INET6, addr_port(&addr));
+	return bind(fd, &addr.any, addr.len) == 0 ? 0 : err_new(-errno);
 }
 
 static bool has_port(const struct sock_entries *entries, enum sock_type type,
@@ -134,7 +143,7 @@ static bool has_port(const struct sock_entries *entries, enum sock_type type,
 static bool serves_another_purpose(const struct sock_entry *entry, const struct sock_fact *fact)
 {
 	return entry->claimed && entry->fact.type == fact->type && addr_port(&fact->asked) &&
-	       addr_eq(&entry->fact.bound, &fact->asked) &&
+	       addr_shares_socket(&entry->fact.bound, &fact->asked) &&
 	       strcmp(entry->fact.purpose, fact->purpose) != 0;
 }
 
@@ -152,7 +161,7 @@ static int stranger_check(const struct sock_registry *registry, const struct soc
 	int r = socket_new(fact, &fd);
 	if (r < 0)
 		return err_pass(r);
-	return bind(fd, &addr->any, addr->len) == 0 ? 0 : err_new(-errno);
+	return err_pass(bind_to(fd, *addr));
 }
 
 /* Removes the file of a socket that nobody serves any more. */
@@ -235,10 +244,10 @@ static int socket_bind(const struct sock_registry *registry, const struct sock_w
 		r = option_on(fd, SOL_SOCKET, SO_REUSEPORT);
 	if (r == 0)
 		r = socket_tune(fd, wish);
+	if (r == 0)
+		r = bind_to(fd, addr);
 	if (r < 0)
 		return err_pass(r);
-	if (bind(fd, &addr.any, addr.len) != 0)
-		return err_new(-errno);
 	if (is_unix && registry->owner != geteuid() &&
 	    lchown(addr.un.sun_path, registry->owner, (gid_t)-1) != 0)
 		return err_new(-errno);
@@ -247,6 +256,8 @@ static int socket_bind(const struct sock_registry *registry, const struct sock_w
 	r = sock_bound_read(fd, &fact->bound);
 	if (r < 0)
 		return err_pass(r);
+	if (addr_is_dual_stack(&addr))
+		fact->bound = addr;
 	*ret_fd = TAKE_FD(fd);
 	return 0;
 }

@@ -80,7 +80,7 @@ void listeners_check(struct conf *conf, const struct edge_conf *edge)
 		name_check(conf, &names, &listener->name, "listener");
 		for (size_t j = 0; j < i && listener->address.len; j++) {
 			if (addr_port(&listener->address) != 0 &&
-			    addr_eq(&edge->listeners[j].address, &listener->address))
+			    addr_shares_socket(&edge->listeners[j].address, &listener->address))
 				conf_fault(conf, &listener->address,
 					   "another listener has the address %s",
 					   addr_text(&listener->address, text));

@@ -78,7 +78,14 @@ void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 	node_section_check(conf, &edge->node);
 	if (edge->cluster.set) {
 		cluster_section_check(conf, &edge->cluster.conf);
+		cluster_credentials_check(conf, &edge->node, &edge->cluster.conf, ROLE_EDGE);
 		addresses_check(conf, &edge->node);
+	}
+	drills_section_check(conf, &edge->drills, edge->cluster.set);
+	for (size_t i = 0; i < edge->resolver.n_servers; i++) {
+		if (!addr_port(&edge->resolver.servers[i]))
+			conf_warn(conf, &edge->resolver.servers[i],
+				  "a name server needs an IP address, and a port other than 0");
 	}
 	admin_section_check(conf, &edge->admin);
 	log_section_check(conf, &edge->log);

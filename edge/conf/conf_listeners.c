@@ -38,7 +38,7 @@ static const struct conf_key listener_tls_keys[] = {
 	CONF_CHOICE(struct listener_tls_conf, max_version, tls_versions, "1.3", "the newest"),
 	CONF_STRING(struct listener_tls_conf, ciphers, CONF_OPTIONAL, CONF_NO_INITIAL, "of TLS 1.2, best first, as OpenSSL writes them; none: Mozilla's intermediate list, forward secrecy and AEAD alone. ChaCha20 comes first for clients that put it first"),
 	CONF_STRING(struct listener_tls_conf, cipher_suites, CONF_OPTIONAL, CONF_NO_INITIAL, "of TLS 1.3, likewise; none: AES-128-GCM, AES-256-GCM, ChaCha20"),
-	CONF_STRING(struct listener_tls_conf, groups, CONF_OPTIONAL, CONF_NO_INITIAL, "of key exchange, best first; none: `X25519:P-256:P-384`"),
+	CONF_STRING(struct listener_tls_conf, groups, CONF_OPTIONAL, CONF_NO_INITIAL, "key exchange groups in order of preference; default: `X25519:P-256:P-384`, after `X25519MLKEM768` if OpenSSL has it (3.5 and later)"),
 	CONF_BOOL  (struct listener_tls_conf, strict_sni, "false", "refuse who asks for a name that no certificate has, or for none"),
 	CONF_BOOL  (struct listener_tls_conf, ocsp_stapling, "true", "ask the responder that a certificate names whether it was revoked, and give the answer to clients (its issuer must stand behind it in the file)"),
 	CONF_SECTION_OPTIONAL(struct listener_tls_conf, client_certificate, &client_certificate_section, "certificates of clients"),
@@ -61,7 +61,7 @@ static const struct conf_section proxy_protocol_section = {
 
 static const struct conf_key listener_keys[] = {
 	CONF_STRING(struct listener_section, name, CONF_REQUIRED, CONF_NO_INITIAL, "for logs"),
-	CONF_SCALAR(struct listener_section, CONF_TYPE_ADDRESS, address, CONF_REQUIRED, "where clients connect"),
+	CONF_SCALAR(struct listener_section, CONF_TYPE_LISTEN, address, CONF_REQUIRED, "where clients connect. `:443` is all IPv4 and IPv6 addresses, `0.0.0.0:443` only IPv4, and `[::]:443` only IPv6"),
 	CONF_CHOICE(struct listener_section, http, listener_https, "both", "which versions of HTTP: `http1`, `http2` or `both`: by ALPN with TLS, without it by how the client begins"),
 	CONF_LIST_OF(struct listener_section, guards, n_guards, CONF_TYPE_STRING, CONF_OPTIONAL, "names of `guards` that are asked when somebody connects, before TLS; by address and country alone"),
 	CONF_BOOL  (struct listener_section, measure_latency, "true", "in a cluster, GTMs hear how far its clients are. Turn it off behind a balancer that ends TCP and keeps the client's address; trusted proxies are never measured"),

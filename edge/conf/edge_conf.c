@@ -99,7 +99,7 @@ static const struct conf_section forwarded_section = {
 };
 
 static const struct conf_key resolver_keys[] = {
-	CONF_LIST_OF (struct resolver_section, servers, n_servers, CONF_TYPE_ADDRESS, CONF_OPTIONAL, "name servers, with port; none: the system's"),
+	CONF_LIST_OF (struct resolver_section, servers, n_servers, CONF_TYPE_NAME_SERVER, CONF_OPTIONAL, "name servers; the default port is 53. Default: those of `/etc/resolv.conf`"),
 	CONF_DURATION(struct resolver_section, "timeout", timeout_ms, 10, 60 * S, "2s", "of one try"),
 	CONF_COUNT   (struct resolver_section, tries, 1, 10, "3", "before a question has failed"),
 	CONF_DURATION(struct resolver_section, "max_ttl", max_ttl_ms, 1 * S, DAY_MS, "5m", "ask again after this time at the latest"),
@@ -118,7 +118,7 @@ static const struct conf_key edge_keys[] = {
 	CONF_SECTION_OPTIONAL(struct edge_conf, admin, &admin_section, "the operator's port"),
 	CONF_SECTION(struct edge_conf, log,     &log_section,     CONF_OPTIONAL, "where the program says what it does"),
 	CONF_SECTION(struct edge_conf, process, &process_section, CONF_OPTIONAL, "the process itself"),
-	CONF_COUNT  (struct edge_conf, workers, 0, 512, "0", "threads that serve; 0: one for each processor. A change needs a restart"),
+	CONF_COUNT  (struct edge_conf, workers, 0, 512, "auto", "worker threads. `auto` or 0: one for each CPU that the affinity mask and the cgroup's CPU quota allow. A change needs a restart"),
 	CONF_LIST   (struct edge_conf, listeners, n_listeners, &listener_section, CONF_REQUIRED, "where clients connect"),
 	CONF_SECTION_OPTIONAL(struct edge_conf, acme, &acme_section, "certificates that are ordered and renewed by themselves"),
 	CONF_LIST   (struct edge_conf, pools,     n_pools,     &pool_section,     CONF_OPTIONAL, "groups of origins"),

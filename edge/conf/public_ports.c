@@ -26,7 +26,8 @@ static uint16_t port_of(const struct listener_section *listener)
 static bool is_bound_to(const struct listener_section *listener, const struct addr *address)
 {
 	if (addr_is_any(&listener->address))
-		return addr_ip(&listener->address).len == addr_ip(address).len;
+		return addr_is_dual_stack(&listener->address) ||
+		       addr_ip(&listener->address).len == addr_ip(address).len;
 	return addr_ip_eq(&listener->address, address);
 }
 

@@ -144,7 +144,7 @@ static void fault_say(const struct conf *conf, char *ret_reason)
 
 	if (conf_n_errors(conf) > 1)
 		snprintf(more, sizeof(more), " (and %zu more)", conf_n_errors(conf) - 1);
-	snprintf(ret_reason, REASON_BYTES, "%s:%u:%u: %s%s", error->file, error->line,
+	snprintf(ret_reason, REASON_BYTES, "%s:%u:%u: %.380s%s", error->file, error->line,
 		 error->column, error->text, more);
 }
 

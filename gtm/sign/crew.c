@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
+#include "core/cpu_count.h"
 #include "core/error.h"
 #include "core/obj.h"
 
@@ -55,7 +56,7 @@ static void *run(void *arg)
 int crew_run(size_t n, crew_fn fn, void *arg, const _Atomic bool *stop)
 {
 	struct crew crew = { .n = n, .fn = fn, .arg = arg, .stop = stop };
-	size_t n_cpus = (size_t)MAX(sysconf(_SC_NPROCESSORS_ONLN), 1), n_threads = 0;
+	size_t n_cpus = cpu_count(), n_threads = 0;
 	size_t wanted = MIN(MIN(n / PER_THREAD, n_cpus), (size_t)MAX_THREADS);
 	pthread_t threads[MAX_THREADS];
 

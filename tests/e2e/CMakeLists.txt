@@ -4,17 +4,17 @@
 # `tests/run`: at least one file for each main capability. They may use only the packages of the part `test`.
 set(main
 	acme admin alter balance cache cache_disk cache_purge cache_sharing client_isolation cluster_purge compress config
-	connection_auth ctl discover discover_recycled dns_reload dns_transfer dnssec edge failover faults files formats
+	config_input connection_auth ctl discover discover_recycled dns_reload dns_transfer dnssec edge failover faults files formats
 	grpc guard guard_access guard_ask guard_basic guard_jwt guard_limit harness headers health http1 http2 isolation
 	life logs overview rescue retry routing steering tcp tls tracing waf websocket)
 # `tests/run --long`: soaks and packaging.
-set(long chain delivery dns_soak drill_defaults scale soak)
+set(long chain delivery dns_soak drill_defaults platforms scale soak)
 # libfaketime conflicts with the sanitizers; the others build, package or grade the release programs.
 set(release_only clocks delivery graders manifests quickstart)
 # The paths that every request takes also run on the release build.
 set(release_too cache cache_disk ctl edge files http1 http2 life rights secrets steering tcp tls)
 # These download packages. All others run in a network namespace that has only loopback.
-set(needs_network delivery node quickstart)
+set(needs_network delivery node platforms quickstart)
 # These keep a CPU busy, so each takes the place of three files.
 set(cpu_heavy capacity change docs drill_ready graders idle)
 # Started first, because they take longest.
@@ -54,6 +54,9 @@ foreach(part ${parts})
 	meridian_pytest(${name} ${CMAKE_CURRENT_SOURCE_DIR}/${file} ${label} ${wrapper})
 	if(part IN_LIST cpu_heavy)
 		set_tests_properties(${name} PROPERTIES PROCESSORS 3)
+	endif()
+	if(part STREQUAL platforms)
+		set_tests_properties(${name} PROPERTIES TIMEOUT 7200 RUN_SERIAL ON)
 	endif()
 	if(part IN_LIST slow)
 		set_tests_properties(${name} PROPERTIES COST 1000)

@@ -85,7 +85,7 @@ static void what_makes_no_sense_is_said(void **state)
 		{ "log:\n  file: x", 2, "a file is given, but \"target\" is not \"file\"" },
 		{ "admin:\n  listen: 192.0.2.1:9", 2,
 		  "expected a loopback address such as 127.0.0.1:9100 or [::1]:9100, found "
-		  "\"192.0.2.1:9\"" },
+		  "\"192.0.2.1:9\"; to listen on other addresses, list the clients in `allow`" },
 		{ "admin:\n  listen: unix:/x", 2,
 		  "expected an IP address and port; \"socket\" takes a path" },
 		{ "admin: {}", 1, "neither \"listen\" nor \"socket\" is given" },

@@ -153,7 +153,9 @@ static void syntax_errors_have_their_place(void **state)
 	conf_free(conf);
 
 	read_text(SPAN_LIT("name: a\nhosts: [*unknown]\n"), "x.yaml");
-	expect_error(0, 2, 9, "found undefined alias");
+	expect_error(0, 2, 9,
+		     "found undefined alias *unknown; define the anchor first, or put the value in "
+		     "quotes");
 	conf_free(conf);
 }
 

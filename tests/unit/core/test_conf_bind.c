@@ -153,7 +153,7 @@ static void what_does_not_fit_is_said_at_its_place(void **state)
 {
 	static const struct fault_case cases[] = {
 		{ "{name: a, pools: [{name: x, origins: [], timeout: 30 parsecs}]}", 1, 51,
-		  "expected a duration such as 30s, found \"30 parsecs\"" },
+		  "expected a duration with a unit, such as 30s or 1m30s, found \"30 parsecs\"" },
 		{ "name: a\npools:\n- name: x\n  origins: []\n  timeout: 5ms", 5, 12,
 		  "expected a duration: 10ms to 1m, found \"5ms\"" },
 		{ "name: a\nn_workers: 1000", 2, 12,
@@ -177,18 +177,24 @@ static void what_does_not_fit_is_said_at_its_place(void **state)
 		  "expected a section of keys and values, found a list" },
 		{ "name: a\nlimits:", 2, 1,
 		  "expected a section of keys and values, found nothing" },
-		{ "name: a\nhosts: a", 2, 1, "expected a list, found \"a\"" },
+		{ "name: a\nhosts: a b", 2, 1,
+		  "expected a list, found \"a b\"; write [a, b], or begin each item's line with "
+		  "\"- \"" },
 		{ "name: a\nhosts: {a: b}", 2, 1,
-		  "expected a list, found a section of keys and values" },
+		  "expected a list, found a section of keys and values; write [a, b], or begin "
+		  "each item's line with \"- \"" },
 		{ "name: a\nfallback: [a]", 2, 1,
 		  "expected a section of names and values, found a list" },
-		{ "name: a\nfallback:\n  b: 1", 3, 6, "expected a list, found \"1\"" },
+		{ "name: a\nfallback:\n  b: 1,2", 3, 6,
+		  "expected a list, found \"1,2\"; write [a, b], or begin each item's line with "
+		  "\"- \"" },
 		{ "name: a\nfallback:\n  b: [1, 1]", 3, 7,
 		  "expected an IP address such as 192.0.2.1 or 2001:db8::1, found \"1\"" },
 		{ "name: a\nfallback:\n  b: [1.1.1.1, 1.1.1.2, 1.1.1.3, 1.1.1.4, 1.1.1.5]", 3, 3,
 		  "expected at most 4 items, found 5" },
 		{ "name: a\nvalid:\n  b: {x: y}", 3, 3,
-		  "expected a duration such as 30s, found a section of keys and values" },
+		  "expected a duration with a unit, such as 30s or 1m30s, found a section of keys "
+		  "and values" },
 		{ "name: a\nlisten: 1.2.3.4", 2, 9,
 		  "expected an address and port such as 192.0.2.1:443, [::1]:443 or "
 		  "unix:/run/x.sock, found \"1.2.3.4\"" },
@@ -253,12 +259,11 @@ static void all_errors_are_found_in_the_order_of_lines(void **state)
 		  "    origins:\n"
 		  "      - {adress: 'h:1'}\n"
 		  "n_workers: 0\n");
-	/* name is missing (1), unknown nam (1), timeout (4), adress (6), address is missing (6), 0
-	 * (7) */
-	assert_int_equal(conf_n_errors(conf), 6);
+	/* A required key that is misspelt is not also reported as missing. */
+	assert_int_equal(conf_n_errors(conf), 4);
 	for (size_t i = 1; i < conf_n_errors(conf); i++)
 		assert_true(conf_error_at(conf, i - 1)->line <= conf_error_at(conf, i)->line);
-	assert_int_equal(conf_error_at(conf, 5)->line, 7);
+	assert_int_equal(conf_error_at(conf, 3)->line, 7);
 }
 
 static void section_that_is_given_is_marked(void **state)

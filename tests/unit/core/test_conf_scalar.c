@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests of core/conf_scalar: what is a duration, a size, a rate, a host, and what is not.
+ * Tests of core/conf_scalar: what is a number, an address, a host, and what is not.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,92 +10,6 @@
 
 #include "core/conf_priv.h"
 #include "core/obj.h"
-
-static void durations_are_read_in_ms(void **state)
-{
-	static const struct {
-		const char *text;
-		int64_t ms;
-	} good[] = { { "250ms", 250 },   { "30s", 30000 },
-		     { "5m", 300000 },   { "2h", 7200000 },
-		     { "1d", 86400000 }, { "0", 0 },
-		     { "0s", 0 },        { "9223372036854775807ms", INT64_MAX } };
-	static const char *const bad[] = { "",
-					   "1",
-					   "s",
-					   "1.5s",
-					   "-1s",
-					   "1 s",
-					   "1S",
-					   "1sec",
-					   " 1s",
-					   "1s ",
-					   "1w",
-					   "1m2s",
-					   "0x1s",
-					   "9223372036854775808ms",
-					   "106751991168d" };
-	int64_t ms = -7;
-
-	(void)state;
-	for (size_t i = 0; i < ARRAY_LEN(good); i++) {
-		assert_true(conf_parse_duration_ms(span_str(good[i].text), &ms));
-		assert_int_equal(ms, good[i].ms);
-	}
-	ms = -7;
-	for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-		assert_false(conf_parse_duration_ms(span_str(bad[i]), &ms));
-	assert_int_equal(ms, -7);
-}
-
-static void sizes_are_read_in_bytes(void **state)
-{
-	static const struct {
-		const char *text;
-		uint64_t bytes;
-	} good[] = { { "512", 512 },
-		     { "512B", 512 },
-		     { "16KiB", 16384 },
-		     { "512MiB", 512 << 20 },
-		     { "4GiB", 4ULL << 30 },
-		     { "1TiB", 1ULL << 40 },
-		     { "0", 0 },
-		     { "18446744073709551615", UINT64_MAX } };
-	static const char *const bad[] = { "",           "KiB",   "1KB",
-					   "1k",         "1kib",  "-1",
-					   "1.5MiB",     "1 MiB", "18446744073709551616",
-					   "16777216TiB" };
-	uint64_t bytes = 7;
-
-	(void)state;
-	for (size_t i = 0; i < ARRAY_LEN(good); i++) {
-		assert_true(conf_parse_size(span_str(good[i].text), &bytes));
-		assert_true(bytes == good[i].bytes);
-	}
-	for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-		assert_false(conf_parse_size(span_str(bad[i]), &bytes));
-}
-
-static void rates_are_read_per_second(void **state)
-{
-	static const struct {
-		const char *text;
-		double per_s;
-	} good[] = {
-		{ "100/s", 100 }, { "30/m", 0.5 }, { "36/h", 0.01 }, { "0.5/s", 0.5 }, { "0/s", 0 }
-	};
-	static const char *const bad[] = { "",     "100",  "/s",  "100/", "100/d",
-					   "-1/s", "1/ss", "x/s", "1/s/s" };
-	double per_s = 7;
-
-	(void)state;
-	for (size_t i = 0; i < ARRAY_LEN(good); i++) {
-		assert_true(conf_parse_rate(span_str(good[i].text), &per_s));
-		assert_true(per_s == good[i].per_s);
-	}
-	for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-		assert_false(conf_parse_rate(span_str(bad[i]), &per_s));
-}
 
 /* Through the tables' own door: no choices, and no folder is needed for these types. */
 static bool is_value(enum conf_type type, const char *text)
@@ -139,8 +53,8 @@ static void bools_are_yaml_words(void **state)
 
 static void endpoints_are_hosts_or_addresses_with_a_port(void **state)
 {
-	static const char *const good[] = { "a:1", "app-1.internal:8080", "192.0.2.1:80",
-					    "[::1]:65535", "a_b.example:443" };
+	static const char *const good[] = { "a:1",         "app-1.internal:8080", "192.0.2.1:80",
+					    "[::1]:65535", "a_b.example:443",     "a.example.:80" };
 	static const char *const bad[] = { "",
 					   "a",
 					   "a:",
@@ -158,7 +72,9 @@ static void endpoints_are_hosts_or_addresses_with_a_port(void **state)
 					   "a:80:80",
 					   "192.0.2.1:0",
 					   "unix:/run/x",
-					   "a.:80",
+					   "a..:80",
+					   ".:80",
+					   "1.2.3.4.:80",
 					   "::1:80",
 					   "a:000080" };
 
@@ -167,6 +83,41 @@ static void endpoints_are_hosts_or_addresses_with_a_port(void **state)
 		assert_true(is_value(CONF_TYPE_ENDPOINT, good[i]));
 	for (size_t i = 0; i < ARRAY_LEN(bad); i++)
 		assert_false(is_value(CONF_TYPE_ENDPOINT, bad[i]));
+}
+
+static void addresses_have_short_forms(void **state)
+{
+	static const struct {
+		enum conf_type type;
+		const char *text, *meaning; /* NULL: refused */
+	} cases[] = {
+		{ CONF_TYPE_LISTEN, ":8080", ":8080" },
+		{ CONF_TYPE_LISTEN, "*:8080", ":8080" },
+		{ CONF_TYPE_LISTEN, "8080", ":8080" },
+		{ CONF_TYPE_LISTEN, "[::]:8080", "[::]:8080" },
+		{ CONF_TYPE_LISTEN, "localhost:8080", "127.0.0.1:8080" },
+		{ CONF_TYPE_LISTEN, "0", NULL },
+		{ CONF_TYPE_LISTEN, "::80", NULL },
+		{ CONF_TYPE_LISTEN, "*80", NULL },
+		{ CONF_TYPE_LISTEN, ":65536", NULL },
+		{ CONF_TYPE_ADDRESS, ":8080", NULL },
+		{ CONF_TYPE_ADDRESS, "192.0.2.1", NULL },
+		{ CONF_TYPE_NAME_SERVER, "192.0.2.1", "192.0.2.1:53" },
+		{ CONF_TYPE_NAME_SERVER, "2001:db8::53", "[2001:db8::53]:53" },
+		{ CONF_TYPE_NAME_SERVER, "192.0.2.1:5353", "192.0.2.1:5353" },
+		{ CONF_TYPE_NAME_SERVER, ":53", NULL },
+	};
+	char text[ADDR_TEXT_MAX];
+	struct addr addr;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		assert_int_equal(conf_scalar_parse(NULL, NULL, cases[i].type,
+						   span_str(cases[i].text), &addr),
+				 cases[i].meaning != NULL);
+		if (cases[i].meaning)
+			assert_string_equal(addr_text(&addr, text), cases[i].meaning);
+	}
 }
 
 static void counts_fit_32_bits(void **state)
@@ -211,12 +162,10 @@ static void ranges_are_said_in_the_units_of_people(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(durations_are_read_in_ms),
-		cmocka_unit_test(sizes_are_read_in_bytes),
-		cmocka_unit_test(rates_are_read_per_second),
 		cmocka_unit_test(only_plain_numbers_are_numbers),
 		cmocka_unit_test(bools_are_yaml_words),
 		cmocka_unit_test(endpoints_are_hosts_or_addresses_with_a_port),
+		cmocka_unit_test(addresses_have_short_forms),
 		cmocka_unit_test(counts_fit_32_bits),
 		cmocka_unit_test(ranges_are_said_in_the_units_of_people),
 	};
