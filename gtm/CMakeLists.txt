@@ -69,7 +69,9 @@ target_sources(gtm-lib PRIVATE
 	zone/zone_build.c
 	zone/zone_chain.c
 	zone/zone_diff.c
+	zone/zone_fields.c
 	zone/zone_generate.c
+	zone/zone_lenient.c
 	zone/zone_load.c
 	zone/zone_name.c
 	zone/zone_nodes.c
@@ -79,8 +81,10 @@ target_sources(gtm-lib PRIVATE
 	zone/zone_rdata.c
 	zone/zone_repeat.c
 	zone/zone_set.c
+	zone/zone_svcb.c
 	zone/zone_table.c
 	zone/zone_text.c
+	zone/zone_types.c
 )
 target_link_libraries(gtm-lib PUBLIC dashboard cluster core PkgConfig::FSTRM PkgConfig::LDNS m)
 add_subdirectory(decide)

@@ -86,8 +86,7 @@ static bool reads_as(struct zone_rdata *reader, const ldns_rr *rr, struct span f
 	char room[ZONE_TYPE_TEXT];
 	struct span type = span_str(zone_type_text((uint16_t)ldns_rr_get_type(rr), room));
 
-	return zone_rdata_read(reader, type, fields, SPAN_LIT("\0")) == ZONE_RDATA_READ &&
-	       span_eq(zone_rdata_bytes(reader), data);
+	return zone_rdata_reads_as(reader, type, fields, data);
 }
 
 /* ldns does not read all that it writes, and reads some of it as other data: that stands there byte

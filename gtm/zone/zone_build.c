@@ -7,6 +7,7 @@
 #include <sys/mman.h>
 
 #include "core/arena.h"
+#include "gtm/zone/zone_types.h"
 
 enum { FIRST_ITEMS = 64 };
 
@@ -20,6 +21,7 @@ struct zone_builder {
 	size_t last_name_len;
 	zone_sign_fn sign; /* NULL: nobody does */
 	const void *signer;
+	zone_fault_fn warn; /* may be NULL */
 };
 
 #define BUILDER_KIND OBJ_KIND('z', 'b', 'l', 'd')
@@ -235,10 +237,69 @@ static int in_order(const void *left, const void *right)
 	return zone_key_compare(zone_item_rdata(a), zone_item_rdata(b));
 }
 
+/* The number of sorted items that belong to the same record set as the first. */
+static size_t set_len(const struct zone_item *items, size_t n)
+{
+	size_t len = 1;
+
+	while (len < n && rank_of(&items[len]) == rank_of(items) &&
+	       items[len].first == items->first &&
+	       span_eq(zone_item_key(&items[len]), zone_item_key(items)))
+		len++;
+	return len;
+}
+
+static int folded_byte(const struct zone_item *item, struct span names, size_t i)
+{
+	const uint8_t *at = item->rdata + i;
+
+	return names.len && at >= names.at && at < names.at + names.len ? wire_lower(*at) : *at;
+}
+
+/* Compares the data of two records of one type, ignoring the case of names. */
+static int compare_folded(const struct zone_item *a, const struct zone_item *b)
+{
+	int order = a->rdata_len - b->rdata_len;
+
+	if (order)
+		return order;
+	struct span a_names = zone_type_names(a->type, zone_item_rdata(a));
+	struct span b_names = zone_type_names(b->type, zone_item_rdata(b));
+	for (size_t i = 0; order == 0 && i < a->rdata_len; i++)
+		order = folded_byte(a, a_names, i) - folded_byte(b, b_names, i);
+	return order;
+}
+
+static int in_folded_order(const void *left, const void *right)
+{
+	const struct zone_item *a = left, *b = right;
+
+	return compare_folded(a, b)
+		       ?: (a->place.line > b->place.line) - (a->place.line < b->place.line);
+}
+
+/* Records that differ only in the case of a name are duplicates (RFC 4343 3). They all get the
+ * first one's spelling, so that later steps can compare bytes. */
+static void unify_case(struct zone_item *set, size_t n)
+{
+	if (n == 1 || zone_type_names(set->type, zone_item_rdata(set)).len == 0)
+		return;
+	qsort(set, n, sizeof(*set), in_folded_order);
+	for (size_t i = 1; i < n; i++) {
+		if (compare_folded(&set[i - 1], &set[i]) == 0)
+			set[i].rdata = set[i - 1].rdata;
+	}
+	qsort(set, n, sizeof(*set), in_order);
+}
+
 const struct zone_item *zone_builder_sort(struct zone_builder *builder, size_t *ret_n)
 {
 	if (builder->n_items)
 		qsort(builder->items, builder->n_items, sizeof(*builder->items), in_order);
+	for (size_t i = 0, len; i < builder->n_items; i += len) {
+		len = set_len(builder->items + i, builder->n_items - i);
+		unify_case(builder->items + i, len);
+	}
 	builder->last_name_len = 0; /* the last item is another now */
 	*ret_n = builder->n_items;
 	return builder->items;
@@ -268,6 +329,30 @@ void zone_builder_sign_by(struct zone_builder *builder, zone_sign_fn sign, const
 	builder->signer = signer;
 }
 
+void zone_builder_warn_by(struct zone_builder *builder, zone_fault_fn warn)
+{
+	builder->warn = warn;
+}
+
+static void warn_of_ttls(const struct zone_builder *builder, void *arg)
+{
+	for (size_t i = 0, len; i < builder->n_items; i += len) {
+		const struct zone_item *set = builder->items + i, *highest = set;
+		bool differ = false;
+		len = set_len(set, builder->n_items - i);
+		for (size_t k = 1; k < len; k++) {
+			differ = differ || set[k].ttl_s != set->ttl_s;
+			if (set[k].ttl_s > highest->ttl_s)
+				highest = &set[k];
+		}
+		if (differ && highest->place.line) /* records from the signer have no line */
+			builder->warn(highest->place,
+				      "another record of this name and type has a lower TTL, which "
+				      "is used for all of them; give them the same TTL",
+				      arg);
+	}
+}
+
 int zone_builder_finish(struct zone_builder *builder, zone_fault_fn fault, void *arg,
 			struct zone **ret_zone)
 {
@@ -276,6 +361,8 @@ int zone_builder_finish(struct zone_builder *builder, zone_fault_fn fault, void 
 
 	int r = builder->sign ? builder->sign(builder, &faults, builder->signer) : 0;
 	const struct zone_item *items = zone_builder_sort(builder, &n_items);
+	if (r == 0 && builder->warn)
+		warn_of_ttls(builder, arg);
 	if (r == 0)
 		r = zone_nodes_make(builder->zone, items, n_items, &faults);
 	if (r == 0 && faults.n)

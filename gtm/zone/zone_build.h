@@ -42,6 +42,9 @@ const struct zone_item *zone_builder_sort(struct zone_builder *builder, size_t *
 const struct zone_item *zone_builder_items(const struct zone_builder *builder);
 struct span zone_builder_apex(const struct zone_builder *builder);
 
+/* zone_builder_finish() reports warnings to `warn`, with the same `arg` as faults. */
+void zone_builder_warn_by(struct zone_builder *builder, zone_fault_fn warn);
+
 /* What a signer makes, whoever it was. */
 bool zone_type_is_made(uint16_t type);
 /* Adds the records of another zone, but for steering and for what is left out; NULL: nothing is.

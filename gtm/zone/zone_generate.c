@@ -4,6 +4,7 @@
  */
 #include "gtm/zone/zone_generate.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "core/obj.h"
@@ -20,7 +21,7 @@ bool zone_range_read(struct span word, struct zone_range *ret_range, const char 
 	    !span_to_u64(first, INT32_MAX, &from) || !span_to_u64(last, INT32_MAX, &to) ||
 	    (word.at && !span_to_u64(word, INT32_MAX, &step)) || step == 0 || to < from)
 		return false;
-	*ret_why = "the range has over 1000000 numbers";
+	*ret_why = "expected a range of at most 1000000 numbers";
 	*ret_range = (struct zone_range){ (uint32_t)from, (uint32_t)to, (uint32_t)step };
 	return (to - from) / step < ZONE_GENERATE_MAX;
 }
@@ -29,6 +30,7 @@ struct form {
 	int64_t offset;
 	uint64_t width;
 	char base;
+	bool is_label_next; /* the template continues with a letter, a digit or a $ */
 };
 
 static bool read_form(struct span text, struct form *ret_form)
@@ -41,7 +43,8 @@ static bool read_form(struct span text, struct form *ret_form)
 	if (!span_cut(&text, ',', &offset))
 		return false;
 	bool minus = span_starts(offset, SPAN_LIT("-"));
-	if (!span_to_u64(span_from(offset, minus), INT32_MAX, &value))
+	bool has_sign = minus || span_starts(offset, SPAN_LIT("+"));
+	if (!span_to_u64(span_from(offset, has_sign), INT32_MAX, &value))
 		return false;
 	form->offset = minus ? -(int64_t)value : (int64_t)value;
 	if (span_cut(&text, ',', &width) && !span_to_u64(width, MAX_WIDTH, &form->width))
@@ -54,7 +57,8 @@ static bool read_form(struct span text, struct form *ret_form)
 	return text.at == NULL;
 }
 
-/* The width counts the dots, too. */
+/* The width counts the dots, too. With an even width BIND ends with a dot, which makes a usable
+ * name only if a label follows. */
 static void write_nibbles(uint64_t value, const struct form *form, struct buf *out)
 {
 	const char *digits = form->base == 'n' ? "0123456789abcdef" : "0123456789ABCDEF";
@@ -63,6 +67,9 @@ static void write_nibbles(uint64_t value, const struct form *form, struct buf *o
 	do {
 		if (out->len > start)
 			buf_add_byte(out, '.');
+		if (form->is_label_next && !value && out->len > start &&
+		    out->len - start >= form->width)
+			return;
 		buf_add_byte(out, (uint8_t)digits[value & 15]);
 		value >>= 4;
 	} while (!out->failed && (value || out->len - start < form->width));
@@ -108,6 +115,8 @@ static size_t write_dollar(struct span rest, uint32_t number, struct buf *out)
 		if (end == rest.len || !read_form(span_of(rest.at + 1, end - 1), &form))
 			return 0;
 		took = end + 1;
+		form.is_label_next =
+			took < rest.len && (isalnum(rest.at[took]) || rest.at[took] == '$');
 	}
 	return write_number(number + form.offset, &form, out) ? took + 1 : 0;
 }
@@ -124,8 +133,8 @@ bool zone_generate(struct span template, uint32_t number, struct buf *out)
 			buf_add_byte(out, '$');
 			took = 2;
 		} else {
-			buf_add_byte(out, rest.at[0]);
-			took = 1;
+			took = rest.at[0] == '\\' ? 2 : 1;
+			buf_add(out, span_first(rest, took));
 		}
 	}
 	return true;

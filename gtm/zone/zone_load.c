@@ -6,6 +6,7 @@
  */
 #include "gtm/zone/zone_load.h"
 
+#include <ctype.h>
 #include <malloc.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -15,12 +16,17 @@
 #include "core/obj.h"
 #include "core/small_file.h"
 #include "gtm/zone/wire.h"
+#include "gtm/zone/zone_build.h"
 #include "gtm/zone/zone_generate.h"
 #include "gtm/zone/zone_rdata.h"
 #include "gtm/zone/zone_text.h"
 
 enum {
 	MAX_FAULTS = 50,
+	MAX_WARNINGS = 20,
+	MAX_MESSAGE = 768,
+	MAX_TTL_S = 0x7fffffff, /* RFC 2181 8 */
+	FALLBACK_TTL_S = 3600,  /* what Knot and NSD use without $TTL */
 	MAX_DEPTH = 8,
 	MAX_FILES = 10000,
 	MAX_GENERATED = 65536 + 512,
@@ -40,8 +46,9 @@ struct loader {
 	struct zone_builder *builder; /* owned */
 	struct zone_rdata *rdata;     /* owned */
 	struct buf *errors;
+	struct buf *included, *warnings; /* NULL: not wanted */
 	const _Atomic bool *stop;
-	unsigned n_faults;
+	unsigned n_faults, n_warnings;
 	bool is_dry_run;   /* records are skipped, and only exceeded limits are reported */
 	bool is_oversized; /* a limit is exceeded: reading stops */
 	uint64_t n_generated, generated_bytes, repeated_bytes;
@@ -55,8 +62,10 @@ struct loader {
 	size_t open_files[MAX_DEPTH + 1]; /* in `files`, by depth */
 	struct zone_place place;
 	struct name origin, owner;
-	uint32_t ttl_s, last_ttl_s; /* of $TTL; of the record before */
-	bool has_ttl, has_last_ttl;
+	uint32_t ttl_s, last_ttl_s; /* the default; of the record before */
+	bool has_ttl, has_last_ttl, has_soa;
+	bool is_ttl_settled;     /* $TTL was seen, or its absence was reported */
+	bool has_warned_of_text; /* in the current $GENERATE */
 };
 
 static void fault_at(struct zone_place place, const char *why, void *arg)
@@ -74,7 +83,7 @@ static void fault_at(struct zone_place place, const char *why, void *arg)
 
 __attribute__((format(printf, 2, 3))) static void fault(struct loader *loader, const char *fmt, ...)
 {
-	char text[512];
+	char text[MAX_MESSAGE];
 	va_list args;
 
 	va_start(args, fmt);
@@ -82,6 +91,30 @@ __attribute__((format(printf, 2, 3))) static void fault(struct loader *loader, c
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
 	fault_at(loader->place, text, loader);
+}
+
+static void warn_at(struct zone_place place, const char *why, void *arg)
+{
+	struct loader *loader = arg;
+
+	if (!loader->warnings || loader->n_warnings > MAX_WARNINGS)
+		return;
+	buf_printf(loader->warnings, "%s:%u: %s\n", loader->files[place.file].path, place.line,
+		   loader->n_warnings++ < MAX_WARNINGS
+			   ? why
+			   : "further warnings about this zone are not shown");
+}
+
+__attribute__((format(printf, 2, 3))) static void warn(struct loader *loader, const char *fmt, ...)
+{
+	char text[MAX_MESSAGE];
+	va_list args;
+
+	va_start(args, fmt);
+	// NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it was started the line before
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	warn_at(loader->place, text, loader);
 }
 
 /* Returns true if `value` is over `max`, and reports that as "WHAT more than MAX UNIT". */
@@ -106,57 +139,119 @@ static struct span name_span(const struct name *name)
 	return span_of(name->at, name->len);
 }
 
-static bool read_name(struct loader *loader, struct span word, struct name *name)
+/* `field` names it in messages. */
+static bool read_name(struct loader *loader, const char *field, struct span word, struct name *name)
 {
+	struct span text = word.len > 2 ? zone_text_unquote(word) : word;
+	const char *warning = zone_text_name_warning(text);
 	uint8_t wire[ZONE_MAX_NAME];
-	size_t len = zone_text_name(word, name_span(&loader->origin), wire);
+	char shown[ZONE_TEXT_SHOWN];
+	size_t len = zone_text_name(text, name_span(&loader->origin), wire);
 
 	if (len == 0) {
-		fault(loader, "\"%.*s\" is no domain name", SPAN_FMT(span_first(word, 300)));
+		fault(loader, "%s: expected %s, found %s", field,
+		      zone_text_parse_name(text, name_span(&loader->origin), wire, &len),
+		      zone_text_show(text, shown));
 		return false;
 	}
+	if (warning)
+		warn(loader, "%s: %s %s", field, zone_text_show(text, shown), warning);
 	memcpy(name->at, wire, len);
 	name->len = len;
 	return true;
 }
 
+/* RFC 2181 8 */
+static uint32_t limit_ttl(struct loader *loader, uint32_t ttl_s)
+{
+	if (ttl_s <= MAX_TTL_S)
+		return ttl_s;
+	warn(loader, "TTL: %u is read as 0; the maximum is %u", ttl_s, MAX_TTL_S);
+	return 0;
+}
+
 /* ---- records ------------------------------------------------------------------------------- */
 
-/* TTL and class in either order (RFC 1035 5.1), then the type; false: it was said what is wrong. */
-static bool read_fields(struct loader *loader, struct span *rest, struct span *ret_type,
-			uint32_t *ret_ttl_s, bool *ret_has_ttl)
+struct record_head {
+	struct span type;
+	uint32_t ttl_s;
+	bool has_ttl;
+};
+
+enum { NO_CLASS = -1, CLASS_IN = 1 };
+
+static int parse_class(struct span word)
 {
-	*ret_has_ttl = false;
-	while (zone_text_word(rest, ret_type)) {
-		if (!*ret_has_ttl && zone_text_ttl(*ret_type, ret_ttl_s)) {
-			*ret_has_ttl = true;
+	static const char *const names[] = { "IN", "CS", "CH", "HS" };
+	uint64_t number;
+
+	for (size_t i = 0; word.len == 2 && i < ARRAY_LEN(names); i++) {
+		if (span_ieq(word, span_str(names[i])))
+			return CLASS_IN + (int)i;
+	}
+	if (span_ieq(span_first(word, 5), SPAN_LIT("CLASS")) &&
+	    span_to_u64(span_from(word, 5), UINT16_MAX, &number))
+		return (int)number;
+	return NO_CLASS;
+}
+
+/* TTL and class in either order (RFC 1035 5.1), then the type; false: it was said what is wrong. */
+static bool read_head(struct loader *loader, struct span *rest, struct record_head *head)
+{
+	char shown[ZONE_TEXT_SHOWN];
+
+	for (struct span word; zone_text_word(rest, &word);) {
+		if (!head->has_ttl && zone_text_seconds(word, &head->ttl_s)) {
+			head->ttl_s = limit_ttl(loader, head->ttl_s);
+			head->has_ttl = true;
 			continue;
 		}
-		if (span_ieq(*ret_type, SPAN_LIT("CH")) || span_ieq(*ret_type, SPAN_LIT("HS"))) {
-			fault(loader, "only class IN is served");
-			return false;
-		}
-		if (!span_ieq(*ret_type, SPAN_LIT("IN")))
+		int class = parse_class(word);
+		if (class == CLASS_IN)
+			continue;
+		if (class == NO_CLASS && isalpha(word.at[0])) {
+			head->type = word;
 			return true;
+		}
+		if (class != NO_CLASS)
+			fault(loader, "only class IN is served, found %s; remove the record",
+			      zone_text_show(word, shown));
+		else if (word.at[0] == '$')
+			fault(loader, "the directive %s must start in the first column",
+			      zone_text_show(word, shown));
+		else
+			fault(loader, "expected %s, found %s",
+			      head->has_ttl ? "a type" : "a TTL (such as 3600 or 1h) or a type",
+			      zone_text_show(word, shown));
+		return false;
 	}
-	fault(loader, "expected a type, found the end of the record");
+	fault(loader, "expected a type, found the end of the record; a record that spans lines "
+		      "needs parentheses");
 	return false;
 }
 
-/* RFC 2308 4, and without $TTL what BIND does: that of the record before, or the SOA's minimum. */
-static bool choose_ttl(struct loader *loader, uint32_t *ttl_s)
+/* For a record without a TTL: $TTL (RFC 2308 4). Without $TTL it is what BIND uses: the SOA minimum
+ * if the file starts with an SOA that has no TTL, otherwise the TTL of the previous record. */
+static uint32_t default_ttl(struct loader *loader)
 {
 	struct span rdata = zone_rdata_bytes(loader->rdata);
+	uint32_t ttl_s = loader->has_last_ttl ? loader->last_ttl_s : FALLBACK_TTL_S;
 
+	if (!loader->has_ttl && !loader->has_last_ttl &&
+	    zone_rdata_type(loader->rdata) == DNS_TYPE_SOA && rdata.len > 4) {
+		loader->ttl_s = limit_ttl(loader, wire_get_u32(rdata.at + rdata.len - 4));
+		loader->has_ttl = true;
+	}
 	if (loader->has_ttl)
-		*ttl_s = loader->ttl_s;
-	else if (loader->has_last_ttl)
-		*ttl_s = loader->last_ttl_s;
-	else if (zone_rdata_type(loader->rdata) == DNS_TYPE_SOA && rdata.len > 4)
-		*ttl_s = wire_get_u32(rdata.at + rdata.len - 4);
-	else
-		return false;
-	return true;
+		ttl_s = loader->ttl_s;
+	if (!loader->is_ttl_settled && ttl_s != FALLBACK_TTL_S) {
+		warn(loader,
+		     "the record has no TTL and there is no $TTL, so it gets %u from %s; add a "
+		     "$TTL line",
+		     ttl_s, loader->has_ttl ? "the SOA minimum" : "the previous record");
+		loader->is_ttl_settled = true;
+	}
+	return ttl_s;
 }
 
 static int add_record(struct loader *loader, uint32_t ttl_s)
@@ -166,49 +261,111 @@ static int add_record(struct loader *loader, uint32_t ttl_s)
 					    .ttl_s = ttl_s,
 					    .rdata = zone_rdata_bytes(loader->rdata),
 					    .place = loader->place };
+	char name[ZONE_MAX_NAME + 1], apex[ZONE_MAX_NAME + 1];
 	int r = zone_builder_add(loader->builder, &record);
 
-	if (r != -ERANGE)
+	if (r != -ERANGE) {
+		loader->has_soa |= record.type == DNS_TYPE_SOA;
 		return err_pass(r);
-	fault(loader, "the name is not in the zone");
+	}
+	const char *name_text = zone_name_to_text(record.name, name, sizeof(name));
+	const char *apex_text =
+		zone_name_to_text(zone_builder_apex(loader->builder), apex, sizeof(apex));
+	if (record.type == DNS_TYPE_SOA && !loader->has_soa)
+		fault(loader,
+		      "the SOA is for %s, but the zone is %s; check the zone's name and $ORIGIN",
+		      name_text, apex_text);
+	else
+		warn(loader,
+		     "%s is not in the zone %s and is ignored; remove the out-of-zone record or "
+		     "correct its name",
+		     name_text, apex_text);
 	return 0;
 }
 
-static int read_record(struct loader *loader, struct span rest, bool has_owner)
+/* In $GENERATE, BIND takes quotes around the data as grouping, and \" inside them as a quote.
+ * Returns the data without that layer, in `room`. */
+static struct span ungroup(struct loader *loader, struct span type, struct span data,
+			   struct buf *room)
 {
+	struct span rest = data, word, other;
+
+	if (!zone_text_word(&rest, &word) || zone_text_word(&rest, &other))
+		return data;
+	struct span inner = zone_text_unquote(word);
+	if (inner.len == word.len || span_trim(inner).len == 0)
+		return data;
+	/* Splitting text at its spaces, as BIND does, would break an SPF record. */
+	if ((span_ieq(type, SPAN_LIT("TXT")) || span_ieq(type, SPAN_LIT("SPF"))) &&
+	    span_find(inner, '"') == inner.len) {
+		if (!loader->has_warned_of_text &&
+		    MIN(span_find(inner, ' '), span_find(inner, ';')) < inner.len)
+			warn(loader, "$GENERATE: the quoted text is one string here, but BIND "
+				     "splits it at spaces and ends it at \";\"; for one string in "
+				     "both, write \"\\\"some text\\\"\"");
+		loader->has_warned_of_text = true;
+		return data;
+	}
+	buf_empty(room);
+	for (size_t i = 0; i < inner.len; i++) {
+		if (inner.at[i] == '\\' && i + 1 < inner.len && inner.at[++i] != '"')
+			buf_add_byte(room, '\\');
+		buf_add_byte(room, inner.at[i]);
+	}
+	return buf_span(room);
+}
+
+/* `room` is scratch space for a record from $GENERATE, and NULL for any other. */
+static int read_record(struct loader *loader, struct span rest, bool has_owner, struct buf *room)
+{
+	struct record_head head = { 0 };
 	struct span word;
-	uint32_t ttl_s = 0;
-	bool has_ttl;
+	char shown[ZONE_TEXT_SHOWN];
 
 	if (has_owner &&
-	    (!zone_text_word(&rest, &word) || !read_name(loader, word, &loader->owner)))
+	    (!zone_text_word(&rest, &word) || !read_name(loader, "owner", word, &loader->owner)))
+		return 0;
+	if (!read_head(loader, &rest, &head))
 		return 0;
 	if (loader->owner.len == 0) {
-		fault(loader, "the first record has no name");
+		fault(loader, "the first record has no name; start the line with a name or \"@\", "
+			      "without indentation");
 		return 0;
 	}
-	if (!read_fields(loader, &rest, &word, &ttl_s, &has_ttl))
-		return 0;
-	int r = zone_rdata_read(loader->rdata, word, rest, name_span(&loader->origin));
+	if (room)
+		rest = ungroup(loader, head.type, rest, room);
+	int r = room && room->failed ? err_new(-ENOMEM)
+				     : zone_rdata_read(loader->rdata, head.type, rest,
+						       name_span(&loader->origin));
 	if (r < 0)
 		return err_pass(r);
-	if (r == ZONE_RDATA_WRONG) {
-		fault(loader, "%.*s: %s", SPAN_FMT(span_first(word, 40)),
-		      zone_rdata_why(loader->rdata));
-		return 0;
+	if (r != ZONE_RDATA_READ) {
+		struct span type = zone_text_unquote(span_str(zone_text_show(head.type, shown)));
+		(r == ZONE_RDATA_WRONG ? fault : warn)(loader, "%.*s: %s", SPAN_FMT(type),
+						       zone_rdata_why(loader->rdata));
 	}
-	if (!has_ttl && !choose_ttl(loader, &ttl_s)) {
-		fault(loader, "the record has no TTL, and there is no $TTL before it");
+	if (r == ZONE_RDATA_WRONG)
 		return 0;
-	}
-	loader->last_ttl_s = ttl_s;
+	loader->last_ttl_s = head.has_ttl ? head.ttl_s : default_ttl(loader);
 	loader->has_last_ttl = true;
-	return err_pass(add_record(loader, ttl_s));
+	return err_pass(add_record(loader, loader->last_ttl_s));
 }
 
 /* ---- directives ---------------------------------------------------------------------------- */
 
 static int read_file(struct loader *loader, const char *path);
+
+static void warn_of_rest(struct loader *loader, const char *directive, struct span rest)
+{
+	char shown[ZONE_TEXT_SHOWN];
+	struct span word;
+
+	if (zone_text_word(&rest, &word))
+		warn(loader,
+		     "%s: unexpected %s after the value is ignored; remove it, or the space before "
+		     "it",
+		     directive, zone_text_show(word, shown));
+}
 
 /* A relative path is one beside the file that names it. */
 static int include_path(const struct loader *loader, struct span word, char *path, size_t room)
@@ -263,8 +420,11 @@ static int include(struct loader *loader, struct span rest)
 	}
 	if (exceeds(loader, loader->n_files + 1, MAX_FILES, "$INCLUDE: reads", "files"))
 		return 0;
-	if (zone_text_word(&rest, &word) && !read_name(loader, word, &loader->origin))
+	if (zone_text_word(&rest, &word) && !read_name(loader, "$INCLUDE", word, &loader->origin))
 		return 0;
+	warn_of_rest(loader, "$INCLUDE", rest);
+	if (loader->included)
+		buf_add(loader->included, span_of(path, strlen(path) + 1));
 	loader->depth++;
 	int r = read_file(loader, path);
 	loader->depth--;
@@ -295,15 +455,20 @@ static bool count_generated(struct loader *loader, struct zone_range range, stru
 
 static int generate(struct loader *loader, struct span rest)
 {
+	const struct name owner = loader->owner;
 	struct zone_range range;
 	struct span word;
+	char shown[ZONE_TEXT_SHOWN];
 	const char *why = "expected a range";
 	CLEANUP(buf_fini) struct buf line;
+	CLEANUP(buf_fini) struct buf room;
 	int r = 0;
 
 	buf_init(&line, MAX_GENERATED);
+	buf_init(&room, MAX_GENERATED);
+	loader->has_warned_of_text = false;
 	if (!zone_text_word(&rest, &word) || !zone_range_read(word, &range, &why)) {
-		fault(loader, "$GENERATE: %s", why);
+		fault(loader, "$GENERATE: %s, found %s", why, zone_text_show(word, shown));
 		return 0;
 	}
 	rest = span_trim(rest);
@@ -314,33 +479,47 @@ static int generate(struct loader *loader, struct span rest)
 	     i += range.step) {
 		buf_empty(&line);
 		if (!zone_generate(rest, (uint32_t)i, &line) || line.failed)
-			fault(loader, "$GENERATE: what stands behind a $ is wrong");
+			fault(loader,
+			      "$GENERATE: expected $ or ${offset,width,base} with a result of 0 or "
+			      "more, a width up to 64 and a base of d, o, x, X, n or N, in at most "
+			      "64 KiB of text; found %s",
+			      zone_text_show(rest, shown));
 		else
-			r = read_record(loader, buf_span(&line), true);
+			r = read_record(loader, buf_span(&line), true, &room);
 	}
+	loader->owner = owner;
 	return err_pass(r);
 }
 
 static int read_directive(struct loader *loader, struct span rest)
 {
+	const unsigned n_before = loader->n_faults;
 	struct span name, word;
+	char shown[ZONE_TEXT_SHOWN];
 
 	zone_text_word(&rest, &name);
 	if (span_ieq(name, SPAN_LIT("$INCLUDE")))
 		return err_pass(include(loader, rest));
 	if (span_ieq(name, SPAN_LIT("$GENERATE")))
 		return err_pass(generate(loader, rest));
-	if (!zone_text_word(&rest, &word))
-		fault(loader, "%.*s: expected a value", SPAN_FMT(span_first(name, 40)));
-	else if (span_ieq(name, SPAN_LIT("$ORIGIN")))
-		read_name(loader, word, &loader->origin);
-	else if (!span_ieq(name, SPAN_LIT("$TTL")))
-		fault(loader, "%.*s is no directive", SPAN_FMT(span_first(name, 40)));
-	else if (zone_text_ttl(word, &loader->ttl_s))
-		loader->has_ttl = true;
-	else
-		fault(loader, "$TTL: expected seconds, found \"%.*s\"",
-		      SPAN_FMT(span_first(word, 40)));
+	bool is_ttl = span_ieq(name, SPAN_LIT("$TTL"));
+	const char *directive = is_ttl ? "$TTL" : "$ORIGIN";
+	if (!span_ieq(name, span_str(directive))) {
+		fault(loader, "unknown directive %s; expected $ORIGIN, $TTL, $INCLUDE or $GENERATE",
+		      zone_text_show(name, shown));
+	} else if (!zone_text_word(&rest, &word)) {
+		fault(loader, "%s: expected a value", directive);
+	} else if (!is_ttl) {
+		read_name(loader, directive, word, &loader->origin);
+	} else if (zone_text_seconds(word, &loader->ttl_s)) {
+		loader->ttl_s = limit_ttl(loader, loader->ttl_s);
+		loader->has_ttl = loader->is_ttl_settled = true;
+	} else {
+		fault(loader, "$TTL: expected seconds, such as 3600 or 1h, found %s",
+		      zone_text_show(word, shown));
+	}
+	if (loader->n_faults == n_before)
+		warn_of_rest(loader, directive, rest);
 	return 0;
 }
 
@@ -366,7 +545,7 @@ static int read_entries(struct loader *loader, struct span file)
 		else if (entry.has_owner && entry.text.at[0] == '$')
 			r = read_directive(loader, entry.text);
 		else if (!loader->is_dry_run)
-			r = read_record(loader, entry.text, entry.has_owner);
+			r = read_record(loader, entry.text, entry.has_owner, NULL);
 	}
 	zone_text_fini(&text);
 	return err_pass(r);
@@ -413,6 +592,24 @@ static bool may_expand(struct span text)
 	return false;
 }
 
+/* Returns the text without a byte order mark, and with LF if its lines end in CR alone. */
+static struct span decode(struct loader *loader, struct buf *file)
+{
+	struct span text = buf_span(file);
+
+	if (span_starts(text, SPAN_LIT("\xff\xfe")) || span_starts(text, SPAN_LIT("\xfe\xff")) ||
+	    span_find(span_first(text, 2), 0) < MIN(text.len, 2)) {
+		fault(loader, "the file is UTF-16 or binary; save it as ASCII or UTF-8 text, or "
+			      "convert BIND's raw format with named-compilezone");
+		return SPAN_NONE;
+	}
+	if (span_find(text, '\n') == text.len) {
+		for (size_t i = 0; i < file->len; i++)
+			file->at[i] = file->at[i] == '\r' ? '\n' : file->at[i];
+	}
+	return span_from(text, span_starts(text, SPAN_LIT("\xef\xbb\xbf")) ? 3 : 0);
+}
+
 static int read_file(struct loader *loader, const char *path)
 {
 	CLEANUP(buf_fini) struct buf file;
@@ -426,7 +623,7 @@ static int read_file(struct loader *loader, const char *path)
 		return err_pass(r);
 	r = format_read(&format_plain, path, &file);
 	if (r == 0 && (!loader->is_dry_run || may_expand(buf_span(&file))))
-		r = read_entries(loader, buf_span(&file));
+		r = read_entries(loader, decode(loader, &file));
 	return err_pass(r);
 }
 
@@ -460,6 +657,7 @@ static int load(struct loader *loader, const struct zone_source *source, struct 
 		return err_pass(r);
 	loader->place = (struct zone_place){ 0 };
 	zone_builder_sign_by(loader->builder, source->sign, source->signer);
+	zone_builder_warn_by(loader->builder, warn_at);
 	if (loader->n_faults)
 		return err_new(-EINVAL);
 	return err_pass(zone_builder_finish(TAKE(loader->builder), fault_at, loader, ret_zone));
@@ -502,6 +700,8 @@ int zone_load(const struct zone_source *source, struct buf *errors, struct zone 
 	mallopt(M_TRIM_THRESHOLD, KEPT_HEAP_BYTES);
 	if (!dry_run || !loader)
 		return err_new(-ENOMEM);
+	loader->included = source->included;
+	loader->warnings = source->warnings;
 	dry_run->is_dry_run = true;
 	(void)read_file(dry_run, source->path); /* load() meets any other error again */
 	if (dry_run->is_oversized)

@@ -19,6 +19,10 @@ struct zone_source {
 	zone_sign_fn sign; /* NULL: the zone stays as it is */
 	const void *signer;
 	const _Atomic bool *stop; /* becomes true when nobody waits any more; NULL: never */
+	/* Optional outputs, which are appended to even if the load fails. */
+	struct buf
+		*included; /* each $INCLUDE path, readable or not, with a NUL; paths may repeat */
+	struct buf *warnings; /* lines of "file:line: text" */
 };
 
 /* Every fault is appended to `errors` as "file:line: text"; with any, -EINVAL. -ENOENT and other

@@ -1,30 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_rdata: see the header. ldns is given a whole record whose owner is the root; its fields are
- * wire form already and are strung together.
+ * zone_rdata: see the header. The fields of the type (zone_types.c) are parsed one by one
+ * (zone_fields.c). Invalid text gets a second chance in zone_lenient.c.
  */
 #include "gtm/zone/zone_rdata.h"
-
-#include <ctype.h>
 
 #include <ldns/ldns.h>
 
 #include "core/error.h"
-#include "core/net/addr.h"
 #include "core/obj.h"
-#include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
+#include "gtm/zone/zone_fields.h"
+#include "gtm/zone/zone_lenient.h"
 #include "gtm/zone/zone_text.h"
 
-enum { MAX_TEXT = (1 << 20) + 256, TYPE_A = 1, TYPE_AAAA = 28, TYPE_OPT = 41 };
-
 struct zone_rdata {
-	ldns_rdf *origin; /* owned; of `origin_name` */
-	uint8_t origin_name[WIRE_MAX_NAME];
-	size_t origin_len;
-	struct buf text, bytes;
+	struct field_parser parser;
 	uint16_t type;
-	const char *why;
 };
 
 int zone_rdata_new(struct zone_rdata **ret_reader)
@@ -33,8 +25,8 @@ int zone_rdata_new(struct zone_rdata **ret_reader)
 
 	if (!reader)
 		return err_new(-ENOMEM);
-	buf_init(&reader->text, MAX_TEXT);
-	buf_init(&reader->bytes, UINT16_MAX);
+	buf_init(&reader->parser.scratch, SIZE_MAX);
+	buf_init(&reader->parser.out, UINT16_MAX);
 	*ret_reader = reader;
 	return 0;
 }
@@ -43,9 +35,8 @@ void zone_rdata_free(struct zone_rdata *reader)
 {
 	if (!reader)
 		return;
-	ldns_rdf_deep_free(reader->origin);
-	buf_fini(&reader->text);
-	buf_fini(&reader->bytes);
+	buf_fini(&reader->parser.scratch);
+	buf_fini(&reader->parser.out);
 	free(reader);
 }
 
@@ -56,211 +47,116 @@ uint16_t zone_rdata_type(const struct zone_rdata *reader)
 
 struct span zone_rdata_bytes(const struct zone_rdata *reader)
 {
-	return buf_span(&reader->bytes);
+	return buf_span(&reader->parser.out);
 }
 
 const char *zone_rdata_why(const struct zone_rdata *reader)
 {
-	return reader->why;
+	return reader->parser.message;
 }
 
-static int wrong(struct zone_rdata *reader, const char *why)
+/* RFC 6895 3.1 */
+static bool is_data_type(uint16_t type)
 {
-	reader->why = why;
-	return ZONE_RDATA_WRONG;
+	return type != 0 && type != DNS_TYPE_OPT && (type < 128 || type > 255);
 }
 
-static bool read_address(struct zone_rdata *reader, struct span text, size_t len)
+/* RFC 3597 5, after the \#. */
+static bool read_generic(struct field_parser *parser, uint16_t type)
 {
-	struct addr addr;
+	static const struct zone_field data = { FIELD_HEX, .is_optional = true, .name = "data" };
+	uint64_t len;
 
-	if (!addr_parse_ip(span_trim(text), &addr) || addr_ip(&addr).len != len)
+	if (!field_number(parser, "length after \\#", UINT16_MAX, &len) ||
+	    !field_read(parser, &data))
 		return false;
-	buf_add(&reader->bytes, addr_ip(&addr));
-	reader->type = len == 4 ? TYPE_A : TYPE_AAAA;
-	return true;
+	if (parser->out.len != len)
+		return field_fail(parser, "the length after \\# is %lu, but the data has %zu bytes",
+				  len, parser->out.len);
+	return zone_type_accepts(type, buf_span(&parser->out)) ||
+	       field_fail(parser, "the %lu bytes after \\# do not match the fields of this type",
+			  len);
 }
 
-static int set_origin(struct zone_rdata *reader, struct span origin)
+static bool read_fields(struct field_parser *parser, uint16_t type)
 {
-	if (reader->origin && span_eq(origin, span_of(reader->origin_name, reader->origin_len)))
-		return 0;
-	ldns_rdf_deep_free(reader->origin);
-	reader->origin = ldns_rdf_new_frm_data(LDNS_RDF_TYPE_DNAME, origin.len, origin.at);
-	memcpy(reader->origin_name, origin.at, origin.len);
-	reader->origin_len = origin.len;
-	return reader->origin ? 0 : err_new(-ENOMEM);
-}
+	struct span rest = parser->rest, word;
+	char shown[ZONE_TEXT_SHOWN];
 
-/* Types that are no data (RFC 6895 3.1), and what no record of that type can be. */
-static int check(struct zone_rdata *reader)
-{
-	unsigned type = reader->type;
-
-	if (type == 0 || type == TYPE_OPT || (type >= 128 && type <= 255))
-		return wrong(reader, "no zone has records of this type");
-	if ((type == TYPE_A && reader->bytes.len != 4) ||
-	    (type == TYPE_AAAA && reader->bytes.len != 16))
-		return wrong(reader, "the address has not the length of its type");
-	return ZONE_RDATA_READ;
-}
-
-static int take(struct zone_rdata *reader, const ldns_rr *rr)
-{
-	reader->type = (uint16_t)ldns_rr_get_type(rr);
-	for (size_t i = 0; i < ldns_rr_rd_count(rr); i++) {
-		const ldns_rdf *rdf = ldns_rr_rdf(rr, i);
-		buf_add(&reader->bytes, span_of(ldns_rdf_data(rdf), ldns_rdf_size(rdf)));
+	if (zone_text_word(&rest, &word) && span_eq(word, SPAN_LIT("\\#"))) {
+		parser->rest = rest;
+		return read_generic(parser, type);
 	}
-	if (reader->bytes.failed)
-		return wrong(reader, "the record's data is over 65535 bytes");
-	return check(reader);
-}
-
-static bool is_number_field(const ldns_rdf *rdf)
-{
-	static const ldns_rdf_type types[] = {
-		LDNS_RDF_TYPE_INT8,
-		LDNS_RDF_TYPE_INT16,
-		LDNS_RDF_TYPE_INT32,
-		LDNS_RDF_TYPE_ALG,
-		LDNS_RDF_TYPE_CERTIFICATE_USAGE,
-		LDNS_RDF_TYPE_SELECTOR,
-		LDNS_RDF_TYPE_MATCHING_TYPE,
-	};
-
-	for (size_t i = 0; i < ARRAY_LEN(types); i++) {
-		if (ldns_rdf_get_type(rdf) == types[i])
-			return true;
+	for (const struct zone_field *field = zone_type_fields(type); field->kind; field++) {
+		if (!field_read(parser, field))
+			return false;
 	}
-	return false;
+	return !zone_text_token(&parser->rest, &word) ||
+	       field_fail(parser,
+			  "unexpected %s after the %s; remove it, quote a value that has spaces, "
+			  "or start a comment with \";\"",
+			  zone_text_show(word, shown), parser->field);
 }
 
-static bool fits(struct span number, size_t n_bytes)
+static bool read_strictly(struct zone_rdata *reader, struct span type, struct span text,
+			  struct span origin)
 {
-	uint64_t value;
+	struct field_parser *parser = &reader->parser;
 
-	if (number.len > 2 && number.at[0] == '"')
-		number = span_of(number.at + 1, number.len - 2);
-	return span_to_u64(number, (UINT64_C(1) << 8 * n_bytes) - 1, &value);
-}
-
-/* False: the word is `prefix` and no number of two bytes. */
-static bool fits_behind(struct span prefix, struct span word)
-{
-	return !span_ieq(span_first(word, prefix.len), prefix) ||
-	       fits(span_from(word, prefix.len), 2);
-}
-
-/* ldns cuts a number to its field and fills half a byte up, and says nothing. A word is a field;
- * the last has all that are left. NULL: nothing was changed so. */
-static const char *find_changed(const ldns_rr *rr, struct span text)
-{
-	size_t n_fields = ldns_rr_rd_count(rr), n_digits = 0;
-	struct span word;
-
-	for (size_t i = 0; n_fields && zone_text_word(&text, &word); i++) {
-		const ldns_rdf *rdf = ldns_rr_rdf(rr, MIN(i, n_fields - 1));
-		ldns_rdf_type type = ldns_rdf_get_type(rdf);
-		if (span_eq(word, SPAN_LIT("\\#")))
-			return NULL;
-		if (is_number_field(rdf) && !isalpha(word.at[0]) && !fits(word, ldns_rdf_size(rdf)))
-			return "a number does not fit its field";
-		if (type == LDNS_RDF_TYPE_SVCPARAMS && !fits_behind(SPAN_LIT("port="), word))
-			return "expected a port up to 65535";
-		if (type == LDNS_RDF_TYPE_HEX)
-			n_digits += word.len;
-	}
-	/* One alone is how RFC 8078 4 wrote the CDS that takes all away. */
-	return n_digits > 1 && n_digits % 2 ? "expected an even number of hexadecimal digits"
-					    : NULL;
-}
-
-/* RFC 4398 2.1: 0 is none. */
-static bool begins_with_cert_type(struct span text)
-{
-	struct span word;
-	uint64_t number;
-
-	return zone_text_word(&text, &word) &&
-	       (isalpha(word.at[0]) || (span_to_u64(word, UINT16_MAX, &number) && number > 0));
-}
-
-/* RFC 4025 3.1. To ldns a blank ends a word here, also in quotes. */
-static bool ends_with_ipsec_key(const char *text)
-{
-	ldns_rdf *key = NULL;
-	int at = 0;
-
-	sscanf(text, "%*s %*s %*s %*s %n", &at);
-	bool is_key = at && !strpbrk(text + at, " \t") &&
-		      ldns_str2rdf_b64(&key, text + at) == LDNS_STATUS_OK;
-	ldns_rdf_deep_free(key);
-	return is_key;
-}
-
-/* What ldns 1.8 refuses without freeing what it has read of it; a primary could send that all day.
- * `line` has the type and then the fields, one blank before each. NULL: it is nothing such. */
-static const char *find_leaky(const char *line)
-{
-	char name[ZONE_TYPE_TEXT];
-	const char *fields = line + strcspn(line, " ");
-
-	snprintf(name, sizeof(name), "%.*s", (int)(fields - line), line);
-	ldns_rr_type type = ldns_get_rr_type_by_name(name);
-	if (strncmp(fields, " \\# ", 4) == 0)
-		return NULL;
-	if (type == LDNS_RR_TYPE_CERT && !begins_with_cert_type(span_str(fields)))
-		return "expected a certificate's type: its name, or 1 to 65535";
-	if (type == LDNS_RR_TYPE_IPSECKEY && !ends_with_ipsec_key(fields))
-		return "expected three numbers, a gateway, and a key in one word of base64";
-	return NULL;
-}
-
-static int read_any(struct zone_rdata *reader, struct span type, struct span text)
-{
-	static const char head[] = ". 0 IN ";
-	ldns_rr *rr = NULL;
-
-	if (!fits_behind(SPAN_LIT("TYPE"), type))
-		return wrong(reader, "expected a type up to TYPE65535");
-	buf_empty(&reader->text);
-	buf_add_str(&reader->text, head);
-	buf_add(&reader->text, type);
-	/* ldns takes a blank behind a last quoted field for more text. */
-	for (struct span rest = text, word; zone_text_word(&rest, &word);) {
-		buf_add_byte(&reader->text, ' ');
-		buf_add(&reader->text, word);
-	}
-	const char *line = buf_text(&reader->text);
-	if (!line)
-		return err_new(-ENOMEM);
-	if (strlen(line) != reader->text.len)
-		return wrong(reader, "there is a NUL byte");
-	const char *why = find_leaky(line + strlen(head));
-	if (why)
-		return wrong(reader, why);
-	ldns_status status = ldns_rr_new_frm_str(&rr, line, 0, reader->origin, NULL);
-	if (status == LDNS_STATUS_MEM_ERR)
-		return err_new(-ENOMEM);
-	if (status != LDNS_STATUS_OK)
-		return wrong(reader, ldns_get_errorstr_by_id(status));
-	why = find_changed(rr, text);
-	int r = why ? wrong(reader, why) : take(reader, rr);
-	ldns_rr_free(rr);
-	return r;
+	parser->rest = text;
+	parser->origin = origin;
+	parser->message[0] = '\0';
+	buf_empty(&parser->out);
+	buf_empty(&parser->scratch);
+	if (!zone_type_parse(type, &reader->type))
+		return field_fail(parser, "no such type; check the spelling, or use the generic "
+					  "form: TYPE65280 \\# 2 abcd");
+	if (!is_data_type(reader->type))
+		return field_fail(
+			parser,
+			"this type is reserved or used only in messages; remove the record");
+	bool is_valid = read_fields(parser, reader->type);
+	if (parser->out.failed)
+		return field_fail(parser, "the data is longer than 65535 bytes; shorten it");
+	return is_valid;
 }
 
 int zone_rdata_read(struct zone_rdata *reader, struct span type, struct span text,
 		    struct span origin)
 {
-	buf_empty(&reader->bytes);
-	if (span_ieq(type, SPAN_LIT("A")) && read_address(reader, text, 4))
-		return ZONE_RDATA_READ;
-	if (span_ieq(type, SPAN_LIT("AAAA")) && read_address(reader, text, 16))
-		return ZONE_RDATA_READ;
-	int r = set_origin(reader, origin);
-	return r < 0 ? err_pass(r) : read_any(reader, type, text);
+	struct field_parser *parser = &reader->parser;
+	bool is_valid = read_strictly(reader, type, text, origin);
+
+	if (parser->scratch.failed)
+		return err_new(-ENOMEM);
+	if (is_valid)
+		return parser->message[0] ? ZONE_RDATA_WARNING : ZONE_RDATA_READ;
+	buf_empty(&parser->out);
+	int r = zone_lenient_read(type, text, origin, &parser->out, &reader->type);
+	if (r < 0)
+		return err_pass(r);
+	if (r == 0 || !is_data_type(reader->type))
+		return ZONE_RDATA_WRONG;
+	size_t len = strlen(parser->message);
+	snprintf(parser->message + len, sizeof(parser->message) - len,
+		 "; the record is loaded, but check its data with dig");
+	return ZONE_RDATA_WARNING;
+}
+
+bool zone_rdata_reads_as(struct zone_rdata *reader, struct span type, struct span text,
+			 struct span rdata)
+{
+	const struct span root = SPAN_LIT("\0");
+	struct buf *out = &reader->parser.out;
+
+	if (!read_strictly(reader, type, text, root) || !span_eq(buf_span(out), rdata))
+		return false;
+	if (reader->type == DNS_TYPE_A ||
+	    reader->type == DNS_TYPE_AAAA) /* common, and ldns is slow */
+		return true;
+	buf_empty(out);
+	return zone_lenient_read(type, text, root, out, &reader->type) > 0 &&
+	       span_eq(buf_span(out), rdata);
 }
 
 const char *zone_type_text(uint16_t type, char text[ZONE_TYPE_TEXT])

@@ -6,12 +6,13 @@
 #include "gtm/zone/zone_text.h"
 
 #include <ctype.h>
+#include <stdio.h>
 
 #include "core/error.h"
 #include "core/obj.h"
 #include "gtm/zone/wire.h"
 
-enum { MAX_ENTRY_BYTES = 1 << 20, MAX_TTL_S = 0x7fffffff /* RFC 2181 8 */ };
+enum { MAX_ENTRY_BYTES = 1 << 20 };
 
 void zone_text_init(struct zone_text *text, struct span file)
 {
@@ -40,14 +41,26 @@ struct join {
 	const char *why;
 };
 
-/* From a quote to the one that closes it, both included; it does not pass the line. */
+static void count_line(struct join *join)
+{
+	if (join->n_lines++ == 0)
+		join->first_line = join->at;
+}
+
+/* From a quote to the one that closes it, both included. The string may contain a line break only
+ * inside parentheses, as in Knot and NSD, or after a backslash, as in BIND. */
 static void join_quoted(struct join *join)
 {
 	struct span rest = join->text->rest;
 	size_t start = join->at++;
 
-	while (join->at < rest.len && rest.at[join->at] != '"' && rest.at[join->at] != '\n')
-		join->at += rest.at[join->at] == '\\' && join->at + 1 < rest.len ? 2 : 1;
+	for (; join->at < rest.len && rest.at[join->at] != '"'; join->at++) {
+		if (rest.at[join->at] == '\n' && !join->depth)
+			break;
+		join->at += rest.at[join->at] == '\\' && join->at + 1 < rest.len;
+		if (rest.at[join->at] == '\n')
+			count_line(join);
+	}
 	if (join->at >= rest.len || rest.at[join->at] != '"') {
 		join->why = "a quote is not closed on its line";
 		join->at = MIN(join->at, rest.len);
@@ -71,8 +84,7 @@ static void join_parenthesis(struct join *join, bool opens)
 
 static void join_line_end(struct join *join)
 {
-	if (join->n_lines++ == 0)
-		join->first_line = join->at;
+	count_line(join);
 	buf_add_byte(&join->text->joined, ' ');
 	join->at++;
 }
@@ -125,8 +137,10 @@ static int join_entry(struct zone_text *text, struct zone_entry *entry, const ch
 	while (!text->joined.failed && join.at < text->rest.len &&
 	       (join.depth || text->rest.at[join.at] != '\n'))
 		join_step(&join);
-	if (join.depth)
+	if (join.depth && !join.why)
 		join.why = "a parenthesis is not closed";
+	else if (text->joined.failed)
+		join.why = "the record has more than 1 MiB of text; shorten it";
 	go_on(&join);
 	if (join.why) {
 		*ret_why = join.why;
@@ -195,6 +209,46 @@ bool zone_text_word(struct span *rest, struct span *ret_word)
 	return ret_word->len > 0;
 }
 
+bool zone_text_token(struct span *rest, struct span *ret_token)
+{
+	while (rest->len && is_blank(rest->at[0]))
+		*rest = span_from(*rest, 1);
+	if (rest->len == 0)
+		return false;
+	bool quoted = rest->at[0] == '"';
+	struct span text = span_from(*rest, quoted);
+	size_t at = 0;
+
+	while (at < text.len && text.at[at] != '"' && (quoted || !is_blank(text.at[at])))
+		at += text.at[at] == '\\' ? 2 : 1;
+	*ret_token = span_first(text, at);
+	*rest = span_from(text, at + quoted);
+	return true;
+}
+
+struct span zone_text_unquote(struct span word)
+{
+	struct span rest = word, token;
+
+	return span_starts(word, SPAN_LIT("\"")) && zone_text_token(&rest, &token) && rest.len == 0
+		       ? token
+		       : word;
+}
+
+const char *zone_text_show(struct span text, char shown[ZONE_TEXT_SHOWN])
+{
+	size_t len = 0, i = 0;
+
+	shown[len++] = '"';
+	for (; i < text.len && len + sizeof("\\255...\"") <= ZONE_TEXT_SHOWN; i++) {
+		bool is_printable = text.at[i] >= ' ' && text.at[i] <= '~';
+		len += (size_t)snprintf(shown + len, ZONE_TEXT_SHOWN - len,
+					is_printable ? "%c" : "\\%03u", text.at[i]);
+	}
+	snprintf(shown + len, ZONE_TEXT_SHOWN - len, "%s\"", i < text.len ? "..." : "");
+	return shown;
+}
+
 static uint64_t unit_of(uint8_t byte)
 {
 	switch (tolower(byte)) {
@@ -213,7 +267,7 @@ static uint64_t unit_of(uint8_t byte)
 	}
 }
 
-bool zone_text_ttl(struct span word, uint32_t *ret_ttl_s)
+bool zone_text_seconds(struct span word, uint32_t *ret_seconds)
 {
 	uint64_t total = 0, number = 0;
 	bool digits = false;
@@ -230,10 +284,10 @@ bool zone_text_ttl(struct span word, uint32_t *ret_ttl_s)
 		} else {
 			return false;
 		}
-		if (total + number > MAX_TTL_S)
+		if (total + number > UINT32_MAX)
 			return false;
 	}
-	*ret_ttl_s = (uint32_t)(total + number);
+	*ret_seconds = (uint32_t)(total + number);
 	return word.len > 0 && isdigit(word.at[0]);
 }
 
@@ -258,8 +312,27 @@ static size_t read_escape(struct span text, uint8_t *ret_byte)
 	return value > 255 ? 0 : 4;
 }
 
-/* Reads labels up to the end or to the dot that ends the name; false: it is none. */
-static bool read_labels(struct span word, uint8_t name[WIRE_MAX_NAME], size_t *len, bool *absolute)
+bool zone_text_unescape(struct span text, struct buf *out)
+{
+	for (size_t at; (at = span_find(text, '\\')) < text.len;) {
+		uint8_t byte;
+		size_t took = read_escape(span_from(text, at), &byte);
+		if (took == 0)
+			return false;
+		buf_add(out, span_first(text, at));
+		buf_add_byte(out, byte);
+		text = span_from(text, at + took);
+	}
+	buf_add(out, text);
+	return true;
+}
+
+static const char name_too_long[] = "a name of at most 255 bytes, including the origin";
+
+/* Reads labels up to the end or to the dot that ends the name. Returns as zone_text_parse_name().
+ */
+static const char *read_labels(struct span word, uint8_t name[WIRE_MAX_NAME], size_t *len,
+			       bool *absolute)
 {
 	size_t label = 0; /* where its length stands */
 
@@ -268,43 +341,66 @@ static bool read_labels(struct span word, uint8_t name[WIRE_MAX_NAME], size_t *l
 	for (size_t i = 0, took; i < word.len; i += took) {
 		uint8_t byte = word.at[i];
 		if (*len >= WIRE_MAX_NAME)
-			return false;
+			return name_too_long;
 		took = byte == '\\' ? read_escape(span_from(word, i), &byte) : 1;
+		if (took == 0)
+			return "a name whose escapes are \\X or \\000 to \\255";
 		if (took == 1 && byte == '.') {
 			if (*len == label + 1)
-				return false;
+				return "a name without an empty label (remove the extra dot)";
 			*absolute = i + 1 == word.len;
 			name[label] = (uint8_t)(*len - label - 1);
 			label = (*len)++;
 		} else {
-			name[(*len)++] = wire_lower(byte);
+			name[(*len)++] = byte;
 		}
-		if (took == 0 || *len - label > WIRE_MAX_LABEL + 1)
-			return false;
+		if (*len - label > WIRE_MAX_LABEL + 1)
+			return "a name with at most 63 bytes in each label";
 	}
 	name[label] = (uint8_t)(*len - label - 1);
-	return true;
+	return NULL;
+}
+
+const char *zone_text_parse_name(struct span word, struct span origin, uint8_t name[WIRE_MAX_NAME],
+				 size_t *ret_len)
+{
+	size_t len = 0;
+	bool absolute = false;
+
+	if (word.len == 0)
+		return "a domain name";
+	if (span_eq(word, SPAN_LIT("."))) {
+		origin = SPAN_LIT("\0");
+	} else if (!span_eq(word, SPAN_LIT("@"))) {
+		const char *expected = read_labels(word, name, &len, &absolute);
+		if (expected)
+			return expected;
+	}
+	if (!absolute) {
+		if (len + origin.len > WIRE_MAX_NAME)
+			return name_too_long;
+		memcpy(name + len, origin.at, origin.len);
+		len += origin.len;
+	}
+	*ret_len = len;
+	return NULL;
 }
 
 size_t zone_text_name(struct span word, struct span origin, uint8_t name[WIRE_MAX_NAME])
 {
 	size_t len;
-	bool absolute;
 
-	if (span_eq(word, SPAN_LIT("@"))) {
-		memcpy(name, origin.at, origin.len);
-		return origin.len;
-	}
-	if (span_eq(word, SPAN_LIT("."))) {
-		name[0] = 0;
-		return 1;
-	}
-	if (word.len == 0 || !read_labels(word, name, &len, &absolute))
+	if (zone_text_parse_name(word, origin, name, &len))
 		return 0;
-	if (absolute)
-		return len;
-	if (len + origin.len > WIRE_MAX_NAME)
-		return 0;
-	memcpy(name + len, origin.at, origin.len);
-	return len + origin.len;
+	for (size_t i = 0; i < len; i++)
+		name[i] = wire_lower(name[i]);
+	return len;
+}
+
+const char *zone_text_name_warning(struct span word)
+{
+	if (!span_starts(word, SPAN_LIT("@.")) && !span_ends(word, SPAN_LIT(".@")))
+		return NULL;
+	return "has \"@\" as a literal label, because \"@\" means the origin only on its own; "
+	       "remove it, or write \\@";
 }

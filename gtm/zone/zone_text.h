@@ -32,9 +32,26 @@ int zone_text_next(struct zone_text *text, struct zone_entry *ret_entry, const c
 
 /* Cuts the next word off; one in quotes keeps them. False: there is none. */
 bool zone_text_word(struct span *rest, struct span *ret_word);
+/* Cuts off the next token of record data, without its quotes. Unlike a word, a token also ends at a
+ * quote: "a""b" is two tokens. False: there is none. */
+bool zone_text_token(struct span *rest, struct span *ret_token);
+/* Removes the quotes from a word that is enclosed in them. */
+struct span zone_text_unquote(struct span word);
+/* Appends the text with \X and \DDD decoded. False: an escape is invalid. */
+bool zone_text_unescape(struct span text, struct buf *out);
 
-/* Seconds, or as people write them: 1h30m. */
-bool zone_text_ttl(struct span word, uint32_t *ret_ttl_s);
-/* A name relative to the origin (wire form), "@" for it, escapes read, in lower case. The length;
- * 0: it is no name. */
+enum { ZONE_TEXT_SHOWN = 128 };
+/* Quotes text for a message. Long text is cut, and bytes that are not printable become \DDD. */
+const char *zone_text_show(struct span text, char shown[ZONE_TEXT_SHOWN]);
+
+/* Seconds up to 2^32 - 1, as a number or with units: 1h30m. */
+bool zone_text_seconds(struct span word, uint32_t *ret_seconds);
+
+/* Converts a name to wire form and keeps its case. A relative name gets `origin` (wire form), and
+ * "@" is the origin. Returns NULL, or what was expected instead (static). */
+const char *zone_text_parse_name(struct span word, struct span origin, uint8_t name[255],
+				 size_t *ret_len);
+/* The same in lower case. Returns the length, or 0 if the name is invalid. */
 size_t zone_text_name(struct span word, struct span origin, uint8_t name[255]);
+/* Returns a warning (static) for a valid name that is probably a mistake, or NULL. */
+const char *zone_text_name_warning(struct span word);

@@ -21,6 +21,8 @@ static void a_dollar_is_the_number_in_any_form(void **state)
 		{ "${0,2,X} ${0,0,o}", 255, "FF 377" },
 		{ "${0,3,n}.x ${0,0,N}", 0xab, "b.a.x B.A" },
 		{ "\\$ $$ \\x", 1, "$ $ \\x" },
+		{ "${+1} \\\\$", 1, "2 \\\\1" },
+		{ "${0,4,n}x ${0,4,n}.x", 0xab, "b.a.x b.a.0.x" },
 		{ "${", 1, NULL },
 		{ "${x}", 1, NULL },
 		{ "${0,99}", 1, NULL },

@@ -10,8 +10,10 @@
 
 #include <cmocka.h>
 
+#include "core/obj.h"
 #include "core/small_file.h"
 
+/* `errors` also gets the warnings. */
 static int load(const char *text, struct buf *errors, struct zone **ret_zone)
 {
 	char path[] = "/tmp/test-zone-XXXXXX";
@@ -21,8 +23,9 @@ static int load(const char *text, struct buf *errors, struct zone **ret_zone)
 	assert_int_equal(write(fd, text, strlen(text)), strlen(text));
 	close(fd);
 	buf_init(errors, 65536);
-	int r = zone_load(&(struct zone_source){ .path = path, .origin = "example.test" }, errors,
-			  ret_zone);
+	int r = zone_load(
+		&(struct zone_source){ .path = path, .origin = "example.test", .warnings = errors },
+		errors, ret_zone);
 	unlink(path);
 	return r;
 }
@@ -48,13 +51,16 @@ static void every_fault_is_told_with_its_line(void **state)
 	(void)state;
 	static const char *const rows[][2] = {
 		{ "x A 1.2.3", ":4: A: " },
-		{ "y.example.net. A 192.0.2.1", ":4: the name is not in the zone" },
+
+		{ "z CLASS3 TXT a", ":4: only class IN is served" },
+		{ " $TTL 1", "must start in the first column" },
+		{ "a 1y A 192.0.2.1", ":4: expected a TTL" },
 		{ "z CH TXT a", ":4: only class IN is served" },
-		{ "a..b A 192.0.2.1", ":4: \"a..b\" is no domain name" },
+		{ "a..b A 192.0.2.1", ":4: owner: expected a name without an empty label" },
 		{ "a", ":4: expected a type" },
 		{ "a 1h", ":4: expected a type" },
 		{ "$TTL x", ":4: $TTL: expected seconds" },
-		{ "$FOO x", ":4: $FOO is no directive" },
+		{ "$FOO x", ":4: unknown directive \"$FOO\"" },
 		{ "$ORIGIN", ":4: $ORIGIN: expected a value" },
 		{ "$INCLUDE nowhere", "nowhere cannot be read" },
 		{ "$INCLUDE /dev/zero", "/dev/zero cannot be read" },
@@ -91,6 +97,9 @@ static void it_goes_on_after_a_fault(void **state)
 	assert_non_null(strstr(buf_text(&errors), ":2: "));
 	assert_non_null(strstr(buf_text(&errors), ":4: "));
 	buf_fini(&errors);
+	assert_int_equal(load("example.net. SOA a b 1 1 1 1 1\n", &errors, &zone), -EINVAL);
+	assert_non_null(strstr(buf_text(&errors), "the SOA is for example.net., but the zone is"));
+	buf_fini(&errors);
 }
 
 static void a_record_without_a_ttl_has_the_one_before_or_the_soas_minimum(void **state)
@@ -99,7 +108,7 @@ static void a_record_without_a_ttl_has_the_one_before_or_the_soas_minimum(void *
 	struct buf errors;
 	struct zone *zone;
 
-	assert_int_equal(load("@ SOA ns h 1 1 1 1 77\n@ NS ns\na 5 A 192.0.2.1\nb A 192.0.2.1\n",
+	assert_int_equal(load("@ 77 SOA ns h 1 1 1 1 9\n@ NS ns\na 5 A 192.0.2.1\nb A 192.0.2.1\n",
 			      &errors, &zone),
 			 0);
 	const struct zone_node *node = zone_exact(zone, SPAN_LIT("\7example\4test\0"));
@@ -107,6 +116,70 @@ static void a_record_without_a_ttl_has_the_one_before_or_the_soas_minimum(void *
 	node = zone_exact(zone, SPAN_LIT("\1b\7example\4test\0"));
 	assert_int_equal(image_ttl_s(zone_node_set(node, DNS_TYPE_A)), 5);
 	zone_free(zone);
+	buf_fini(&errors);
+	assert_int_equal(load("@ SOA ns h 1 1 1 1 77\n@ NS ns\na 5 A 192.0.2.1\nb A 192.0.2.1\n",
+			      &errors, &zone),
+			 0);
+	node = zone_exact(zone, SPAN_LIT("\1b\7example\4test\0"));
+	assert_int_equal(image_ttl_s(zone_node_set(node, DNS_TYPE_A)), 77);
+	assert_non_null(strstr(buf_text(&errors), "gets 77 from the SOA minimum; add a $TTL line"));
+	zone_free(zone);
+	buf_fini(&errors);
+}
+
+static void doubtful_text_loads_with_a_warning(void **state)
+{
+	(void)state;
+	static const char *const rows[][2] = {
+		{ "y.example.net. A 192.0.2.1",
+		  ":4: y.example.net. is not in the zone example.test." },
+		{ "example.net. SOA a b 1 1 1 1 1", ":4: example.net. is not in the zone" },
+		{ "$TTL 1 h", ":4: $TTL: unexpected \"h\"" },
+		{ "a 2147483648 A 192.0.2.1", ":4: TTL: 2147483648 is read as 0" },
+		{ "a.@ A 192.0.2.1", ":4: owner: \"a.@\" has \"@\" as a literal label" },
+		{ "a 1 A 192.0.2.1\na 2 A 192.0.2.2",
+		  ":5: another record of this name and type has a lower TTL" },
+		{ "a CDS 0 0 0 0", ":4: CDS: digest: " },
+		{ "$GENERATE 1-2 a$ TXT \"v=spf1 -all\"",
+		  ":4: $GENERATE: the quoted text is one string" },
+		{ "$GENERATE 1-99 a$. A 192.0.2.1",
+		  ":4: further warnings about this zone are not shown" },
+	};
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct buf warnings;
+		struct zone *zone;
+		char text[512];
+		snprintf(text, sizeof(text), "$TTL 60\n@ SOA ns h 1 1 1 1 1\n@ NS ns\n%s\n",
+			 rows[i][0]);
+		assert_int_equal(load(text, &warnings, &zone), 0);
+		print_message("%s -> %s", rows[i][0], buf_text(&warnings));
+		assert_non_null(strstr(buf_text(&warnings), rows[i][1]));
+		assert_true(warnings.len < 4096);
+		zone_free(zone);
+		buf_fini(&warnings);
+	}
+}
+
+static void encodings_and_line_ends_are_read_or_named(void **state)
+{
+	(void)state;
+	static const char *const texts[] = {
+		"\xef\xbb\xbf$TTL 60\n@ SOA ns h 1 1 1 1 1\n@ NS ns",
+		"$TTL 60\r\n@ SOA ns h ( 1 1 1 ; c\r\n 1 1 )\r\n@ NS ns\r\n",
+		"$TTL 60 ; c\r@ SOA ns h 1 1 1 1 1\r@ NS ns\r",
+	};
+	struct buf errors;
+	struct zone *zone;
+
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+		assert_int_equal(load(texts[i], &errors, &zone), 0);
+		assert_int_equal(errors.len, 0);
+		zone_free(zone);
+		buf_fini(&errors);
+	}
+	assert_int_equal(load("\xff\xfe$", &errors, &zone), -EINVAL);
+	assert_non_null(strstr(buf_text(&errors), "the file is UTF-16"));
 	buf_fini(&errors);
 }
 
@@ -137,6 +210,15 @@ static void files_include_others_and_records_are_generated(void **state)
 	assert_non_null(zone_exact(zone, SPAN_LIT("\3g06\7example\4test\0")));
 	assert_int_equal(zone_n_nodes(zone), 8);
 	zone_free(zone);
+	unlink(other);
+	CLEANUP(buf_fini) struct buf included;
+	buf_init(&included, 4096);
+	r = zone_load(&(struct zone_source){ .path = path,
+					     .origin = "example.test",
+					     .included = &included },
+		      &errors, &zone);
+	assert_int_equal(r, -EINVAL);
+	assert_true(span_eq(buf_span(&included), span_of(other, strlen(other) + 1)));
 	assert_int_equal(small_file_write(other, SPAN_LIT("\nx A 1\n$INCLUDE b\n"), 0600), 0);
 	assert_int_equal(zone_load(&(struct zone_source){ .path = path, .origin = "example.test" },
 				   &errors, &zone),
@@ -172,6 +254,8 @@ int main(void)
 		cmocka_unit_test(directives_and_relative_names_work),
 		cmocka_unit_test(every_fault_is_told_with_its_line),
 		cmocka_unit_test(it_goes_on_after_a_fault),
+		cmocka_unit_test(doubtful_text_loads_with_a_warning),
+		cmocka_unit_test(encodings_and_line_ends_are_read_or_named),
 		cmocka_unit_test(a_record_without_a_ttl_has_the_one_before_or_the_soas_minimum),
 		cmocka_unit_test(files_include_others_and_records_are_generated),
 		cmocka_unit_test(a_file_that_cannot_be_read_is_said),

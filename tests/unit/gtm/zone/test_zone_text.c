@@ -41,6 +41,9 @@ static const char *const rows[][2] = { /* RFC 1035 5.1 */
 	{ "a ( b\nc\nd", "1!a parenthesis is not closed\n2:c|\n3:d|\n" },
 	{ "a ) b\nc", "1!a parenthesis closes that was not opened\n2:c|\n" },
 	{ "a \"b\nc", "1!a quote is not closed on its line\n2:c|\n" },
+	{ "a ( \"b\nc\" )\nd", "1:a|\"b\nc\"|\n3:d|\n" },
+	{ "a \"b\\\nc\"\nd", "1:a|\"b\\\nc\"|\n3:d|\n" },
+	{ "a ( \"b\nc )\nd", "1!a quote is not closed on its line\n2!a parenthesis closes that was not opened\n3:d|\n" },
 	{ "a \\", "1:a|\\|\n" },
 	{ "", "" },
 };
@@ -99,14 +102,14 @@ static void a_ttl_may_have_units(void **state)
 	(void)state;
 	uint32_t ttl_s;
 
-	assert_true(zone_text_ttl(SPAN_LIT("1h30M"), &ttl_s) && ttl_s == 5400);
-	assert_true(zone_text_ttl(SPAN_LIT("0"), &ttl_s) && ttl_s == 0);
-	assert_true(zone_text_ttl(SPAN_LIT("2147483647"), &ttl_s));
-	assert_false(zone_text_ttl(SPAN_LIT("2147483648"), &ttl_s));
-	assert_false(zone_text_ttl(SPAN_LIT("99999999999999999999999"), &ttl_s));
-	assert_false(zone_text_ttl(SPAN_LIT("h"), &ttl_s));
-	assert_false(zone_text_ttl(SPAN_LIT("1x"), &ttl_s));
-	assert_false(zone_text_ttl(SPAN_LIT(""), &ttl_s));
+	assert_true(zone_text_seconds(SPAN_LIT("1h30M"), &ttl_s) && ttl_s == 5400);
+	assert_true(zone_text_seconds(SPAN_LIT("0"), &ttl_s) && ttl_s == 0);
+	assert_true(zone_text_seconds(SPAN_LIT("4294967295"), &ttl_s));
+	assert_false(zone_text_seconds(SPAN_LIT("4294967296"), &ttl_s));
+	assert_false(zone_text_seconds(SPAN_LIT("99999999999999999999999"), &ttl_s));
+	assert_false(zone_text_seconds(SPAN_LIT("h"), &ttl_s));
+	assert_false(zone_text_seconds(SPAN_LIT("1x"), &ttl_s));
+	assert_false(zone_text_seconds(SPAN_LIT(""), &ttl_s));
 }
 
 int main(void)
