@@ -2,11 +2,13 @@
 add_library(edge-lib STATIC)
 target_sources(edge-lib PRIVATE
 	acme/bundle.c
+	acme/eab_key.c
 	acme/holding.c
 	acme/jws.c
 	acme/keeper.c
 	acme/keeper_note.c
 	acme/keeper_order.c
+	acme/keeper_renewal.c
 	acme/keeper_report.c
 	acme/keeper_share.c
 	acme/objects.c
@@ -96,6 +98,7 @@ target_sources(edge-lib PRIVATE
 	conf/check_routes.c
 	conf/check_services.c
 	conf/check_tcp.c
+	conf/check_tracing.c
 	conf/check_words.c
 	conf/conf_access_log.c
 	conf/conf_acme.c
@@ -354,6 +357,7 @@ target_sources(edge-lib PRIVATE
 	tls/stapler.c
 	tls/validity.c
 	trace/context.c
+	trace/export_headers.c
 	trace/exporter.c
 	trace/otlp.c
 	trace/record.c

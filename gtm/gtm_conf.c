@@ -212,7 +212,7 @@ static const struct conf_section tls_section = {
 };
 
 static const struct conf_key dns_keys[] = {
-	CONF_LIST_OF (struct gtm_dns_conf, listen, n_listen, CONF_TYPE_LISTEN, CONF_REQUIRED, "where queries arrive, over UDP and TCP"),
+	CONF_LIST_OF (struct gtm_dns_conf, listen, n_listen, CONF_TYPE_LISTEN, CONF_REQUIRED, "where queries arrive, over UDP and TCP. `:53` is all IPv4 and IPv6 addresses, `0.0.0.0:53` only IPv4, and `[::]:53` only IPv6"),
 	CONF_COUNT   (struct gtm_dns_conf, workers, 0, 512, "auto", "worker threads. `auto` or 0: one for each CPU that the affinity mask and the cgroup's CPU quota allow. A change needs a restart"),
 	CONF_BOOL    (struct gtm_dns_conf, pin_workers, "false", "each worker stays on one processor, and gets the queries that arrive there (SO_INCOMING_CPU). A change needs a restart"),
 	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, tls, &tls_section, "queries over TLS (RFC 7858)"),

@@ -203,8 +203,11 @@ groups:
 
   - name: meridian-certificates
     rules:
+      # The thresholds are capped at a part of the lifetime, or a 6-day certificate would always fire.
       - alert: MeridianCertificateExpiring
-        expr: min by (name) (meridian_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        expr: >
+          min by (name) (meridian_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+          unless meridian_certificate_expiry_timestamp_seconds - time() > meridian_certificate_lifetime_seconds / 4)
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -212,7 +215,9 @@ groups:
           runbook: runbooks.md#meridiancertificateexpiring
 
       - alert: MeridianCertificateEnding
-        expr: min by (name) (meridian_certificate_expiry_timestamp_seconds) - time() < 2 * 86400
+        expr: >
+          min by (name) (meridian_certificate_expiry_timestamp_seconds - time() < 2 * 86400
+          unless meridian_certificate_expiry_timestamp_seconds - time() > meridian_certificate_lifetime_seconds / 8)
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -13,10 +13,16 @@ struct acme_certificate_conf {
 	const char *name;
 	const char **hosts, **regions;
 	size_t n_hosts, n_regions;
-	int challenge; /* enum acme_kind */
+	int challenge;       /* enum acme_kind */
+	const char *profile; /* NULL: the CA's default. The check fills in acme.profile. */
 	/* The check adds: */
-	uint64_t id; /* of the directory and the hosts */
+	uint64_t id; /* of the directory, the hosts and the profile */
 	const char *folder, *file, *state_file, *account_file;
+};
+
+struct acme_external_account_conf {
+	bool set;
+	const char *key_id, *hmac_key_file;
 };
 
 struct acme_conf {
@@ -24,6 +30,8 @@ struct acme_conf {
 	const char *directory;
 	const char *directory_ca, *roots; /* NULL: the system's */
 	const char *contact;              /* NULL: none */
+	const char *profile;              /* NULL: the CA's default */
+	struct acme_external_account_conf external_account;
 	bool agree_to_terms;
 	int64_t settle_ms, retry_ms;
 	struct acme_certificate_conf *certificates;

@@ -11,6 +11,7 @@
 #include "core/error.h"
 #include "core/net/crypto.h"
 #include "core/obj.h"
+#include "edge/acme/jws.h"
 
 static char no_password[] = ""; /* without one, OpenSSL asks at the terminal */
 
@@ -213,6 +214,29 @@ const char *bundle_verify(struct span bundle, const char *roots, int64_t at_s)
 
 	X509_STORE_free(store);
 	return wrong;
+}
+
+void bundle_cert_id(struct span bundle, char ret_id[BUNDLE_CERT_ID_TEXT])
+{
+	enum { DER_HEADER_BYTES = 2, DER_SHORT_LENGTH = 127 };
+	CLEANUP(issued_fini) struct issued issued = issued_read(bundle);
+	const ASN1_OCTET_STRING *key_id =
+		issued.leaf ? X509_get0_authority_key_id(issued.leaf) : NULL;
+	/* The DER content, unlike the magnitude, has a zero byte before a high first bit. */
+	uint8_t *serial = NULL;
+	int len = key_id ? i2d_ASN1_INTEGER(X509_get0_serialNumber(issued.leaf), &serial) : 0;
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, BUNDLE_CERT_ID_TEXT - 1);
+	if (len > DER_HEADER_BYTES && len <= DER_HEADER_BYTES + DER_SHORT_LENGTH) {
+		jws_add_base64url(&text, span_of(ASN1_STRING_get0_data(key_id),
+						 (size_t)ASN1_STRING_length(key_id)));
+		buf_add_byte(&text, '.');
+		jws_add_base64url(&text, span_from(span_of(serial, (size_t)len), DER_HEADER_BYTES));
+	}
+	OPENSSL_free(serial);
+	const char *id = buf_text(&text);
+	snprintf(ret_id, BUNDLE_CERT_ID_TEXT, "%s", id ? id : "");
 }
 
 /* ---- on its way: a public key that is used once, then the bundle under AES-256-GCM ------------

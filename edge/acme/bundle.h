@@ -9,7 +9,7 @@
 #include "edge/acme/acme_conf.h"
 #include "edge/tls/validity.h"
 
-enum { BUNDLE_MAX_BYTES = 64 * 1024 };
+enum { BUNDLE_MAX_BYTES = 64 * 1024, BUNDLE_CERT_ID_TEXT = 256 };
 
 /* A buffer that leaves no copy of what it held. */
 void bundle_init(struct buf *bundle);
@@ -28,6 +28,10 @@ const char *bundle_read(struct span bundle, const struct acme_certificate_conf *
 			struct validity *ret_validity);
 /* Would a client take it then, who trusts the authorities in that file (NULL: the system's)? */
 const char *bundle_verify(struct span bundle, const char *roots, int64_t at_s);
+
+/* The leaf's identifier for renewal information (RFC 9773 4.1). Empty if it has none: the leaf has
+ * no authority key identifier. */
+void bundle_cert_id(struct span bundle, char ret_id[BUNDLE_CERT_ID_TEXT]);
 
 /* For the holder of an X25519 key alone, whoever carries it. Errors: -EIO, -ENOMEM. */
 int bundle_seal(struct span bundle, const uint8_t *public_key, struct buf *out);

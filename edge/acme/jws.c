@@ -140,6 +140,30 @@ static void part_add(struct buf *out, const json_t *json)
 	out->failed |= text.failed;
 }
 
+/* Writes "header.payload". Returns the position of the dot. */
+static size_t signing_input_write(struct buf *text, const json_t *header, const json_t *payload)
+{
+	text->failed |= !header;
+	if (header)
+		part_add(text, header);
+	size_t dot = text->len;
+	buf_add_byte(text, '.');
+	if (payload)
+		part_add(text, payload);
+	return dot;
+}
+
+static void flattened_write(struct buf *out, struct span input, size_t dot, struct span signature)
+{
+	buf_add_str(out, "{\"protected\":\"");
+	buf_add(out, span_first(input, dot));
+	buf_add_str(out, "\",\"payload\":\"");
+	buf_add(out, span_from(input, dot + 1));
+	buf_add_str(out, "\",\"signature\":\"");
+	jws_add_base64url(out, signature);
+	buf_add_str(out, "\"}");
+}
+
 int jws_sign(const struct jws_key *key, const struct jws_message *message, struct buf *out)
 {
 	bool is_known = message->account[0];
@@ -152,23 +176,28 @@ int jws_sign(const struct jws_key *key, const struct jws_message *message, struc
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_TEXT_BYTES);
-	if (!header)
-		return err_new(-ENOMEM);
-	part_add(&text, header);
-	size_t dot = text.len;
-	buf_add_byte(&text, '.');
-	if (message->payload)
-		part_add(&text, message->payload);
+	size_t dot = signing_input_write(&text, header, message->payload);
 	if (text.failed)
 		return err_new(-ENOMEM);
 	if (!signature_make(key->pkey, buf_span(&text), signature))
 		return err_new(-EIO);
-	buf_add_str(out, "{\"protected\":\"");
-	buf_add(out, span_first(buf_span(&text), dot));
-	buf_add_str(out, "\",\"payload\":\"");
-	buf_add(out, span_from(buf_span(&text), dot + 1));
-	buf_add_str(out, "\",\"signature\":\"");
-	jws_add_base64url(out, span_of(signature, sizeof(signature)));
-	buf_add_str(out, "\"}");
+	flattened_write(out, buf_span(&text), dot, span_of(signature, sizeof(signature)));
 	return out->failed ? err_new(-ENOMEM) : 0;
+}
+
+json_t *jws_external_binding(const struct jws_key *key, const char *url, const char *key_id,
+			     struct span hmac_key)
+{
+	CLEANUP(json_drop)
+	json_t *header = json_pack("{s:s, s:s, s:s}", "alg", "HS256", "kid", key_id, "url", url);
+	CLEANUP(buf_fini) struct buf text, out;
+	uint8_t mac[CRYPTO_HASH_BYTES];
+
+	buf_init(&text, MAX_TEXT_BYTES);
+	buf_init(&out, MAX_TEXT_BYTES);
+	size_t dot = signing_input_write(&text, header, key->jwk);
+	if (text.failed || crypto_hmac_sha256(hmac_key, buf_span(&text), mac) < 0)
+		return NULL;
+	flattened_write(&out, buf_span(&text), dot, span_of(mac, sizeof(mac)));
+	return out.failed ? NULL : json_loadb((const char *)out.at, out.len, 0, NULL);
 }

@@ -23,6 +23,11 @@ struct jws_message {
 /* A request's body, behind what `out` holds. Errors: -ENOMEM, -EIO. */
 int jws_sign(const struct jws_key *key, const struct jws_message *message, struct buf *out);
 
+/* The externalAccountBinding of a newAccount request to `url` (RFC 8555 7.3.4), with HS256. Owned
+ * by the caller; NULL without memory. */
+json_t *jws_external_binding(const struct jws_key *key, const char *url, const char *key_id,
+			     struct span hmac_key);
+
 /* RFC 4648 5, without padding. */
 void jws_add_base64url(struct buf *out, struct span bytes);
 /* SHA-256, written so. Errors: -EIO. */

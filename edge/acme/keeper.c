@@ -8,8 +8,9 @@
 
 enum {
 	ROUND_MS = 250,
-	LONELY_MS = 120000, /* who hears nobody gives the others so long to show what they have */
-	GRACE_MS = 120000,  /* until a certificate is missed that was just configured */
+	LONELY_MS = 120000,  /* who hears nobody gives the others so long to show what they have */
+	GRACE_MS = 120000,   /* until a certificate is missed that was just configured */
+	STANDBY_SETTLES = 6, /* times acme.settle for each edge that is ahead in the queue */
 };
 
 struct charge *keeper_find(const struct acme_keeper *keeper, uint64_t id)
@@ -30,9 +31,12 @@ bool keeper_has_lasted(const struct acme_keeper *keeper, mono_t *since, int64_t 
 bool keeper_take(struct acme_keeper *keeper, struct charge *charge, struct span bundle,
 		 int64_t edition, char *reterr)
 {
+	int64_t age_s = (edition - charge->holding.standing.edition) / MS_PER_S;
+
 	if (!holding_take(&charge->holding, bundle, edition, keeper->conf->roots,
 			  keeper_wall_s(keeper), reterr))
 		return false;
+	keeper_renewal_reset(keeper, charge, age_s);
 	charge->n_misses = 0;
 	charge->fetch_at = charge->complain_at = MONO_ZERO;
 	charge->turn_since = MONO_NEVER;
@@ -53,9 +57,10 @@ static bool hears_others(const struct view *view)
 }
 
 /* Has all had the time to reach us that speaks against our ordering? */
-static bool has_settled(struct acme_keeper *keeper, struct charge *charge)
+static bool has_settled(struct acme_keeper *keeper, struct charge *charge, int position)
 {
-	int64_t wait_ms = keeper->conf->settle_ms + (keeper->hears_others ? 0 : LONELY_MS);
+	int64_t wait_ms = keeper->conf->settle_ms * (1 + STANDBY_SETTLES * position) +
+			  (keeper->hears_others ? 0 : LONELY_MS);
 
 	return !keeper->setup.cluster || keeper_has_lasted(keeper, &charge->turn_since, wait_ms);
 }
@@ -76,20 +81,35 @@ static void standing_update(struct holding *holding, const struct acme_circle *c
 	holding_save(holding, own);
 }
 
-static void charge_tend(struct acme_keeper *keeper, struct charge *charge)
+/* As acme_circle_position(); -1: this edge does not order now. Only the first edge in the queue
+ * orders, except in a window from the CA: that edge may not know the window, because it cannot
+ * reach the CA or runs a release without ARI. */
+static int queue_position(const struct acme_keeper *keeper, const struct charge *charge)
 {
 	const struct acme_circle circle = keeper_circle(keeper, charge);
 	const struct view *view = *keeper->setup.view;
 	const struct member_id self = view ? view->self : (struct member_id){ 0 };
+	const struct acme_standing *own = &charge->holding.standing;
+
+	if (keeper_is_ward(keeper) || circle.now_s < keeper_next_order_at_s(keeper, charge))
+		return -1;
+	int position = acme_circle_position(&circle, &self, own);
+	bool is_in_window = charge->renewal.window.start_s && own->edition && own->n_failures == 0;
+	return position == 0 || is_in_window ? position : -1;
+}
+
+static void charge_tend(struct acme_keeper *keeper, struct charge *charge)
+{
+	const struct acme_circle circle = keeper_circle(keeper, charge);
 	struct holding *holding = &charge->holding;
 
 	if (holding->standing.is_ordering)
 		return;
 	standing_update(holding, &circle);
-	if (keeper_fetch(keeper, charge) || keeper_is_ward(keeper) ||
-	    !acme_circle_is_our_turn(&circle, &self, &holding->standing, holding->validity))
+	int position = keeper_fetch(keeper, charge) ? -1 : queue_position(keeper, charge);
+	if (position < 0)
 		charge->turn_since = MONO_NEVER;
-	else if (has_settled(keeper, charge) && !keeper->ordering.charge)
+	else if (has_settled(keeper, charge, position) && !keeper->ordering.charge)
 		keeper_order_start(keeper, charge);
 }
 
@@ -117,6 +137,7 @@ static void on_round(void *arg)
 		charge_tend(keeper, keeper->charges[i]);
 		keeper_report(keeper, keeper->charges[i]);
 	}
+	keeper_renewal_poll(keeper);
 	if (keeper->has_new_files)
 		keeper->setup.on_files(keeper->setup.arg);
 	keeper->has_new_files = false;
@@ -146,6 +167,7 @@ static void charge_free(struct acme_keeper *keeper, struct charge *charge)
 
 static void charges_free(struct acme_keeper *keeper)
 {
+	keeper_renewal_stop(keeper); /* it borrows a charge and the configuration */
 	while (keeper->n_charges)
 		charge_free(keeper, keeper->charges[--keeper->n_charges]);
 }

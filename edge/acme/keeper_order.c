@@ -14,7 +14,7 @@ enum { ECHO_PATIENCE_MS = 60000, ORDER_PATIENCE_MS = 15 * 60000 };
 static int64_t pause_after_s(struct acme_keeper *keeper, const struct holding *holding,
 			     uint32_t n_failures)
 {
-	return acme_pause_s(keeper->conf->retry_ms / MS_PER_S, n_failures, holding->validity,
+	return acme_pause_s(keeper_retry_s(keeper), n_failures, holding->validity,
 			    rng_u64(&keeper->rng));
 }
 
@@ -55,9 +55,11 @@ static void fail(struct acme_keeper *keeper, const char *why, int64_t least_paus
 
 /* ---- beginning ------------------------------------------------------------------------------ */
 
-static int order_open(struct acme_keeper *keeper, const struct acme_certificate_conf *wanted)
+static int order_open(struct acme_keeper *keeper, const struct holding *holding)
 {
+	const struct acme_certificate_conf *wanted = holding->wanted;
 	const struct acme_conf *conf = keeper->conf;
+	char replaces[BUNDLE_CERT_ID_TEXT] = "";
 	CLEANUP(bundle_fini) struct buf key;
 
 	bundle_init(&key);
@@ -67,8 +69,10 @@ static int order_open(struct acme_keeper *keeper, const struct acme_certificate_
 		if (r == 0)
 			r = small_file_create(wanted->account_file, buf_span(&key), 0600);
 	}
+	if (holding->standing.edition)
+		bundle_cert_id(buf_span(&holding->bundle), replaces);
 	if (r == 0)
-		r = acme_order_new(keeper->setup.loop, conf, wanted, buf_span(&key),
+		r = acme_order_new(keeper->setup.loop, conf, wanted, buf_span(&key), replaces,
 				   &keeper->ordering.order);
 	return err_pass(r);
 }
@@ -95,7 +99,7 @@ void keeper_order_start(struct acme_keeper *keeper, struct charge *charge)
 	int r = holding_save(holding, &if_we_die);
 	if (r == 0) {
 		file = holding->wanted->account_file;
-		r = order_open(keeper, holding->wanted);
+		r = order_open(keeper, holding);
 	}
 	if (r < 0) {
 		snprintf(why, sizeof(why), "%s: %s", file,

@@ -2,7 +2,7 @@
  *
  * keeper_priv: what keeper.c (the rounds), keeper_order.c (from the authority), keeper_share.c
  * (from and to other edges), keeper_note.c (what the cluster hears) and keeper_report.c (what
- * people do) share.
+ * people do) share, with keeper_renewal.c (when to renew).
  */
 #pragma once
 
@@ -14,6 +14,7 @@
 #include "edge/acme/holding.h"
 #include "edge/acme/keeper.h"
 #include "edge/acme/order.h"
+#include "edge/acme/session.h"
 #include "edge/acme/turn.h"
 
 #define ACME_KEEPER_KIND OBJ_KIND('a', 'c', 'k', 'p')
@@ -26,6 +27,13 @@ struct charge {
 	unsigned n_misses; /* fetches in a row that brought nothing */
 	mono_t fetch_at;   /* not before */
 	mono_t complain_at;
+	struct charge_renewal { /* RFC 9773; of the current edition */
+		struct acme_window window;
+		char explanation_url[FETCH_FIELD_TEXT]; /* "": none */
+		mono_t poll_at;
+		uint32_t n_errors; /* consecutive */
+	} renewal;
+	uint32_t n_early; /* consecutive editions that were replaced soon after they were issued */
 };
 
 struct acme_keeper {
@@ -54,6 +62,12 @@ struct acme_keeper {
 		int64_t edition;
 		char from[VIEW_NAME_MAX];
 	} fetching;
+	struct keeper_polling {
+		struct acme_session *session; /* NULL: none */
+		struct charge *charge;        /* of the request in flight; NULL: the directory */
+		int64_t edition;
+		bool is_done;
+	} polling;
 };
 
 static inline mono_t keeper_now(const struct acme_keeper *keeper)
@@ -63,6 +77,11 @@ static inline mono_t keeper_now(const struct acme_keeper *keeper)
 static inline int64_t keeper_wall_s(const struct acme_keeper *keeper)
 {
 	return loop_wall_s(keeper->setup.loop);
+}
+/* acme.retry, rounded up: the cluster agrees on retry times in whole seconds. */
+static inline int64_t keeper_retry_s(const struct acme_keeper *keeper)
+{
+	return (keeper->conf->retry_ms + MS_PER_S - 1) / MS_PER_S;
 }
 static inline bool keeper_is_ward(const struct acme_keeper *keeper)
 {
@@ -91,6 +110,15 @@ bool keeper_take(struct acme_keeper *keeper, struct charge *charge, struct span 
 void keeper_order_start(struct acme_keeper *keeper, struct charge *charge);
 void keeper_order_tend(struct acme_keeper *keeper);
 void keeper_order_stop(struct acme_keeper *keeper); /* also when there is none */
+
+/* keeper_renewal.c */
+/* When the next order is due, in seconds since 1970. */
+int64_t keeper_next_order_at_s(const struct acme_keeper *keeper, const struct charge *charge);
+/* Call when the charge has a new edition; `age_s` is the age of the one that it replaces. */
+void keeper_renewal_reset(const struct acme_keeper *keeper, struct charge *charge, int64_t age_s);
+/* Requests renewal information for the certificates that are due for it. */
+void keeper_renewal_poll(struct acme_keeper *keeper);
+void keeper_renewal_stop(struct acme_keeper *keeper); /* also when nothing is in flight */
 
 /* keeper_share.c */
 /* Fetches a newer edition when it is time. True: there is one, and hope to get it. */

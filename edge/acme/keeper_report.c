@@ -102,29 +102,40 @@ void keeper_report(const struct acme_keeper *keeper, struct charge *charge)
 		kv_str("reason", census.problem ? census.problem : "no order has come to an end"));
 }
 
+/* NULL: the CA has not suggested one. */
+static json_t *window_json(const struct charge_renewal *renewal)
+{
+	if (!renewal->window.start_s)
+		return NULL;
+	return json_pack("{s:I, s:I, s:s?}", "start", (json_int_t)renewal->window.start_s, "end",
+			 (json_int_t)renewal->window.end_s, "explanation_url",
+			 renewal->explanation_url[0] ? renewal->explanation_url : NULL);
+}
+
 static json_t *charge_json(const struct acme_keeper *keeper, const struct charge *charge)
 {
 	const struct holding *holding = &charge->holding;
 	const struct acme_standing *own = &holding->standing;
 	const struct census census = census_of(keeper, charge);
-	int64_t due_s = own->n_failures ? 0 : acme_renew_at_s(own->id, holding->validity);
 	json_t *hosts = json_array();
 
 	for (size_t i = 0; i < holding->wanted->n_hosts; i++)
 		json_array_append_new(hosts, json_string(holding->wanted->hosts[i]));
 	/* clang-format off */
-	return json_pack("{s:s, s:o, s:s, s:s, s:I, s:I, s:i, s:i, s:s?, s:i, s:s?}",
+	return json_pack("{s:s, s:o, s:s, s:s, s:I, s:I, s:i, s:i, s:s?, s:i, s:s?, s:s?, s:o?}",
 			 "name", holding->wanted->name,
 			 "hosts", hosts,
 			 "challenge", acme_kind_name((enum acme_kind)holding->wanted->challenge),
 			 "state", state_of(keeper, holding, &census),
 			 "expires_at", (json_int_t)holding->validity.until_s,
-			 "next_order_at", (json_int_t)MAX(due_s, own->retry_at_s),
+			 "next_order_at", (json_int_t)keeper_next_order_at_s(keeper, charge),
 			 "edges", census.n_others + 1,
 			 "edges_with_it", own->edition ? census.n_alike + 1 : 0,
 			 "ordering", census.orderer,
 			 "failures", (int)own->n_failures,
-			 "problem", census.problem);
+			 "problem", census.problem,
+			 "profile", holding->wanted->profile,
+			 "renewal_window", window_json(&charge->renewal));
 	/* clang-format on */
 }
 

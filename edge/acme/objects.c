@@ -4,6 +4,9 @@
  */
 #include "edge/acme/objects.h"
 
+#include <ctype.h>
+#include <time.h>
+
 #include "edge/http/date.h"
 
 #define ERROR_PREFIX "urn:ietf:params:acme:error:"
@@ -82,4 +85,36 @@ bool acme_offer_read(const json_t *authorization, enum acme_kind kind, struct ac
 	};
 	return acme_is_host(ret_offer->host) && acme_is_url(ret_offer->url) &&
 	       is_token(ret_offer->token);
+}
+
+/* RFC 3339 5.6, without the fraction of a second. Returns 0 if the text is malformed. */
+static int64_t timestamp_parse(const char *text)
+{
+	struct tm time = { 0 }, offset = { 0 };
+	const char *at = strptime(text, "%Y-%m-%d", &time);
+
+	at = at && toupper((unsigned char)*at) == 'T' ? strptime(at + 1, "%H:%M:%S", &time) : NULL;
+	if (!at)
+		return 0;
+	if (*at == '.')
+		at += 1 + strspn(at + 1, "0123456789");
+	if (strcasecmp(at, "Z") == 0)
+		return timegm(&time);
+	const char *end = *at == '+' || *at == '-' ? strptime(at + 1, "%H:%M", &offset) : NULL;
+	if (!end || *end)
+		return 0;
+	int offset_s = offset.tm_hour * 3600 + offset.tm_min * 60;
+	return timegm(&time) + (*at == '+' ? -offset_s : offset_s);
+}
+
+bool acme_window_read(const json_t *renewal_info, struct acme_window *ret_window)
+{
+	const json_t *json = json_object_get(renewal_info, "suggestedWindow");
+	const struct acme_window window = { timestamp_parse(acme_text(json, "start")),
+					    timestamp_parse(acme_text(json, "end")) };
+
+	if (window.start_s <= 0 || window.end_s <= window.start_s)
+		return false;
+	*ret_window = window;
+	return true;
 }

@@ -28,3 +28,10 @@ struct acme_offer {
  * too. */
 bool acme_offer_read(const json_t *authorization, enum acme_kind kind,
 		     struct acme_offer *ret_offer);
+
+/* The CA's suggested renewal window (RFC 9773 4.2), in seconds since 1970. Zeroes: none. */
+struct acme_window {
+	int64_t start_s, end_s;
+};
+/* From a RenewalInfo object. False: the window is missing, malformed or empty. */
+bool acme_window_read(const json_t *renewal_info, struct acme_window *ret_window);

@@ -3,6 +3,9 @@
  * order: each step takes a reply, and posts a request with the step that is to take the next. They
  * stand in the order in which they run. The account is asked for each time: for a key that it
  * knows, the authority names the one that there is (7.3.1), so the key is all that we keep.
+ *
+ * A challenge response and finalize are not idempotent: the CA refuses a second one. After an error
+ * the authorization or the order is fetched, and its status shows whether the CA got the request.
  */
 #include "edge/acme/order.h"
 
@@ -10,17 +13,20 @@
 #include <stdio.h>
 
 #include "core/error.h"
+#include "core/log.h"
 #include "edge/acme/bundle.h"
+#include "edge/acme/eab_key.h"
 #include "edge/acme/objects.h"
 #include "edge/acme/session.h"
 
 #define ORDER_KIND OBJ_KIND('a', 'c', 'o', 'r')
 
-enum { MAX_POLL_S = 10 };
+enum { MAX_POLL_S = 10, MAX_RESENDS = 5 };
 
 typedef void step_fn(struct acme_order *order, const struct acme_reply *reply);
-static step_fn step_account, step_placed, step_offered, step_begun, step_judged, step_order,
-	step_chain;
+static step_fn step_account, step_unregistered, step_binding_error, step_contact, step_placed,
+	step_not_placed, step_offered, step_begun, step_challenge_error, step_challenge_checked,
+	step_judged, step_order, step_finalized, step_finalize_checked, step_chain;
 
 /* An authorization that is not valid yet. */
 struct task {
@@ -37,12 +43,20 @@ struct acme_order {
 	struct jws_key *key;
 	struct acme_session *session;
 	step_fn *step;
+	step_fn *on_error; /* takes an error reply instead of `step`; NULL: the order fails */
+	char replaces[BUNDLE_CERT_ID_TEXT]; /* "": none */
 	char url[FETCH_FIELD_TEXT];
 	json_t *placed; /* the order as it was at first */
 	struct task tasks[ACME_MAX_HOSTS];
 	size_t n_tasks;
 	size_t at; /* of the authorizations, then of the tasks */
 	int64_t poll_s;
+	json_t *csr;         /* the payload for finalize; NULL: not sent yet */
+	struct order_error { /* of the last request that was not idempotent */
+		char problem[ACME_PROBLEM_TEXT];
+		bool is_transient;
+		unsigned n_resends;
+	} error;
 	struct acme_progress progress;
 };
 
@@ -57,58 +71,232 @@ __attribute__((format(printf, 2, 3))) static void fail(struct acme_order *order,
 	order->progress.state = ACME_ORDER_FAILED;
 }
 
-/* The payload is moved; NULL: there was no memory for it. */
-static void post(struct acme_order *order, const char *url, json_t *payload, step_fn *step)
+static void expect(struct acme_order *order, step_fn *step, step_fn *on_error)
 {
 	order->step = step;
+	order->on_error = on_error;
 	order->poll_s = 0;
+}
+
+/* The payload is moved; NULL: there was no memory for it. */
+static void post(struct acme_order *order, const char *url, json_t *payload, step_fn *step,
+		 step_fn *on_error)
+{
+	expect(order, step, on_error);
 	if (payload)
 		acme_session_post(order->session, url, payload, 0);
 	else
 		fail(order, "out of memory");
 }
 
+static void post_once(struct acme_order *order, const char *url, json_t *payload, step_fn *step,
+		      step_fn *on_error)
+{
+	expect(order, step, on_error);
+	if (payload)
+		acme_session_post_once(order->session, url, payload);
+	else
+		fail(order, "out of memory");
+}
+
 static void get(struct acme_order *order, const char *url, step_fn *step)
 {
-	order->step = step;
-	order->poll_s = 0;
+	expect(order, step, NULL);
 	acme_session_post(order->session, url, NULL, 0);
+}
+
+static int64_t next_poll_s(struct acme_order *order)
+{
+	order->poll_s = MIN(order->poll_s + 1, MAX_POLL_S);
+	return MAX(order->poll_s, order->progress.retry_after_s);
 }
 
 static void get_again(struct acme_order *order, const char *url)
 {
-	order->poll_s = MIN(order->poll_s + 1, MAX_POLL_S);
-	acme_session_post(order->session, url, NULL,
-			  MAX(order->poll_s, order->progress.retry_after_s));
+	acme_session_post(order->session, url, NULL, next_poll_s(order));
+}
+
+/* After an error from post_once(): fetches the resource that the request would have changed. */
+static void outcome_check(struct acme_order *order, const struct acme_reply *reply, const char *url,
+			  step_fn *step)
+{
+	if (reply->status == 429) {
+		fail(order, "%s", reply->problem);
+		return;
+	}
+	snprintf(order->error.problem, sizeof(order->error.problem), "%s", reply->problem);
+	order->error.is_transient = reply->is_transient;
+	expect(order, step, NULL);
+	order->poll_s = order->error.n_resends;
+	get_again(order, url);
+}
+
+/* The CA has not executed that request. False: the order has failed. */
+static bool may_resend(struct acme_order *order)
+{
+	if (order->error.is_transient && order->error.n_resends++ < MAX_RESENDS)
+		return true;
+	fail(order, "%s", order->error.problem);
+	return false;
 }
 
 /* ---- account and order ---------------------------------------------------------------------- */
 
+/* A client must not request a profile that the directory does not list. */
+static bool profile_check(struct acme_order *order)
+{
+	json_t *profiles = json_object_get(acme_session_meta(order->session), "profiles"), *value;
+	const char *profile = order->wanted->profile, *name;
+	CLEANUP(buf_fini) struct buf names;
+
+	buf_init(&names, ACME_PROBLEM_TEXT);
+	if (!profile || json_object_get(profiles, profile))
+		return true;
+	json_object_foreach(profiles, name, value)
+		buf_printf(&names, "%s%s", names.len ? ", " : "", name);
+	fail(order, "the CA has no profile \"%s\": change or remove `profile`; the CA offers: %.*s",
+	     profile, SPAN_FMT(names.len ? buf_span(&names) : SPAN_LIT("none")));
+	return false;
+}
+
+/* NULL: none is configured. */
+static json_t *contact_json(const struct acme_conf *conf)
+{
+	return conf->contact ? json_pack("[s+]", "mailto:", conf->contact) : NULL;
+}
+
+static void step_not_registered(struct acme_order *order, const struct acme_reply *reply)
+{
+	if (strcmp(acme_problem_type(reply->json), "externalAccountRequired") == 0)
+		fail(order,
+		     "the CA requires external account binding; set acme.external_account: %s",
+		     reply->problem);
+	else
+		fail(order, "%s", reply->problem);
+}
+
+static void account_register(struct acme_order *order)
+{
+	const struct acme_external_account_conf *external = &order->conf->external_account;
+	const char *url = acme_session_url(order->session, "newAccount");
+	CLEANUP(eab_key_wipe) struct eab_key key;
+	const char *cause = external->set ? eab_key_read(external->hmac_key_file, &key) : NULL;
+
+	if (cause) {
+		fail(order, "cannot use acme.external_account.hmac_key_file %s: %s",
+		     external->hmac_key_file, cause);
+		return;
+	}
+	json_t *payload =
+		json_pack("{s:b, s:o*}", "termsOfServiceAgreed", order->conf->agree_to_terms,
+			  "contact", contact_json(order->conf));
+	if (!external->set) {
+		post(order, url, payload, step_account, step_not_registered);
+		return;
+	}
+	json_t *binding = jws_external_binding(order->key, url, external->key_id,
+					       span_of(key.bytes, key.len));
+	if (json_object_set_new(payload, "externalAccountBinding", binding) < 0)
+		json_decref(TAKE(payload));
+	post_once(order, url, payload, step_account, step_binding_error);
+}
+
+/* Some CAs accept a binding only once, so it is sent only if the account does not exist. */
+static void account_look_up(struct acme_order *order)
+{
+	post(order, acme_session_url(order->session, "newAccount"),
+	     json_pack("{s:b}", "onlyReturnExisting", true), step_account, step_unregistered);
+}
+
 static void step_directory(struct acme_order *order, const struct acme_reply *reply)
 {
-	const char *contact = order->conf->contact;
-
 	(void)reply;
-	post(order, acme_session_url(order->session, "newAccount"),
-	     json_pack("{s:b, s:o*}", "termsOfServiceAgreed", order->conf->agree_to_terms,
-		       "contact", contact ? json_pack("[s+]", "mailto:", contact) : NULL),
-	     step_account);
+	if (!profile_check(order))
+		return;
+	if (!acme_session_url(order->session, "renewalInfo")[0])
+		order->replaces[0] = '\0'; /* RFC 9773 5 */
+	if (order->conf->external_account.set)
+		account_look_up(order);
+	else
+		account_register(order);
+}
+
+static void step_unregistered(struct acme_order *order, const struct acme_reply *reply)
+{
+	if (reply->is_transient || reply->status == 429)
+		fail(order, "%s", reply->problem);
+	else if (!order->error.problem[0] || may_resend(order))
+		account_register(order);
+}
+
+static void step_binding_error(struct acme_order *order, const struct acme_reply *reply)
+{
+	if (reply->retry_after_s > MAX_POLL_S) {
+		fail(order, "%s", reply->problem);
+		return;
+	}
+	snprintf(order->error.problem, sizeof(order->error.problem), "%s%s",
+		 reply->is_transient ? ""
+				     : "cannot register an account; check acme.external_account: ",
+		 reply->problem);
+	order->error.is_transient = reply->is_transient;
+	account_look_up(order);
+}
+
+static void order_place(struct acme_order *order)
+{
+	json_t *hosts = json_array();
+
+	for (size_t i = 0; i < order->wanted->n_hosts; i++)
+		json_array_append_new(hosts, json_pack("{s:s, s:s}", "type", "dns", "value",
+						       order->wanted->hosts[i]));
+	post(order, acme_session_url(order->session, "newOrder"),
+	     json_pack("{s:o, s:s*, s:s*}", "identifiers", hosts, "profile", order->wanted->profile,
+		       "replaces", order->replaces[0] ? order->replaces : NULL),
+	     step_placed, step_not_placed);
 }
 
 static void step_account(struct acme_order *order, const struct acme_reply *reply)
 {
+	CLEANUP(json_drop) json_t *contact = contact_json(order->conf);
+
 	if (!reply->location[0] || !acme_has_status(reply->json, "valid")) {
 		fail(order, "the account is \"%s\": remove %s for a new one",
 		     acme_text(reply->json, "status"), order->wanted->account_file);
 		return;
 	}
 	acme_session_set_account(order->session, reply->location);
-	json_t *hosts = json_array();
-	for (size_t i = 0; i < order->wanted->n_hosts; i++)
-		json_array_append_new(hosts, json_pack("{s:s, s:s}", "type", "dns", "value",
-						       order->wanted->hosts[i]));
-	post(order, acme_session_url(order->session, "newOrder"),
-	     json_pack("{s:o}", "identifiers", hosts), step_placed);
+	order->error = (struct order_error){ 0 };
+	/* The CA ignores the fields of newAccount for an account that exists (7.3.1). */
+	if (contact && reply->status != 201 &&
+	    !json_equal(contact, json_object_get(reply->json, "contact")))
+		post(order, reply->location, json_pack("{s:O}", "contact", contact), step_contact,
+		     step_contact);
+	else
+		order_place(order);
+}
+
+static void step_contact(struct acme_order *order, const struct acme_reply *reply)
+{
+	if (reply->problem)
+		LOG_WARN("acme.contact_not_updated", kv_str("reason", reply->problem),
+			 kv_str("msg", "cannot set the contact address of the ACME account; check "
+				       "acme.contact; the order continues"));
+	order_place(order);
+}
+
+/* `replaces` is optional, and CAs refuse it in many ways: alreadyReplaced after an earlier attempt,
+ * unauthorized for a certificate of another edge's account, malformed, or a 500. */
+static void step_not_placed(struct acme_order *order, const struct acme_reply *reply)
+{
+	if (!order->replaces[0] || reply->status == 429 || reply->retry_after_s > MAX_POLL_S) {
+		fail(order, "%s", reply->problem);
+		return;
+	}
+	LOG_INFO("acme.replaces_refused", kv_str("name", order->wanted->name),
+		 kv_str("reason", reply->problem));
+	order->replaces[0] = '\0';
+	order_place(order);
 }
 
 /* NULL: behind the last. */
@@ -181,19 +369,45 @@ static void step_offered(struct acme_order *order, const struct acme_reply *repl
 	offers_go_on(order);
 }
 
+static void challenge_send(struct acme_order *order)
+{
+	post_once(order, order->tasks[order->at - 1].offer.url, json_object(), step_begun,
+		  step_challenge_error);
+}
+
 /* All are begun before the first is waited for. */
 static void step_begun(struct acme_order *order, const struct acme_reply *reply)
 {
 	(void)reply;
+	order->error = (struct order_error){ 0 };
 	while (order->at < order->n_tasks) {
-		const struct acme_offer *offer = &order->tasks[order->at++].offer;
-		if (offer->is_pending) {
-			post(order, offer->url, json_object(), step_begun);
+		if (order->tasks[order->at++].offer.is_pending) {
+			challenge_send(order);
 			return;
 		}
 	}
 	order->at = 0;
 	get(order, order->tasks[0].url, step_judged);
+}
+
+static void step_challenge_error(struct acme_order *order, const struct acme_reply *reply)
+{
+	if (reply->status == 409) /* validation is in progress, although the status is "pending" */
+		step_begun(order, reply);
+	else
+		outcome_check(order, reply, order->tasks[order->at - 1].url,
+			      step_challenge_checked);
+}
+
+static void step_challenge_checked(struct acme_order *order, const struct acme_reply *reply)
+{
+	struct acme_offer offer;
+
+	acme_offer_read(reply->json, (enum acme_kind)order->wanted->challenge, &offer);
+	if (!acme_has_status(reply->json, "pending") || !offer.is_pending)
+		step_begun(order, reply);
+	else if (may_resend(order))
+		challenge_send(order);
 }
 
 void acme_order_resume(struct acme_order *order)
@@ -223,6 +437,12 @@ static void step_judged(struct acme_order *order, const struct acme_reply *reply
 
 /* ---- the certificate ------------------------------------------------------------------------ */
 
+/* A repeated request has the same key, so it does not matter which one the CA executes. */
+static void csr_send(struct acme_order *order, const char *url)
+{
+	post_once(order, url, json_incref(order->csr), step_finalized, step_finalized);
+}
+
 static void finalize(struct acme_order *order, const char *url)
 {
 	struct buf *bundle = &order->progress.bundle;
@@ -238,7 +458,31 @@ static void finalize(struct acme_order *order, const char *url)
 		return;
 	}
 	jws_add_base64url(&text, buf_span(&der));
-	post(order, url, json_pack("{s:s}", "csr", buf_text(&text)), step_order);
+	order->csr = json_pack("{s:s}", "csr", buf_text(&text));
+	csr_send(order, url);
+}
+
+static void step_finalized(struct acme_order *order, const struct acme_reply *reply)
+{
+	if (reply->problem) {
+		outcome_check(order, reply, order->url, step_finalize_checked);
+	} else if (acme_text(reply->json, "status")[0]) {
+		expect(order, step_order, NULL);
+		step_order(order, reply);
+	} else {
+		get(order, order->url, step_order);
+	}
+}
+
+static void step_finalize_checked(struct acme_order *order, const struct acme_reply *reply)
+{
+	if (acme_has_status(reply->json, "processing") || acme_has_status(reply->json, "valid"))
+		step_finalized(order, reply);
+	else if (!acme_has_status(reply->json, "ready"))
+		fail(order, "the order is \"%s\" after finalize failed: %s",
+		     acme_text(reply->json, "status"), order->error.problem);
+	else if (may_resend(order))
+		csr_send(order, acme_text(reply->json, "finalize"));
 }
 
 static void step_order(struct acme_order *order, const struct acme_reply *reply)
@@ -272,15 +516,21 @@ static void on_reply(const struct acme_reply *reply, void *arg)
 
 	MUST(order->progress.state == ACME_ORDER_BUSY);
 	order->progress.retry_after_s = reply->retry_after_s;
-	if (reply->problem)
-		fail(order, "%s", reply->problem);
-	else
+	if (!reply->problem) {
 		order->step(order, reply);
+	} else if (order->on_error) {
+		order->on_error(order, reply);
+	} else if (order->csr && (reply->is_transient || reply->status == 429)) {
+		/* The certificate may be issued, and only this order has its key. */
+		acme_session_retry(order->session, next_poll_s(order));
+	} else {
+		fail(order, "%s", reply->problem);
+	}
 }
 
 int acme_order_new(struct loop *loop, const struct acme_conf *conf,
 		   const struct acme_certificate_conf *wanted, struct span account_key,
-		   struct acme_order **ret_order)
+		   const char *replaces, struct acme_order **ret_order)
 {
 	struct acme_order *order = OBJ_NEW(struct acme_order, ORDER_KIND);
 
@@ -289,6 +539,7 @@ int acme_order_new(struct loop *loop, const struct acme_conf *conf,
 	order->conf = conf;
 	order->wanted = wanted;
 	order->step = step_directory;
+	snprintf(order->replaces, sizeof(order->replaces), "%s", replaces);
 	bundle_init(&order->progress.bundle);
 	int r = jws_key_new(account_key, &order->key);
 	const struct acme_session_setup setup = { loop, conf, order->key, on_reply, order };
@@ -309,6 +560,7 @@ void acme_order_free(struct acme_order *order)
 	acme_session_free(order->session);
 	jws_key_free(order->key);
 	json_decref(order->placed);
+	json_decref(order->csr);
 	for (size_t i = 0; i < order->n_tasks; i++)
 		json_decref(order->tasks[i].json);
 	bundle_fini(&order->progress.bundle);

@@ -23,10 +23,11 @@ struct acme_progress {
 	int64_t retry_after_s;           /* as the authority said last; 0: it did not */
 };
 
-/* Both configurations are borrowed for its life. Errors: -EINVAL (the key), -ENOMEM, -EIO. */
+/* Both configurations are borrowed for its life. `replaces` is the bundle_cert_id() of the current
+ * certificate, or empty; it is copied. Errors: -EINVAL (the key), -ENOMEM, -EIO. */
 int acme_order_new(struct loop *loop, const struct acme_conf *conf,
 		   const struct acme_certificate_conf *wanted, struct span account_key,
-		   struct acme_order **ret_order);
+		   const char *replaces, struct acme_order **ret_order);
 void acme_order_free(struct acme_order *order); /* at any time; NULL is fine */
 const struct acme_progress *acme_order_progress(const struct acme_order *order);
 /* HALTED: the authority may come and look. */

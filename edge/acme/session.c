@@ -21,7 +21,7 @@ enum {
 };
 enum { FIELD_NONCE, FIELD_LOCATION, FIELD_RETRY_AFTER };
 
-enum leg { LEG_DIRECTORY, LEG_NONCE, LEG_POST };
+enum leg { LEG_DIRECTORY, LEG_NONCE, LEG_POST, LEG_GET };
 
 struct acme_session {
 	uint32_t kind;
@@ -34,6 +34,7 @@ struct acme_session {
 	enum leg leg; /* under way */
 	char url[FETCH_FIELD_TEXT];
 	json_t *payload;
+	bool is_get, is_idempotent;
 	unsigned n_bad_nonces, n_repeats;
 };
 
@@ -50,11 +51,13 @@ static const char *leg_url(const struct acme_session *session)
 	return session->leg == LEG_NONCE ? acme_session_url(session, "newNonce") : session->url;
 }
 
-static void give_up(struct acme_session *session, const char *why, int64_t retry_after_s)
+/* `refusal` is NULL if the request did not fail at the HTTP level. */
+static void give_up(struct acme_session *session, const char *why, const struct acme_reply *refusal)
 {
 	char problem[ACME_PROBLEM_TEXT];
-	const struct acme_reply reply = { .problem = problem, .retry_after_s = retry_after_s };
+	struct acme_reply reply = refusal ? *refusal : (struct acme_reply){ .location = "" };
 
+	reply.problem = problem;
 	snprintf(problem, sizeof(problem), "%.290s (at \"%.100s\")", why, leg_url(session));
 	session->setup.fn(&reply, session->setup.arg);
 }
@@ -63,8 +66,8 @@ static void refusal_take(struct acme_session *session, const struct fetch_respon
 			 const struct acme_reply *reply)
 {
 	const char *type = acme_problem_type(reply->json);
-	bool may_pass = response->r < 0 || response->status >= 500 ||
-			(response->status == 429 && reply->retry_after_s);
+	bool may_pass = reply->is_transient ? session->is_idempotent || session->leg != LEG_POST
+					    : reply->status == 429 && reply->retry_after_s;
 	char why[ACME_PROBLEM_TEXT];
 
 	if (strcmp(type, "badNonce") == 0 && session->n_bad_nonces++ < MAX_BAD_NONCES) {
@@ -75,7 +78,7 @@ static void refusal_take(struct acme_session *session, const struct fetch_respon
 	} else {
 		snprintf(why, sizeof(why), "%ld %s: %s", response->status, type,
 			 acme_text(reply->json, "detail"));
-		give_up(session, response->r < 0 ? response->error : why, reply->retry_after_s);
+		give_up(session, response->r < 0 ? response->error : why, reply);
 	}
 }
 
@@ -84,7 +87,7 @@ static void success_take(struct acme_session *session, const struct acme_reply *
 	switch (session->leg) {
 	case LEG_DIRECTORY:
 		if (!acme_is_url(acme_text(reply->json, "newNonce"))) {
-			give_up(session, "this is no directory of ACME", 0);
+			give_up(session, "this is no directory of ACME", NULL);
 			return;
 		}
 		session->directory = json_incref(reply->json);
@@ -93,9 +96,10 @@ static void success_take(struct acme_session *session, const struct acme_reply *
 		if (session->nonce[0])
 			send_after(session, 0);
 		else
-			give_up(session, "the authority gives no nonce", 0);
+			give_up(session, "the authority gives no nonce", NULL);
 		return;
 	case LEG_POST:
+	case LEG_GET:
 		break;
 	}
 	session->setup.fn(reply, session->setup.arg);
@@ -114,6 +118,9 @@ static void on_response(const struct fetch_response *response, void *arg)
 		.location = acme_is_url(fields[FIELD_LOCATION]) ? fields[FIELD_LOCATION] : "",
 		.retry_after_s = acme_retry_after_s(fields[FIELD_RETRY_AFTER],
 						    loop_wall_s(session->setup.loop)),
+		.status = response->status,
+		.is_transient =
+			response->r < 0 || response->status >= 500 || response->status == 408,
 	};
 
 	snprintf(session->nonce, sizeof(session->nonce), "%s",
@@ -126,9 +133,10 @@ static void on_response(const struct fetch_response *response, void *arg)
 
 static int leg_start(struct acme_session *session)
 {
-	static const char *const methods[] = {
-		[LEG_DIRECTORY] = "GET", [LEG_NONCE] = "HEAD", [LEG_POST] = "POST"
-	};
+	static const char *const methods[] = { [LEG_DIRECTORY] = "GET",
+					       [LEG_NONCE] = "HEAD",
+					       [LEG_POST] = "POST",
+					       [LEG_GET] = "GET" };
 	static const char *const headers[] = { "Content-Type: application/jose+json", NULL };
 	const struct jws_message message = { session->url, session->nonce, session->account,
 					     session->payload };
@@ -158,15 +166,17 @@ static void on_timer(void *arg)
 {
 	struct acme_session *session = OBJ_CAST(struct acme_session, arg, SESSION_KIND);
 
-	if (session->directory)
+	if (session->is_get)
+		session->leg = LEG_GET;
+	else if (session->directory)
 		session->leg = session->nonce[0] ? LEG_POST : LEG_NONCE;
 	if (!acme_is_url(leg_url(session))) {
-		give_up(session, "the authority has named no URL of https for the next step", 0);
+		give_up(session, "the authority has named no URL of https for the next step", NULL);
 		return;
 	}
 	int r = leg_start(session);
 	if (r < 0)
-		give_up(session, err_text(r), 0);
+		give_up(session, err_text(r), NULL);
 }
 
 int acme_session_new(const struct acme_session_setup *setup, struct acme_session **ret_session)
@@ -204,6 +214,11 @@ const char *acme_session_url(const struct acme_session *session, const char *nam
 	return acme_text(session->directory, name);
 }
 
+const json_t *acme_session_meta(const struct acme_session *session)
+{
+	return json_object_get(session->directory, "meta");
+}
+
 void acme_session_set_account(struct acme_session *session, const char *url)
 {
 	snprintf(session->account, sizeof(session->account), "%s", url);
@@ -216,6 +231,25 @@ void acme_session_post(struct acme_session *session, const char *url, json_t *pa
 	snprintf(session->url, sizeof(session->url), "%s", url ? url : "");
 	json_decref(session->payload);
 	session->payload = payload;
+	session->is_get = false;
+	session->is_idempotent = true;
+	acme_session_retry(session, wait_s);
+}
+
+void acme_session_retry(struct acme_session *session, int64_t wait_s)
+{
 	session->n_bad_nonces = session->n_repeats = 0;
 	send_after(session, wait_s);
+}
+
+void acme_session_post_once(struct acme_session *session, const char *url, json_t *payload)
+{
+	acme_session_post(session, url, payload, 0);
+	session->is_idempotent = false;
+}
+
+void acme_session_get(struct acme_session *session, const char *url)
+{
+	acme_session_post(session, url, NULL, 0);
+	session->is_get = true;
 }

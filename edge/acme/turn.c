@@ -12,6 +12,9 @@ enum {
 	MAX_DOUBLINGS = 8,
 	MAX_PAUSE_S = 18 * 3600,
 	MAX_AHEAD_S = 86400, /* a later edition could never be outbid */
+	SHORT_LIFE_S = 10 * 86400,
+	MIN_POLL_S = 60, /* RFC 9773 4.3 */
+	DEFAULT_POLL_S = 6 * 3600,
 };
 
 const struct acme_standing *acme_circle_next(const struct acme_circle *circle,
@@ -63,25 +66,21 @@ const struct acme_standing *acme_circle_wiser(const struct acme_circle *circle,
 }
 
 /* Each failure passes the turn on: the next in rank may have a way to the authority. */
-bool acme_circle_is_our_turn(const struct acme_circle *circle, const struct member_id *self,
-			     const struct acme_standing *own, struct validity validity)
+int acme_circle_position(const struct acme_circle *circle, const struct member_id *self,
+			 const struct acme_standing *own)
 {
 	const struct acme_standing *peer = NULL;
 	uint32_t n_all = 1, n_before = 0;
-	bool is_due = own->edition == 0 || own->n_failures ||
-		      circle->now_s >= acme_renew_at_s(own->id, validity);
 
-	if (!is_due || circle->now_s < own->retry_at_s)
-		return false;
 	while ((peer = acme_circle_next(circle, peer))) {
 		if (peer->is_ordering)
-			return false;
+			return -1;
 		if (peer->edition != own->edition || peer->member->post == POST_WARD)
 			continue;
 		n_all++;
 		n_before += rank_of(&peer->member->id, own->id) < rank_of(self, own->id);
 	}
-	return own->n_failures % n_all == n_before;
+	return (int)((n_before + n_all - own->n_failures % n_all) % n_all);
 }
 
 static int64_t life_s(struct validity validity)
@@ -94,11 +93,36 @@ static int64_t up_to(int64_t most, uint64_t chance)
 	return (int64_t)(chance % ((uint64_t)most + 1));
 }
 
+static uint64_t renewal_chance(uint64_t id, struct validity validity)
+{
+	return hash_fixed(SPAN_LIT("renewal"), id + (uint64_t)validity.from_s);
+}
+
 int64_t acme_renew_at_s(uint64_t id, struct validity validity)
 {
-	uint64_t chance = hash_fixed(SPAN_LIT("renewal"), id + (uint64_t)validity.from_s);
+	int64_t life = life_s(validity), left_s = life / (life < SHORT_LIFE_S ? 2 : 3);
 
-	return validity.until_s - life_s(validity) / 3 - up_to(life_s(validity) / 15, chance);
+	return validity.until_s - left_s - up_to(life / 15, renewal_chance(id, validity));
+}
+
+int64_t acme_renew_in_window_s(uint64_t id, struct validity validity, struct acme_window window)
+{
+	int64_t latest_s = acme_overdue_at_s(validity) - life_s(validity) / 30;
+	int64_t start_s = MIN(window.start_s, latest_s), end_s = MIN(window.end_s, latest_s);
+
+	return start_s + up_to(end_s - start_s, renewal_chance(id, validity));
+}
+
+int64_t acme_poll_delay_s(int64_t first_s, int64_t retry_after_s, uint32_t n_transient,
+			  struct validity validity)
+{
+	int64_t delay_s = MIN(life_s(validity) / 30, DEFAULT_POLL_S);
+
+	if (retry_after_s)
+		delay_s = retry_after_s;
+	else if (n_transient)
+		delay_s = MIN(acme_pause_s(first_s, n_transient, validity, 0), delay_s);
+	return MAX(delay_s, MIN(first_s, MIN_POLL_S));
 }
 
 int64_t acme_overdue_at_s(struct validity validity)

@@ -7,6 +7,7 @@
 
 #include "cluster/notes/acme_board.h"
 #include "edge/acme/acme_conf.h"
+#include "edge/acme/objects.h"
 #include "edge/tls/validity.h"
 
 /* The other edges that serve a certificate. */
@@ -24,12 +25,20 @@ const struct acme_standing *acme_circle_source(const struct acme_circle *circle,
 /* Who knows of the most failures to replace our edition; NULL: we do. */
 const struct acme_standing *acme_circle_wiser(const struct acme_circle *circle,
 					      const struct acme_standing *own);
-/* Are we, who are no ward, the one to order, and is it time? */
-bool acme_circle_is_our_turn(const struct acme_circle *circle, const struct member_id *self,
-			     const struct acme_standing *own, struct validity validity);
+/* This edge's position in the queue of edges that may order: 0 means that it is this edge's turn.
+ * -1: another edge is ordering. Not for a ward. */
+int acme_circle_position(const struct acme_circle *circle, const struct member_id *self,
+			 const struct acme_standing *own);
 
-/* Between 60% and two thirds of its life: the same for all edges, another for each certificate. */
+/* Between 60% and two thirds of its life: the same for all edges, another for each certificate.
+ * Between 43% and half of a lifetime under 10 days. */
 int64_t acme_renew_at_s(uint64_t id, struct validity validity);
+/* A time in the CA's window, the same for all edges, but early enough not to become overdue. */
+int64_t acme_renew_in_window_s(uint64_t id, struct validity validity, struct acme_window window);
+/* The delay until the next request for renewal information. `retry_after_s` is 0 if the CA sent
+ * none; `n_transient` counts consecutive transient errors; `first_s` is acme.retry. */
+int64_t acme_poll_delay_s(int64_t first_s, int64_t retry_after_s, uint32_t n_transient,
+			  struct validity validity);
 /* After three quarters of its life. */
 int64_t acme_overdue_at_s(struct validity validity);
 /* After so many failures in a row. `validity`: of the certificate in use, or zeroes. */

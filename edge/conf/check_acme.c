@@ -6,12 +6,14 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "core/clock.h"
 #include "core/error.h"
 #include "core/hash.h"
+#include "edge/acme/eab_key.h"
 #include "edge/acme/objects.h"
 #include "edge/conf/check_priv.h"
 
-enum { MAX_NAME_BYTES = 100 };
+enum { MAX_NAME_BYTES = 100, DEFAULT_SETTLE_MS = 10000 };
 
 static const char *path_of(struct conf *conf, const struct edge_conf *edge, const char *name,
 			   const char *ending)
@@ -24,6 +26,26 @@ static const char *path_of(struct conf *conf, const struct edge_conf *edge, cons
 	else
 		conf_fault(conf, &edge->state_folder, "out of memory");
 	return path;
+}
+
+static void host_warn(struct conf *conf, const struct acme_certificate_conf *wanted,
+		      const char *const *host)
+{
+	const char *parent = **host == '*' ? NULL : strchr(*host, '.');
+	struct addr ip;
+
+	if (addr_parse_ip(span_str(*host), &ip))
+		conf_warn(conf, host,
+			  "%s is an IP address, but it is ordered as a DNS name, which CAs refuse: "
+			  "remove it",
+			  *host);
+	for (size_t i = 0; parent && i < wanted->n_hosts && wanted->hosts[i]; i++) {
+		if (wanted->hosts[i][0] == '*' && strcmp(wanted->hosts[i] + 1, parent) == 0)
+			conf_warn(conf, host,
+				  "\"%s\" is redundant with the wildcard \"%s\", and Let's Encrypt "
+				  "refuses an order with both: remove this name",
+				  *host, wanted->hosts[i]);
+	}
 }
 
 /* A hash of them, whatever their order. */
@@ -44,6 +66,7 @@ static uint64_t hosts_check(struct conf *conf, const struct acme_certificate_con
 				   *host);
 		else if (base != *host && wanted->challenge != ACME_DNS_01)
 			conf_fault(conf, host, "a wildcard needs \"challenge: dns-01\"");
+		host_warn(conf, wanted, host);
 		hash += hash_fixed(span_str(*host), 0);
 	}
 	names_free(&seen);
@@ -68,10 +91,32 @@ static bool listeners_give(const struct edge_conf *edge, const struct acme_certi
 	return is_served;
 }
 
+static bool has_plain_http(const struct edge_conf *edge)
+{
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		const struct listener_section *listener = &edge->listeners[i];
+		if (!listener->tls.set && !listener->tcp.set && !listener->rescue)
+			return true;
+	}
+	return false;
+}
+
+static void profile_check(struct conf *conf, const char *const *profile)
+{
+	if (*profile && !**profile)
+		conf_fault(conf, profile,
+			   "the profile is empty: name one that the CA offers, or remove the key");
+}
+
 static void wanted_check(struct conf *conf, const struct edge_conf *edge,
 			 struct acme_certificate_conf *wanted)
 {
 	wanted->id = hash_fixed(span_str(edge->acme.directory), hosts_check(conf, wanted));
+	profile_check(conf, &wanted->profile);
+	if (!wanted->profile)
+		wanted->profile = edge->acme.profile;
+	if (wanted->profile)
+		wanted->id = hash_fixed(span_str(wanted->profile), wanted->id);
 	wanted->file = path_of(conf, edge, wanted->name, ".pem");
 	wanted->state_file = path_of(conf, edge, wanted->name, ".json");
 	if (!acme_is_host(wanted->name) || strlen(wanted->name) > MAX_NAME_BYTES)
@@ -85,6 +130,10 @@ static void wanted_check(struct conf *conf, const struct edge_conf *edge,
 	if (wanted->challenge == ACME_DNS_01 && !edge->cluster.set)
 		conf_fault(conf, &wanted->challenge,
 			   "dns-01 is answered by GTMs, and this edge has no \"cluster\"");
+	if (wanted->challenge == ACME_HTTP_01 && !has_plain_http(edge))
+		conf_warn(conf, &wanted->challenge,
+			  "the CA validates http-01 on port 80, but this edge has no HTTP listener "
+			  "without `tls`: add one, or use `challenge: dns-01`");
 	if (!acme_region_is_among(edge->node.region, wanted->regions, wanted->n_regions))
 		conf_fault(conf, &wanted->regions, "this edge's own region is not among them");
 	for (const struct acme_certificate_conf *other = edge->acme.certificates; other < wanted;
@@ -114,6 +163,35 @@ static void authority_check(struct conf *conf, const struct acme_conf *acme)
 	readable_check(conf, &acme->roots);
 }
 
+static void external_account_check(struct conf *conf,
+				   const struct acme_external_account_conf *account)
+{
+	CLEANUP(eab_key_wipe) struct eab_key key;
+	const char *cause =
+		account->hmac_key_file ? eab_key_read(account->hmac_key_file, &key) : NULL;
+
+	if (account->key_id && !account->key_id[0])
+		conf_fault(conf, &account->key_id,
+			   "the key ID is empty: set the one that the CA issued");
+	if (cause)
+		conf_fault(conf, &account->hmac_key_file, "cannot use the HMAC key in %s: %s",
+			   account->hmac_key_file, cause);
+	secret_file_check(conf, &account->hmac_key_file);
+}
+
+static void durations_check(struct conf *conf, const struct edge_conf *edge)
+{
+	const struct acme_conf *acme = &edge->acme;
+
+	if (acme->retry_ms % MS_PER_S)
+		conf_warn(conf, &acme->retry_ms,
+			  "`retry` is rounded up to %llds: use whole seconds",
+			  (long long)(acme->retry_ms / MS_PER_S) + 1);
+	if (!edge->cluster.set && acme->settle_ms != DEFAULT_SETTLE_MS)
+		conf_warn(conf, &acme->settle_ms,
+			  "`settle` has no effect on an edge without `cluster`: remove it");
+}
+
 void acme_check(struct conf *conf, const struct edge_conf *edge)
 {
 	const struct acme_conf *acme = &edge->acme;
@@ -122,6 +200,9 @@ void acme_check(struct conf *conf, const struct edge_conf *edge)
 	if (!acme->set)
 		return;
 	authority_check(conf, acme);
+	external_account_check(conf, &acme->external_account);
+	profile_check(conf, &acme->profile);
+	durations_check(conf, edge);
 	if (!edge->state_folder) {
 		conf_fault(conf, &acme->certificates,
 			   "they need a place on disk: \"state_folder\" is missing");

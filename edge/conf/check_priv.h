@@ -49,6 +49,7 @@ void proxy_pools_check(struct conf *conf, const struct edge_conf *edge,
 		       const struct route_proxy_conf *proxy);
 
 void access_logs_check(struct conf *conf, const struct edge_conf *edge);
+void tracing_check(struct conf *conf, const struct edge_conf *edge);
 void public_ports_check(struct conf *conf, const struct edge_conf *edge);
 void listeners_check(struct conf *conf, const struct edge_conf *edge);
 void acme_check(struct conf *conf, const struct edge_conf *edge); /* after the listeners' */

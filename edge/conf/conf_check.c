@@ -36,24 +36,6 @@ static void request_id_check(struct conf *conf, const struct forward_conf *forwa
 		conf_fault(conf, header, "\"%s\" is a field with another meaning", *header);
 }
 
-static void tracing_check(struct conf *conf, const struct trace_conf *tracing)
-{
-	struct span url = span_str(tracing->endpoint);
-
-	if (!tracing->endpoint) {
-		if (tracing->exemplars)
-			conf_fault(conf, &tracing->exemplars,
-				   "they name traces that a collector has: expected `endpoint`");
-		return;
-	}
-	if (!span_starts(url, SPAN_LIT("http://")) && !span_starts(url, SPAN_LIT("https://")))
-		conf_fault(conf, &tracing->endpoint, "expected a URL: http://HOST:4318/v1/traces");
-	else if (!strstr(tracing->endpoint, "/v1/traces"))
-		conf_warn(conf, &tracing->endpoint,
-			  "nothing is added to it, and most collectors expect /v1/traces");
-	secret_file_check(conf, &tracing->authorization_file);
-}
-
 static void addresses_check(struct conf *conf, const struct node_conf *node)
 {
 	char text[IP_TEXT_MAX];
@@ -102,7 +84,7 @@ void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 		error_pages_check(conf, edge->services[i].error_pages,
 				  edge->services[i].n_error_pages);
 	access_logs_check(conf, edge);
-	tracing_check(conf, &edge->tracing);
+	tracing_check(conf, edge);
 	via_check(conf, &edge->forwarded);
 	request_id_check(conf, &edge->forwarded);
 }

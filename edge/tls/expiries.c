@@ -16,6 +16,7 @@ enum { NAME_TEXT = 256, LABELS_BYTES = 1024 };
 /* clang-format off */
 static const struct metric_def metric_defs[] = {
 	{ "meridian_certificate_expiry_timestamp_seconds", METRIC_GAUGE, "when a certificate ends that a listener serves, from a file or by ACME; by its first name" },
+	{ "meridian_certificate_lifetime_seconds", METRIC_GAUGE, "the validity period of that certificate, from notBefore to notAfter" },
 };
 /* clang-format on */
 
@@ -45,7 +46,8 @@ static struct expiry *expiry_add(struct expiry **table, const char *name)
 	buf_init(&labels, LABELS_BYTES);
 	metric_label(&labels, "name", name);
 	if (!expiry || !buf_text(&labels) ||
-	    metric_block_new(metric_defs, 1, buf_text(&labels), &expiry->metrics) < 0)
+	    metric_block_new(metric_defs, ARRAY_LEN(metric_defs), buf_text(&labels),
+			     &expiry->metrics) < 0)
 		return NULL;
 	snprintf(expiry->name, sizeof(expiry->name), "%s", name);
 	expiry->validity.until_s = INT64_MAX;
@@ -74,6 +76,7 @@ static int context_note(struct expiry **table, const struct tls_context *tls)
 			expiry->validity = validity;
 	}
 	metric_set(expiry->metrics, 0, expiry->validity.until_s);
+	metric_set(expiry->metrics, 1, expiry->validity.until_s - expiry->validity.from_s);
 	return 0;
 }
 

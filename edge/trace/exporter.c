@@ -10,17 +10,11 @@
 #include "core/loop_thread.h"
 #include "core/net/fetch.h"
 #include "core/obj.h"
-#include "core/small_file.h"
-#include "edge/http/field_rules.h"
+#include "edge/trace/export_headers.h"
 #include "edge/trace/otlp.h"
 
 enum { LOOK_MS = 200, AFTER_FAILURE_MS = 1000, LAST_MS = 2000 };
-enum {
-	MAX_BATCH = 1024,
-	MAX_BODY_BYTES = 4 << 20,
-	MAX_ANSWER_BYTES = 4096,
-	MAX_FIELD_BYTES = 16384
-};
+enum { MAX_BATCH = 1024, MAX_BODY_BYTES = 4 << 20, MAX_ANSWER_BYTES = 4096 };
 
 enum { SENT, FAILED, N_METRICS };
 /* clang-format off */
@@ -111,38 +105,22 @@ static void on_answer(const struct fetch_response *response, void *arg)
 	batch_end(exporter, SENT, exporter->n_batch == MAX_BATCH ? 0 : LOOK_MS);
 }
 
-/* For each batch anew: tokens are replaced. NULL: the file is of no use. */
-static const char *authorization_read(const char *path, struct buf *field)
-{
-	buf_add_str(field, "Authorization: ");
-	if (small_file_check_plain(path) < 0 || small_file_read(path, field) < 0 || field->failed)
-		return NULL;
-	while (field->at[field->len - 1] <= ' ')
-		field->len--;
-	return http_value_is_valid(buf_span(field)) ? buf_text(field) : NULL;
-}
-
 /* NULL: it is under way; else why not. */
-static const char *batch_post(struct trace_exporter *exporter, const struct trace_conf *conf)
+static const char *batch_post(struct trace_exporter *exporter, const struct trace_conf *conf,
+			      const struct export_headers *headers)
 {
 	const struct otlp_sender sender = { conf->service_name, exporter->node, exporter->region };
-	const char *headers[] = { "Content-Type: application/x-protobuf", NULL, NULL };
-	CLEANUP(buf_fini) struct buf body, field;
+	CLEANUP(buf_fini) struct buf body;
 	struct http_fetch *fetch;
 
 	buf_init(&body, MAX_BODY_BYTES);
-	buf_init(&field, MAX_FIELD_BYTES);
 	if (!conf->endpoint)
 		return "a reload has taken it away";
-	if (conf->authorization_file)
-		headers[1] = authorization_read(conf->authorization_file, &field);
-	if (conf->authorization_file && !headers[1])
-		return "tracing.authorization_file cannot be read, or is more than a line";
 	int r = otlp_write(&sender, exporter->batch, exporter->n_batch, &body);
 	const struct fetch_request request = {
 		.url = conf->endpoint,
 		.method = "POST",
-		.headers = headers,
+		.headers = (const char *const *)headers->lines,
 		.body = buf_span(&body),
 		.ca_file = conf->ca,
 		.keep_authorities = !conf->ca,
@@ -164,7 +142,11 @@ static void on_look(void *arg)
 	if (exporter->aim)
 		exporter->n_batch = trace_ring_peek(&exporter->ring, MAX_BATCH, exporter->batch);
 	if (exporter->n_batch) {
-		const char *why = batch_post(exporter, exporter->aim->conf);
+		const struct trace_conf *conf = exporter->aim->conf;
+		CLEANUP(export_headers_fini) struct export_headers headers;
+		const char *why = export_headers_init(&headers, conf)
+					  ? batch_post(exporter, conf, &headers)
+					  : headers.error;
 		if (why)
 			batch_fail(exporter, why, 0);
 	} else if (exporter->is_ending) {

@@ -5,15 +5,23 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 enum trace_accept { TRACE_ACCEPT_NEVER, TRACE_ACCEPT_TRUSTED, TRACE_ACCEPT_ALWAYS };
+
+struct trace_header_conf {
+	const char *name;
+	const char *value, *file; /* one of them is NULL */
+};
 
 struct trace_conf {
 	bool set;
 	uint32_t one_in;                                /* 0: none */
 	int accept;                                     /* enum trace_accept */
 	const char *endpoint, *ca, *authorization_file; /* NULL: none */
+	struct trace_header_conf *headers;
+	size_t n_headers;
 	int64_t timeout_ms;
 	const char *service_name;
 	bool exemplars;

@@ -4,6 +4,7 @@
  */
 #include "core/net/crypto.h"
 #include "edge/acme/bundle.h"
+#include "edge/acme/eab_key.h"
 #include "edge/acme/objects.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -32,7 +33,10 @@ static void as_answer(struct span bytes)
 	char why[ACME_PROBLEM_TEXT];
 	CLEANUP(json_drop) json_t *json = json_from(bytes, BUNDLE_MAX_BYTES, why, sizeof(why));
 	struct acme_offer offer;
+	struct acme_window window;
 
+	if (acme_window_read(json, &window))
+		MUST(window.start_s > 0 && window.start_s < window.end_s);
 	if (acme_offer_read(json, ACME_HTTP_01, &offer))
 		MUST(!strpbrk(offer.token, "./<") && !strpbrk(offer.url, " \r\n"));
 	MUST(acme_problem_type(offer.problem));
@@ -55,7 +59,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	const char *host = "a.test";
 	const struct acme_certificate_conf wanted = { .hosts = &host, .n_hosts = 1 };
 	struct validity validity;
+	struct eab_key key;
+	char id[BUNDLE_CERT_ID_TEXT];
 
+	if (eab_key_parse(span_of(data, size), &key))
+		MUST(key.len > 0 && key.len < size);
+	bundle_cert_id(span_of(data, size), id);
+	MUST(!strpbrk(id, "/?# "));
 	as_note(span_of(data, size));
 	as_answer(span_of(data, size));
 	as_sealed(span_of(data, size));

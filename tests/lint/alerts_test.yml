@@ -234,6 +234,22 @@ tests:
         eval_time: 80m
         exp_samples: [{labels: '{name="bad"}', value: 1}]
 
+  # Certificates of 160 hours, with 70, 30 and 10 hours left, and one of 90 days with 13 days left.
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_certificate_expiry_timestamp_seconds{name="good"}', values: 252000+0x90}
+      - {series: 'meridian_certificate_expiry_timestamp_seconds{name="late"}', values: 108000+0x90}
+      - {series: 'meridian_certificate_expiry_timestamp_seconds{name="bad"}', values: 36000+0x90}
+      - {series: 'meridian_certificate_expiry_timestamp_seconds{name="long"}', values: 1123200+0x90}
+      - {series: 'meridian_certificate_lifetime_seconds{name="good"}', values: 576000+0x90}
+      - {series: 'meridian_certificate_lifetime_seconds{name="late"}', values: 576000+0x90}
+      - {series: 'meridian_certificate_lifetime_seconds{name="bad"}', values: 576000+0x90}
+      - {series: 'meridian_certificate_lifetime_seconds{name="long"}', values: 7776000+0x90}
+    promql_expr_test:
+      - expr: sum by (name) (ALERTS{alertname=~"MeridianCertificate(Expiring|Ending)",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{name="late"}', value: 1}, {labels: '{name="bad"}', value: 2}, {labels: '{name="long"}', value: 1}]
+
   - interval: 1m
     input_series:
       - {series: 'meridian_certificate_expiry_timestamp_seconds{name="bad"}', values: 86400+0x90}

@@ -86,10 +86,45 @@ static void it_opens_for_one_and_only_whole(void **state)
 	assert_string_equal(buf_text(&opened), "secret");
 }
 
+static void assert_cert_id(long serial, const char *key_id_der, const char *expected)
+{
+	EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
+	X509 *leaf = X509_new();
+	BIO *pem = BIO_new(BIO_s_mem());
+	char *text, id[BUNDLE_CERT_ID_TEXT];
+
+	if (key_id_der) {
+		X509_EXTENSION *key_id =
+			X509V3_EXT_conf_nid(NULL, NULL, NID_authority_key_identifier, key_id_der);
+		assert_true(X509_add_ext(leaf, key_id, -1));
+		X509_EXTENSION_free(key_id);
+	}
+	ASN1_TIME_set(X509_getm_notBefore(leaf), 1000);
+	ASN1_TIME_set(X509_getm_notAfter(leaf), 2000);
+	assert_true(ASN1_INTEGER_set(X509_get_serialNumber(leaf), serial) &&
+		    X509_set_pubkey(leaf, key) && X509_sign(leaf, key, EVP_sha256()) &&
+		    PEM_write_bio_X509(pem, leaf));
+	long len = BIO_get_mem_data(pem, &text);
+	bundle_cert_id(span_of(text, (size_t)len), id);
+	assert_string_equal(id, expected);
+	BIO_free(pem);
+	X509_free(leaf);
+	EVP_PKEY_free(key);
+}
+
+static void cert_id_has_the_der_content_of_the_serial_number(void **state)
+{
+	(void)state;
+	assert_cert_id(0x7fff01, "DER:30058003FBFF00", "-_8A.f_8B");
+	assert_cert_id(0x80ff01, "DER:30058003FBFF00", "-_8A.AID_AQ");
+	assert_cert_id(1, NULL, "");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(it_is_for_its_key_and_the_very_hosts),
+		cmocka_unit_test(cert_id_has_the_der_content_of_the_serial_number),
 		cmocka_unit_test(it_opens_for_one_and_only_whole),
 	};
 

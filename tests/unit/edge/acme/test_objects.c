@@ -42,10 +42,42 @@ static void a_challenge_is_of_our_kind_and_harmless(void **state)
 	assert_false(is_sound("http-01", "https://ca.test/1", ""));
 }
 
+static void renewal_windows_are_rfc_3339_timestamps(void **state)
+{
+	(void)state;
+	static const struct {
+		const char *start;
+		int64_t start_s; /* 0: invalid */
+	} rows[] = {
+		{ "2023-11-14T22:13:20Z", 1700000000 },
+		{ "2023-11-14t22:13:20.123456789z", 1700000000 },
+		{ "2023-11-15T03:43:20+05:30", 1700000000 },
+		{ "2023-11-14T14:13:20.5-08:00", 1700000000 },
+		{ "2024-01-01T00:00:00Z", 0 }, /* equals the end */
+		{ "2025-01-01T00:00:00Z", 0 },
+		{ "0001-01-01T00:00:00Z", 0 },
+		{ "2023-11-14T22:13:20", 0 },
+		{ "2023-11-14T22:13:20+01:00x", 0 },
+		{ "2023-13-14T22:13:20Z", 0 },
+		{ "2023-11-14", 0 },
+		{ "", 0 },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		CLEANUP(json_drop)
+		json_t *json = json_pack("{s:{s:s, s:s}}", "suggestedWindow", "start",
+					 rows[i].start, "end", "2024-01-01T00:00:00Z");
+		struct acme_window window = { 0 };
+		assert_int_equal(acme_window_read(json, &window), rows[i].start_s != 0);
+		assert_int_equal(window.start_s, rows[i].start_s);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(retry_after_is_seconds_or_a_date_and_a_day_at_most),
+		cmocka_unit_test(renewal_windows_are_rfc_3339_timestamps),
 		cmocka_unit_test(a_challenge_is_of_our_kind_and_harmless),
 	};
 
