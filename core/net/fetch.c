@@ -448,6 +448,10 @@ static bool trust_set(CURL *easy, const struct fetch_request *request)
 /* What streams has no time to be done in, only one to be silent. */
 static void times_set(CURL *easy, const struct fetch_request *request)
 {
+	/* For every request, because a stream may reuse the connection that it opens. */
+	curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
+	curl_easy_setopt(easy, CURLOPT_TCP_KEEPIDLE, (long)KEEPALIVE_S);
+	curl_easy_setopt(easy, CURLOPT_TCP_KEEPINTVL, (long)KEEPALIVE_S);
 	if (!request->on_piece) {
 		curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)request->timeout_ms);
 		return;
@@ -455,9 +459,6 @@ static void times_set(CURL *easy, const struct fetch_request *request)
 	curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_TIMEOUT_MS);
 	curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
 	curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, (long)(request->timeout_ms / MS_PER_S) + 1);
-	curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
-	curl_easy_setopt(easy, CURLOPT_TCP_KEEPIDLE, (long)KEEPALIVE_S);
-	curl_easy_setopt(easy, CURLOPT_TCP_KEEPINTVL, (long)KEEPALIVE_S);
 }
 
 static bool request_set(struct http_fetch *fetch, const struct fetch_request *request)

@@ -20,7 +20,7 @@
 #define RESOLVER_KIND OBJ_KIND('r', 's', 'l', 'v')
 #define QUESTION_KIND OBJ_KIND('q', 's', 't', 'n')
 
-enum { TIMEOUT_MS = 2000, TRIES = 3, MIN_TTL_MS = 1000 };
+enum { TIMEOUT_MS = 2000, TRIES = 3, MIN_TTL_MS = 1000, EDNS_BYTES = 1232 };
 enum { TYPE_A = 1, TYPE_AAAA = 28, OPTION_SUBNET = 8, QUERY_BYTES = 512 };
 
 struct question {
@@ -50,6 +50,9 @@ struct resolver {
 	uint32_t kind;
 	struct loop *loop;
 	ares_channel channel;
+	char *servers; /* owned; as configured, like: */
+	int64_t timeout_ms;
+	struct resolver *tcp; /* owned; NULL until resolver_over_tcp() */
 	struct loop_timer timer;
 	LIST_HEAD(, question) questions;
 	LIST_HEAD(, resolver_socket) sockets;
@@ -137,10 +140,12 @@ static void on_socket_state(void *arg, ares_socket_t fd, int readable, int writa
 		loop_io_want(&sock->io, readable, writable);
 }
 
-static int channel_open(struct resolver *resolver, const struct resolver_conf *conf)
+static int channel_open(struct resolver *resolver, const struct resolver_conf *conf, int flags)
 {
 	char lookups[] = "fb"; /* /etc/hosts, then DNS */
 	struct ares_options options = {
+		.flags = flags,
+		.ednspsz = EDNS_BYTES,
 		.timeout = conf->timeout_ms ? (int)conf->timeout_ms : TIMEOUT_MS,
 		.tries = conf->tries ? conf->tries : TRIES,
 		.lookups = lookups,
@@ -154,6 +159,7 @@ static int channel_open(struct resolver *resolver, const struct resolver_conf *c
 	 * resolver.max_ttl, and it ignores the client subnet. */
 	mask |= ARES_OPT_QUERY_CACHE;
 #endif
+	mask |= ARES_OPT_FLAGS | ARES_OPT_EDNSPSZ;
 	if (ares_init_options(&resolver->channel, &options, mask) != ARES_SUCCESS)
 		return err_new(-ENOMEM);
 	if (conf->servers &&
@@ -164,8 +170,8 @@ static int channel_open(struct resolver *resolver, const struct resolver_conf *c
 	return 0;
 }
 
-int resolver_new(struct loop *loop, const struct resolver_conf *conf,
-		 struct resolver **ret_resolver)
+static int resolver_open(struct loop *loop, const struct resolver_conf *conf, int flags,
+			 struct resolver **ret_resolver)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 	struct resolver *resolver = OBJ_NEW(struct resolver, RESOLVER_KIND);
@@ -177,13 +183,33 @@ int resolver_new(struct loop *loop, const struct resolver_conf *conf,
 	LIST_INIT(&resolver->questions);
 	LIST_INIT(&resolver->sockets);
 	loop_timer_init(&resolver->timer, loop, on_timer, resolver);
-	int r = channel_open(resolver, conf);
+	resolver->servers = conf->servers ? strdup(conf->servers) : NULL;
+	resolver->timeout_ms = conf->timeout_ms;
+	int r = conf->servers && !resolver->servers ? err_new(-ENOMEM)
+						    : channel_open(resolver, conf, flags);
 	if (r < 0) {
+		free(resolver->servers);
 		OBJ_FREE(resolver);
 		return err_pass(r);
 	}
 	*ret_resolver = resolver;
 	return 0;
+}
+
+/* Without EDNS, Consul returns at most 3 addresses and does not set the TC bit. */
+int resolver_new(struct loop *loop, const struct resolver_conf *conf,
+		 struct resolver **ret_resolver)
+{
+	return err_pass(resolver_open(loop, conf, ARES_FLAG_EDNS, ret_resolver));
+}
+
+struct resolver *resolver_over_tcp(struct resolver *resolver)
+{
+	const struct resolver_conf conf = { resolver->servers, resolver->timeout_ms, .tries = 1 };
+
+	if (!resolver->tcp)
+		(void)resolver_open(resolver->loop, &conf, ARES_FLAG_USEVC, &resolver->tcp);
+	return resolver->tcp;
 }
 
 static void question_free(struct question *question)
@@ -196,19 +222,26 @@ static void question_free(struct question *question)
 	OBJ_FREE(question);
 }
 
-void resolver_free(struct resolver *resolver)
+static void resolver_close(struct resolver *resolver)
 {
 	struct question *question, *next;
 
-	if (!resolver)
-		return;
 	MUST(resolver->kind == RESOLVER_KIND);
 	ares_destroy(resolver->channel); /* calls back for what is under way, which defers it */
 	LIST_FOREACH_SAFE (question, &resolver->questions, link, next)
 		question_free(question);
 	loop_timer_stop(&resolver->timer);
 	MUST(LIST_EMPTY(&resolver->sockets));
+	free(resolver->servers);
 	OBJ_FREE(resolver);
+}
+
+void resolver_free(struct resolver *resolver)
+{
+	if (resolver && resolver->tcp)
+		resolver_close(resolver->tcp);
+	if (resolver)
+		resolver_close(resolver);
 }
 
 static void addr_add(struct question *question, struct addr addr, uint32_t ttl_s)
@@ -484,11 +517,13 @@ void resolver_forget(struct resolver *resolver, const void *arg)
 {
 	struct question *question;
 
-	LIST_FOREACH (question, &resolver->questions, link) {
-		if (question->arg != arg)
-			continue;
-		question->fn = NULL; /* c-ares knows it until it has ended */
-		question->srv_fn = NULL;
-		question->message_fn = NULL;
+	for (; resolver; resolver = resolver->tcp) {
+		LIST_FOREACH (question, &resolver->questions, link) {
+			if (question->arg != arg)
+				continue;
+			question->fn = NULL; /* c-ares knows it until it has ended */
+			question->srv_fn = NULL;
+			question->message_fn = NULL;
+		}
 	}
 }

@@ -19,6 +19,9 @@ int resolver_new(struct loop *loop, const struct resolver_conf *conf,
 		 struct resolver **ret_resolver);
 /* Questions under way are forgotten: their fn does not run. NULL is fine. */
 void resolver_free(struct resolver *resolver);
+/* A resolver that queries the same servers over TCP, once each. `resolver` owns it, and
+ * resolver_forget() covers both. NULL: out of memory. */
+struct resolver *resolver_over_tcp(struct resolver *resolver);
 
 enum { RESOLVER_MAX_ADDRS = 1024 };
 struct resolved {

@@ -30,13 +30,17 @@ static const struct conf_section etcd_section = {
 	.help = "The keys below a prefix in etcd, version 3.4 or later.",
 };
 
+static const struct conf_choice ip_families[] = {
+	{ "auto", KUBERNETES_FAMILY_AUTO }, { "ipv4", KUBERNETES_FAMILY_IPV4 }, { "ipv6", KUBERNETES_FAMILY_IPV6 }, { "both", KUBERNETES_FAMILY_BOTH }, { NULL, 0 },
+};
 static const struct conf_key kubernetes_keys[] = {
 	CONF_STRING (struct kubernetes_conf, service, CONF_REQUIRED, CONF_NO_INITIAL, "whose pods are the servers"),
 	{ .name = "namespace", .type = CONF_TYPE_STRING, .offset = offsetof(struct kubernetes_conf, name_space), .help = "where it is; none: where we run" },
-	CONF_STRING (struct kubernetes_conf, port, CONF_OPTIONAL, CONF_NO_INITIAL, "name or number of the pods' port; none: the first"),
+	CONF_STRING (struct kubernetes_conf, port, CONF_OPTIONAL, CONF_NO_INITIAL, "the name of a TCP port of the Service, or its number on the pods (`targetPort`). Required if the Service has several TCP ports"),
+	CONF_CHOICE (struct kubernetes_conf, ip_family, ip_families, "auto", "which addresses of a dual-stack Service are used. `auto`: IPv4 if the pods have it, else IPv6; `both`: each pod counts as two servers"),
 	CONF_STRING (struct kubernetes_conf, server, CONF_OPTIONAL, CONF_NO_INITIAL, "the API's URL; none: that of the cluster we run in, with its certificate"),
 	CONF_PATH   (struct kubernetes_conf, token_file, CONF_OPTIONAL, CONF_NO_INITIAL, "who we are; none: the service account of our pod. Read for each request"),
-	CONF_SECTION(struct kubernetes_conf, tls, &registry_tls_section, CONF_OPTIONAL, "with `server`: whom to trust, and who we are"),
+	CONF_SECTION(struct kubernetes_conf, tls, &registry_tls_section, CONF_OPTIONAL, "the CA and the client certificate. Without `server`, `ca` defaults to the CA of the pod's service account"),
 	CONF_END
 };
 static const struct conf_section kubernetes_section = {

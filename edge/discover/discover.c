@@ -20,7 +20,7 @@
 
 #define DISCOVER_KIND OBJ_KIND('d', 's', 'c', 'v')
 
-enum { TROUBLE_BYTES = 384, SAVE_MS = 1000 };
+enum { TROUBLE_BYTES = 768, SAVE_MS = 1000 };
 
 struct discover {
 	uint32_t kind;
@@ -29,6 +29,7 @@ struct discover {
 	void *source;
 	struct loop_task task;
 	bool answered;
+	bool was_empty;              /* the last answer had no servers */
 	char trouble[TROUBLE_BYTES]; /* "": none */
 	struct server_list list;
 	struct loop_timer save;
@@ -206,52 +207,70 @@ static void list_take(struct discover *discover, struct server_list *list)
 		discover->unsaved && !server_list_covers(&discover->list, &before);
 }
 
-/* `counted`: how many servers the source listed. `always`: it replaces a longer list too. */
-static void tell(struct discover *discover, const struct origin_conf *servers, size_t n,
-		 size_t counted, bool always)
+/* An empty list is no error, but a misspelt name looks the same. */
+static void empty_log(struct discover *discover, bool is_empty)
+{
+	if (is_empty && !discover->was_empty)
+		LOG_WARN("discover.empty",
+			 kv_str("msg", "service discovery lists no usable server; if that is "
+				       "unexpected, check the name, prefix or path in `discover`, "
+				       "and the servers' health in the registry"),
+			 kv_str("pool", discover->setup.pool),
+			 kv_str("source", discover->source_kind->name));
+	discover->was_empty = is_empty;
+}
+
+/* `servers`: the answer's, and any unready ones that stay. */
+static void tell(struct discover *discover, const struct discover_answer *answer,
+		 const struct origin_conf *servers, size_t n)
 {
 	uint32_t min_servers = discover->setup.conf->min_servers;
 	char trouble[TROUBLE_BYTES] = "";
 	struct server_list list;
 	int r = n > DISCOVER_MAX_SERVERS ? err_new(-E2BIG) : server_list_make(servers, n, &list);
 
-	if (r < 0 || counted > DISCOVER_MAX_SERVERS)
-		snprintf(trouble, sizeof(trouble), "%zu servers: %s", counted,
+	if (r < 0 || answer->n > DISCOVER_MAX_SERVERS)
+		snprintf(trouble, sizeof(trouble), "%zu servers: %s", answer->n,
 			 err_text(r < 0 ? r : -E2BIG));
-	else if (counted < min_servers)
+	else if (answer->n < min_servers)
 		snprintf(trouble, sizeof(trouble), "it lists %zu servers, and min_servers is %u",
-			 counted, min_servers);
-	if (r == 0 && (always || !trouble[0] || n >= discover->list.n))
+			 answer->n, min_servers);
+	if (r == 0 && (answer->unready || !trouble[0] || n >= discover->list.n))
 		list_take(discover, &list);
 	if (r == 0)
 		server_list_fini(&list);
-	answered(discover, trouble);
+	if (answer->error[0])
+		discover_fail(discover, "%s", answer->error);
+	else
+		answered(discover, trouble);
+	empty_log(discover, answer->n == 0 && !discover->trouble[0]);
 }
 
 void discover_tell(struct discover *discover, const struct origin_conf *servers, size_t n)
 {
-	MUST(discover->kind == DISCOVER_KIND);
-	(void)recall(discover);
-	tell(discover, servers, n, n, false);
+	discover_tell_answer(discover,
+			     &(struct discover_answer){ .servers = servers, .n = n, .error = "" });
 }
 
-void discover_tell_ready(struct discover *discover, const struct origin_conf *servers, size_t n,
-			 const struct origin_conf *unready, size_t n_unready)
+void discover_tell_answer(struct discover *discover, const struct discover_answer *answer)
 {
-	bool is_short = n < discover->setup.conf->min_servers;
+	size_t n = answer->n;
+	bool keeps_unready = answer->unready && n < discover->setup.conf->min_servers;
 	CLEANUP(free_drop)
-	struct origin_conf *all = is_short ? calloc(n + n_unready + 1, sizeof(*all)) : NULL;
-	size_t n_all = n;
+	struct origin_conf *all =
+		keeps_unready ? calloc(n + answer->n_unready + 1, sizeof(*all)) : NULL;
 
 	MUST(discover->kind == DISCOVER_KIND);
 	(void)recall(discover);
-	for (size_t i = 0; all && i < n; i++)
-		all[i] = servers[i];
-	for (size_t i = 0; all && i < n_unready; i++) {
-		if (server_list_has(&discover->list, unready[i].address))
-			all[n_all++] = unready[i];
+	for (size_t i = 0; all && i < answer->n; i++)
+		all[i] = answer->servers[i];
+	for (size_t i = 0; all && i < answer->n_unready; i++) {
+		if (server_list_has(&discover->list, answer->unready[i].address))
+			all[n++] = answer->unready[i];
 	}
-	tell(discover, all ? all : servers, MIN(n_all, (size_t)DISCOVER_MAX_SERVERS), n, true);
+	if (answer->unready) /* the deleted ones must go even if the list is too long */
+		n = MIN(n, (size_t)DISCOVER_MAX_SERVERS);
+	tell(discover, answer, all ? all : answer->servers, n);
 }
 
 /* ---- birth and death ---------------------------------------------------------------------------

@@ -42,6 +42,10 @@ const struct origin_conf *discover_servers(const struct discover *discover, size
 /* Once at least, be it with a failure? */
 bool discover_answered(const struct discover *discover);
 
+/* For --check: the first error in a server-list file, or in a directory of them. "": none. */
+enum { DISCOVER_FILE_ERROR_BYTES = 700 };
+void discover_file_check(const char *path, char *ret_error);
+
 /* How long servers that are no longer listed stay in use when no listed server works yet. */
 enum discover_overlap {
 	DISCOVER_OVERLAP_NONE,     /* the source has reported their deletion */
@@ -51,7 +55,8 @@ enum discover_overlap {
 enum discover_overlap discover_overlap(const struct discover *discover);
 
 struct discover_report {
-	const char *source;  /* "file" */
-	const char *trouble; /* why the list may be old; "": it is not. Until this turn ends */
+	const char *source; /* "file" */
+	const char
+		*trouble; /* why the list may be old or wrong; "": no error. Until this turn ends */
 };
 struct discover_report discover_report(const struct discover *discover);

@@ -39,12 +39,20 @@ struct etcd_conf {
 	struct registry_tls_conf tls;
 };
 
+enum kubernetes_family {
+	KUBERNETES_FAMILY_AUTO,
+	KUBERNETES_FAMILY_IPV4,
+	KUBERNETES_FAMILY_IPV6,
+	KUBERNETES_FAMILY_BOTH,
+};
+
 /* NULL: what a pod is told of its cluster. */
 struct kubernetes_conf {
 	bool set;
 	const char *service;
 	const char *name_space;
-	const char *port; /* name or number; NULL: the first */
+	const char *port; /* name or number; NULL: the only TCP port */
+	int ip_family;    /* enum kubernetes_family */
 	const char *server, *token_file;
 	struct registry_tls_conf tls;
 };

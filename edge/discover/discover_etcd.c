@@ -9,9 +9,9 @@ static void server_of(const struct discover_conf *conf, size_t number, struct bu
 	buf_add_str(url, conf->etcd.endpoints[number % conf->etcd.n_endpoints]);
 }
 
-static const struct registry_tls_conf *tls_of(const struct discover_conf *conf)
+static struct registry_tls_conf tls_of(const struct discover_conf *conf)
 {
-	return &conf->etcd.tls;
+	return conf->etcd.tls;
 }
 
 static const struct registry_kind etcd_kind = {

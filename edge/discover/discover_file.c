@@ -18,7 +18,7 @@
 
 #define FILE_KIND OBJ_KIND('d', 'f', 'i', 'l')
 
-enum { REASON_BYTES = 700 };
+enum { REASON_BYTES = DISCOVER_FILE_ERROR_BYTES };
 
 struct listed {
 	char *path; /* owned */
@@ -112,16 +112,16 @@ static int folder_list(const char *path, struct files *ret_files)
 	return err_pass(r);
 }
 
-static int files_list(struct file_source *source, struct files *ret_files)
+static int files_list(const char *path, struct files *ret_files)
 {
 	struct stat st;
 
-	if (stat(source->path, &st) < 0)
+	if (stat(path, &st) < 0)
 		return err_new(-errno);
 	if (S_ISDIR(st.st_mode))
-		return err_pass(folder_list(source->path, ret_files));
+		return err_pass(folder_list(path, ret_files));
 	ret_files->at = calloc(1, sizeof(*ret_files->at));
-	return ret_files->at ? err_pass(file_add(ret_files, source->path, "")) : err_new(-ENOMEM);
+	return ret_files->at ? err_pass(file_add(ret_files, path, "")) : err_new(-ENOMEM);
 }
 
 static uint64_t files_stamp(const struct files *files)
@@ -209,6 +209,19 @@ static void files_read(struct errand *errand)
 	}
 }
 
+void discover_file_check(const char *path, char *ret_error)
+{
+	struct files files = { .n = 0 };
+	int r = files_list(path, &files);
+
+	ret_error[0] = '\0';
+	for (size_t i = 0; r == 0 && !ret_error[0] && i < files.n; i++)
+		r = file_read(&files.at[i], NULL, ret_error);
+	if (r < 0)
+		snprintf(ret_error, REASON_BYTES, "%s: %s", path, err_text(r));
+	files_fini(&files);
+}
+
 /* All that the files list, in their order; NULL without memory. */
 static struct origin_conf *servers_join(const struct files *files, size_t *ret_n)
 {
@@ -248,12 +261,14 @@ static void files_tell(struct file_source *source, const char *reason)
 		discover_fail(source->discover, "%s", err_text(-ENOMEM));
 		return;
 	}
-	if (!is_less_than_known(source)) {
-		discover_tell(source->discover, servers, n);
-		source->told = true;
-	}
-	if (reason[0])
+	if (is_less_than_known(source)) {
 		discover_fail(source->discover, "%s", reason);
+		return;
+	}
+	discover_tell_answer(
+		source->discover,
+		&(struct discover_answer){ .servers = servers, .n = n, .error = reason });
+	source->told = true;
 }
 
 /* ---- when to look ------------------------------------------------------------------------------
@@ -314,7 +329,7 @@ static bool on_look(void *arg)
 		return true;
 	file_watch_path(source->watch,
 			source->path); /* first: what changes while we look is said */
-	int r = files_list(source, &files);
+	int r = files_list(source->path, &files);
 	if (r < 0) {
 		files_fini(&files);
 		source->age.taken = 0;

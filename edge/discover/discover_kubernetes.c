@@ -22,22 +22,25 @@ static void server_of(const struct discover_conf *conf, size_t number, struct bu
 			   port ? port : "443");
 }
 
-static const struct registry_tls_conf *tls_of(const struct discover_conf *conf)
+static struct registry_tls_conf tls_of(const struct discover_conf *conf)
 {
-	static const struct registry_tls_conf of_pod = {
-		.ca = "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt"
-	};
+	struct registry_tls_conf tls = conf->kubernetes.tls;
 
-	return conf->kubernetes.server ? &conf->kubernetes.tls : &of_pod;
+	if (!conf->kubernetes.server && !tls.ca)
+		tls.ca = "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt";
+	return tls;
 }
 
 static const struct registry_kind kubernetes_kind = {
 	.state_bytes = sizeof(struct kubernetes_state),
 	.init = kubernetes_init,
+	.fini = kubernetes_fini,
+	.resume = kubernetes_resume,
 	.ask = kubernetes_ask,
 	.relist = kubernetes_relist,
 	.hear = kubernetes_hear,
 	.hear_json = kubernetes_hear_json,
+	.fill = kubernetes_fill,
 	.server = server_of,
 	.tls = tls_of,
 	.tells_unready = true,

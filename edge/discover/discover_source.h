@@ -24,10 +24,17 @@ extern const struct discover_kind discover_file, discover_srv, discover_etcd, di
 /* The source has answered: these are all servers. Copied. The order counts for the pool
  * (`balance: first_available`), so a source that has none sorts them. */
 void discover_tell(struct discover *discover, const struct origin_conf *servers, size_t n);
-/* The same from a source that also knows the servers which exist but are not ready. Below
- * min_servers, only those of them that are in use stay: never one that was deleted. */
-void discover_tell_ready(struct discover *discover, const struct origin_conf *servers, size_t n,
-			 const struct origin_conf *unready, size_t n_unready);
+/* The same with details. */
+struct discover_answer {
+	const struct origin_conf *servers;
+	size_t n;
+	/* Servers that exist but are not ready; NULL: the source does not track them. Below
+	 * min_servers, only those of them that are in use stay: never one that was deleted. */
+	const struct origin_conf *unready;
+	size_t n_unready;
+	const char *error; /* reported, although the list is applied; "": none */
+};
+void discover_tell_answer(struct discover *discover, const struct discover_answer *answer);
 /* It could not be asked, or understood: the last list stays. Logged once for each reason. */
 __attribute__((format(printf, 2, 3))) void discover_fail(struct discover *discover, const char *fmt,
 							 ...);

@@ -2,22 +2,28 @@
  *
  * discover_srv: the SRV records of a name (RFC 2782), asked for again when their time to live is
  * over. The records of the lowest priority are the pool's servers, all others its backups.
+ *
+ * The query goes over TCP, because Consul drops the records that do not fit into a UDP response
+ * without setting the TC bit. UDP is the fallback.
  */
 #include <stdio.h>
 
 #include "core/error.h"
+#include "core/log.h"
 #include "core/obj.h"
 #include "edge/discover/discover_source.h"
 
 #define SRV_KIND OBJ_KIND('d', 's', 'r', 'v')
 
 enum { AGAIN_MS = 2000, ADDRESS_BYTES = SRV_TARGET_BYTES + 8, MAX_WEIGHT = 10000 };
+enum { MIN_CUT_RECORDS = 3 }; /* Consul leaves at least this many in a UDP response */
 
 struct srv_source {
 	uint32_t kind;
 	struct discover *discover;
 	const struct discover_setup *setup; /* the discover's */
 	struct loop_timer timer;
+	bool has_warned; /* of UDP, since TCP last worked */
 };
 
 static void ask_after(struct srv_source *source, int64_t wait_ms)
@@ -36,29 +42,32 @@ static int record_order(const void *a, const void *b)
 	return by_name ? by_name : (int)one->port - (int)two->port;
 }
 
-/* 0 means a very small chance, and what is more than ours can be is not much more. */
-static uint32_t weight_of(const struct srv_record *record)
+/* 0 means a very small chance. Weights are scaled down together if one exceeds MAX_WEIGHT. */
+static uint32_t weight_of(const struct srv_record *record, uint32_t heaviest)
 {
-	return MIN(MAX(record->weight, 1u), MAX_WEIGHT);
+	return MAX((uint32_t)record->weight * MAX_WEIGHT / MAX(heaviest, (uint32_t)MAX_WEIGHT), 1U);
 }
 
 static int records_tell(struct srv_source *source, struct srv_record *records, size_t n_records)
 {
 	CLEANUP(free_drop) struct origin_conf *servers = calloc(n_records + 1, sizeof(*servers));
 	CLEANUP(free_drop) char(*addresses)[ADDRESS_BYTES] = calloc(n_records + 1, ADDRESS_BYTES);
+	uint32_t heaviest = 0;
 	size_t n = 0;
 
 	if (!servers || !addresses)
 		return err_new(-ENOMEM);
 	if (n_records)
 		qsort(records, n_records, sizeof(*records), record_order);
+	for (size_t i = 0; i < n_records; i++)
+		heaviest = MAX(heaviest, records[i].weight);
 	for (size_t i = 0; i < n_records; i++) {
 		if (!records[i].target[0] || !records[i].port)
 			continue; /* "." says that there is no such service */
 		snprintf(addresses[n], ADDRESS_BYTES, "%s:%u", records[i].target, records[i].port);
 		servers[n] = (struct origin_conf){
 			.address = addresses[n],
-			.weight = weight_of(&records[i]),
+			.weight = weight_of(&records[i], heaviest),
 			.backup = records[i].priority != records[0].priority,
 		};
 		n++;
@@ -67,9 +76,8 @@ static int records_tell(struct srv_source *source, struct srv_record *records, s
 	return 0;
 }
 
-static void on_answer(const struct resolved_srv *resolved, void *arg)
+static void answer_take(struct srv_source *source, const struct resolved_srv *resolved)
 {
-	struct srv_source *source = OBJ_CAST(struct srv_source, arg, SRV_KIND);
 	int r = resolved->r;
 
 	/* That nothing is there is an answer: registries that speak DNS say so when all are down.
@@ -83,16 +91,49 @@ static void on_answer(const struct resolved_srv *resolved, void *arg)
 				  : AGAIN_MS);
 }
 
+/* `resolver`: NULL: out of memory. */
+static void ask(struct srv_source *source, struct resolver *resolver, resolver_srv_fn fn)
+{
+	int r = resolver ? resolver_ask_srv(resolver, source->setup->conf->srv, fn, source)
+			 : err_new(-ENOMEM);
+
+	if (r < 0)
+		answer_take(source, &(struct resolved_srv){ .r = r });
+}
+
+static void on_udp_answer(const struct resolved_srv *resolved, void *arg)
+{
+	struct srv_source *source = OBJ_CAST(struct srv_source, arg, SRV_KIND);
+
+	if (resolved->n_records >= MIN_CUT_RECORDS && !source->has_warned) {
+		LOG_WARN("discover.srv_over_udp",
+			 kv_str("msg",
+				"the SRV query failed over TCP, and the UDP response may lack "
+				"records; allow TCP to the name server"),
+			 kv_str("pool", source->setup->pool),
+			 kv_str("name", source->setup->conf->srv));
+		source->has_warned = true;
+	}
+	answer_take(source, resolved);
+}
+
+static void on_tcp_answer(const struct resolved_srv *resolved, void *arg)
+{
+	struct srv_source *source = OBJ_CAST(struct srv_source, arg, SRV_KIND);
+
+	if (resolved->r < 0 && resolved->r != -ENOENT) {
+		ask(source, source->setup->resolver, on_udp_answer);
+		return;
+	}
+	source->has_warned = false;
+	answer_take(source, resolved);
+}
+
 static void on_timer(void *arg)
 {
 	struct srv_source *source = OBJ_CAST(struct srv_source, arg, SRV_KIND);
-	const char *name = source->setup->conf->srv;
-	int r = resolver_ask_srv(source->setup->resolver, name, on_answer, source);
 
-	if (r < 0) {
-		discover_fail(source->discover, "%s: %s", name, err_text(r));
-		ask_after(source, AGAIN_MS);
-	}
+	ask(source, resolver_over_tcp(source->setup->resolver), on_tcp_answer);
 }
 
 static int srv_start(struct discover *discover, const struct discover_setup *setup,

@@ -20,15 +20,16 @@ void etcd_init(void *arg, const struct discover_conf *conf, struct registry_book
 
 	state->conf = &conf->etcd;
 	state->book = book;
-	state->phase = conf->etcd.user ? ETCD_LOG_IN : ETCD_LIST;
+	etcd_relist(state);
 }
 
+/* It logs in again too: the token may have expired during the watch, or died with a restart. */
 void etcd_relist(void *arg)
 {
 	struct etcd_state *state = arg;
 
-	if (state->phase == ETCD_WATCH)
-		state->phase = ETCD_LIST;
+	state->phase = state->conf->user ? ETCD_LOG_IN : ETCD_LIST;
+	state->token[0] = '\0';
 }
 
 /* ---- asking ------------------------------------------------------------------------------------
@@ -78,7 +79,7 @@ void etcd_ask(void *arg, struct registry_ask *ask)
 		break;
 	}
 	json_t *range = range_json(state->conf->prefix);
-	snprintf(revision, sizeof(revision), "%" PRIu64, state->next_revision);
+	snprintf(revision, sizeof(revision), "%" PRIu64, state->revision + 1);
 	json_object_set_new(range, "start_revision", json_string(revision));
 	json_object_set_new(range, "progress_notify", json_true());
 	json_ask(ask, "/v3/watch", json_pack("{s:o}", "create_request", range));
@@ -193,7 +194,7 @@ static enum registry_outcome list_hear(struct etcd_state *state, const json_t *a
 			registry_book_keep(state->book, key);
 	}
 	registry_book_sweep(state->book);
-	state->next_revision = number_of(header, "revision") + 1;
+	state->revision = number_of(header, "revision");
 	state->phase = ETCD_WATCH;
 	return REGISTRY_CHANGED;
 }
@@ -217,8 +218,6 @@ static enum registry_outcome events_hear(struct etcd_state *state, const json_t 
 		const json_t *pair = json_object_get(event, "kv");
 		if (pair_put(state->book, pair, is_delete(event)) < 0)
 			return wrong(reterr, "out of memory");
-		state->next_revision =
-			MAX(state->next_revision, number_of(pair, "mod_revision") + 1);
 	}
 	return REGISTRY_CHANGED;
 }
@@ -227,29 +226,28 @@ static enum registry_outcome watch_hear(struct etcd_state *state, const json_t *
 {
 	const json_t *result = json_object_get(line, "result");
 	const json_t *events = json_object_get(result, "events");
+	uint64_t revision = number_of(json_object_get(result, "header"), "revision");
+	const char *error = json_string_value(
+		result ? json_object_get(result, "cancel_reason")
+		       : json_object_get(json_object_get(line, "error"), "message"));
 
-	/* What was ours to hear was thrown away (compacted), or the watch was ended by force. */
-	if (!json_is_object(result) || json_is_true(json_object_get(result, "canceled"))) {
-		state->phase = ETCD_LIST;
+	if (error && error[0] && !number_of(result, "compact_revision"))
+		return wrong(reterr, error); /* such as "no leader" */
+	if (!json_is_object(result) || json_is_true(json_object_get(result, "canceled")))
 		return REGISTRY_LOST;
-	}
-	if (json_array_size(events))
-		return events_hear(state, events, reterr);
-	if (!json_is_true(json_object_get(result, "created")))
-		state->next_revision =
-			MAX(state->next_revision,
-			    number_of(json_object_get(result, "header"), "revision") + 1);
-	return REGISTRY_HEARD;
+	if (revision && revision < state->revision)
+		return REGISTRY_LOST; /* restored since the list, or a member that lags */
+	return json_array_size(events) ? events_hear(state, events, reterr) : REGISTRY_HEARD;
 }
 
-static enum registry_outcome refusal_hear(struct etcd_state *state, long status,
-					  const json_t *answer, char *reterr)
+static enum registry_outcome refusal_hear(long status, const json_t *answer, char *reterr)
 {
 	const char *text = json_string_value(json_object_get(answer, "message"));
 
-	state->phase = state->conf->user ? ETCD_LOG_IN : ETCD_LIST; /* a token has its time */
-	state->token[0] = '\0';
-	snprintf(reterr, REGISTRY_TEXT, "status %ld%s%.150s", status, text ? ": " : "",
+	if (status == 404)
+		text = "no JSON gateway at this URL; set \"enable-grpc-gateway: true\" in etcd's "
+		       "configuration file, and use the client port of etcd 3.4 or later";
+	snprintf(reterr, REGISTRY_TEXT, "status %ld%s%.300s", status, text ? ": " : "",
 		 text ? text : "");
 	return REGISTRY_WRONG;
 }
@@ -288,6 +286,6 @@ enum registry_outcome etcd_hear(void *arg, long status, struct span text, char *
 	CLEANUP(json_drop) json_t *answer = json_from(text, MAX_JSON_BYTES, error, sizeof(error));
 
 	if (status != 200)
-		return refusal_hear(arg, status, answer, reterr);
+		return refusal_hear(status, answer, reterr);
 	return answer ? etcd_hear_json(arg, answer, reterr) : wrong(reterr, error);
 }

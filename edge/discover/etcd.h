@@ -14,7 +14,7 @@ struct etcd_state {
 	const struct etcd_conf *conf;
 	struct registry_book *book;
 	enum etcd_phase phase;
-	uint64_t next_revision; /* the first that we have not heard of */
+	uint64_t revision; /* of the last list */
 	char token[ETCD_TOKEN_BYTES];
 };
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * kubernetes: a list says its version, a watch goes on from there, and each of its events and
- * bookmarks says the next. A version that the server has forgotten is answered with 410 (Gone), as
- * the status or as an event, and all is asked for again.
+ * kubernetes: lists a Service's EndpointSlices, then watches from the list's version. The slices
+ * are kept, because the choice of the address family and of the port depends on all of them.
  */
 #include "edge/discover/kubernetes.h"
 
@@ -17,6 +16,7 @@ enum {
 	ADDRESS_BYTES = 280,
 	WATCH_S = 290, /* servers end a watch after some minutes anyhow */
 	GONE = 410,
+	PORTS_TEXT = 160,
 };
 
 static const char *const account = "/var/run/secrets/kubernetes.io/serviceaccount/";
@@ -51,6 +51,23 @@ void kubernetes_init(void *arg, const struct discover_conf *conf, struct registr
 		snprintf(state->name_space, sizeof(state->name_space), "default");
 }
 
+void kubernetes_fini(void *arg)
+{
+	struct kubernetes_state *state = arg;
+
+	json_decref(TAKE(state->slices));
+}
+
+void kubernetes_resume(void *arg, const struct origin_conf *server)
+{
+	struct kubernetes_state *state = arg;
+	const char *colon = strrchr(server->address, ':');
+	uint64_t port;
+
+	if (colon && span_to_u64(span_str(colon + 1), UINT16_MAX, &port))
+		state->port_used = (unsigned)port;
+}
+
 void kubernetes_ask(void *arg, struct registry_ask *ask)
 {
 	struct kubernetes_state *state = arg;
@@ -58,6 +75,7 @@ void kubernetes_ask(void *arg, struct registry_ask *ask)
 
 	snprintf(path, sizeof(path), "%stoken", account);
 	word_read(state->conf->token_file ? state->conf->token_file : path, token, sizeof(token));
+	state->lacks_token = !token[0];
 	if (token[0])
 		buf_printf(&ask->header, "Authorization: Bearer %s", token);
 	buf_printf(&ask->path,
@@ -81,7 +99,25 @@ void kubernetes_relist(void *arg)
 /* ---- one slice ---------------------------------------------------------------------------------
  */
 
-/* The port that is wanted; 0: this slice has none. */
+/* "" if the key is absent. */
+static const char *text_of(const json_t *object, const char *key)
+{
+	const char *value = json_string_value(json_object_get(object, key));
+
+	return value ? value : "";
+}
+
+/* 0 for UDP and SCTP. The protocol defaults to TCP. */
+static unsigned tcp_port_of(const json_t *port)
+{
+	json_int_t number = json_integer_value(json_object_get(port, "port"));
+	const char *protocol = text_of(port, "protocol");
+	bool is_tcp = !protocol[0] || strcmp(protocol, "TCP") == 0;
+
+	return is_tcp && number >= 1 && number <= UINT16_MAX ? (unsigned)number : 0;
+}
+
+/* `wanted`: a name or a number; NULL: any. Returns 0 if the slice has no such TCP port. */
 static unsigned port_of(const json_t *slice, const char *wanted)
 {
 	const json_t *port;
@@ -89,14 +125,12 @@ static unsigned port_of(const json_t *slice, const char *wanted)
 
 	json_array_foreach(json_object_get(slice, "ports"), i, port)
 	{
-		json_int_t number = json_integer_value(json_object_get(port, "port"));
-		const char *name = json_string_value(json_object_get(port, "name"));
+		unsigned number = tcp_port_of(port);
 		char text[24];
-		if (number < 1 || number > 65535)
-			continue;
-		snprintf(text, sizeof(text), "%d", (int)number);
-		if (!wanted || strcmp(text, wanted) == 0 || (name && strcmp(name, wanted) == 0))
-			return (unsigned)number;
+		snprintf(text, sizeof(text), "%u", number);
+		if (number && (!wanted || strcmp(text, wanted) == 0 ||
+			       strcmp(text_of(port, "name"), wanted) == 0))
+			return number;
 	}
 	return 0;
 }
@@ -136,44 +170,202 @@ static bool endpoint_read(const json_t *endpoint, unsigned port, char *address,
 
 static const char *meta_of(const json_t *object, const char *key)
 {
-	const char *value =
-		json_string_value(json_object_get(json_object_get(object, "metadata"), key));
-
-	return value ? value : "";
+	return text_of(json_object_get(object, "metadata"), key);
 }
 
 /* Errors: -ENOMEM. */
-static int endpoints_put(const struct kubernetes_state *state, const json_t *slice,
+static int endpoints_put(const json_t *slice, unsigned port,
 			 bool (*is_wanted)(const json_t *endpoint), struct registry_book *book)
 {
 	const json_t *endpoints = json_object_get(slice, "endpoints"), *endpoint;
 	size_t max = MIN(json_array_size(endpoints), (size_t)MAX_ENDPOINTS), n = 0, i;
 	CLEANUP(free_drop) struct origin_conf *servers = calloc(max + 1, sizeof(*servers));
 	CLEANUP(free_drop) char(*addresses)[ADDRESS_BYTES] = calloc(max + 1, ADDRESS_BYTES);
-	unsigned port = port_of(slice, state->conf->port);
 
 	if (!servers || !addresses)
 		return err_new(-ENOMEM);
 	json_array_foreach(endpoints, i, endpoint)
 	{
-		if (port && n < max && is_wanted(endpoint) &&
+		if (n < max && is_wanted(endpoint) &&
 		    endpoint_read(endpoint, port, addresses[n], &servers[n]))
 			n++;
 	}
 	return err_pass(registry_book_put(book, span_str(meta_of(slice, "name")), servers, n));
 }
 
-static int slice_put(const struct kubernetes_state *state, const json_t *slice)
-{
-	int r = endpoints_put(state, slice, is_ready, state->book);
+/* ---- all slices: the address family and the port -----------------------------------------------
+ */
 
-	if (r == 0 && state->book->unready)
-		r = endpoints_put(state, slice, is_unready, state->book->unready);
-	return err_pass(r);
+static bool has_endpoints(const json_t *slice)
+{
+	return json_array_size(json_object_get(slice, "endpoints")) > 0;
+}
+
+static bool has_type(const json_t *slice, const char *address_type)
+{
+	return strcmp(text_of(slice, "addressType"), address_type) == 0;
+}
+
+/* A dual-stack Service lists each pod once per family. Returns the family to leave out, or NULL.
+ * The IPv6 slice may be updated after the IPv4 one, so an emptied IPv4 slice is no reason to
+ * switch. */
+static const char *unused_type(struct kubernetes_state *state)
+{
+	bool has_ipv4 = false;
+	const char *name;
+	const json_t *slice;
+
+	json_object_foreach(state->slices, name, slice)
+	{
+		has_ipv4 |= has_type(slice, "IPv4");
+		state->has_had_ipv4 |= has_type(slice, "IPv4") && has_endpoints(slice);
+	}
+	switch ((enum kubernetes_family)state->conf->ip_family) {
+	case KUBERNETES_FAMILY_AUTO:
+		return has_ipv4 && state->has_had_ipv4 ? "IPv6" : NULL;
+	case KUBERNETES_FAMILY_IPV4:
+		return "IPv6";
+	case KUBERNETES_FAMILY_IPV6:
+		return "IPv4";
+	case KUBERNETES_FAMILY_BOTH:
+		return NULL;
+	}
+	UNREACHABLE();
+}
+
+/* What the slices offer. */
+struct survey {
+	const char *unused_type;
+	bool has_family;    /* some slice is not of the unused type */
+	bool has_endpoints; /* and has endpoints. The rest describes only such slices */
+	const json_t *first_port;
+	bool names_differ, numbers_differ;
+	char ports[PORTS_TEXT]; /* " http (8080), metrics (9090)," */
+};
+
+static bool is_unused(const struct survey *survey, const json_t *slice)
+{
+	return survey->unused_type && has_type(slice, survey->unused_type);
+}
+
+static void port_note(struct survey *survey, const json_t *port)
+{
+	const char *name = text_of(port, "name");
+	size_t len = strlen(survey->ports);
+	char text[PORTS_TEXT];
+
+	if (!survey->first_port)
+		survey->first_port = port;
+	survey->names_differ |= strcmp(name, text_of(survey->first_port, "name")) != 0;
+	survey->numbers_differ |= tcp_port_of(port) != tcp_port_of(survey->first_port);
+	snprintf(text, sizeof(text), " %.63s (%u),", name[0] ? name : "unnamed", tcp_port_of(port));
+	if (!strstr(survey->ports, text) && len + strlen(text) < sizeof(survey->ports))
+		memcpy(survey->ports + len, text, strlen(text) + 1);
+}
+
+static void slice_note(struct survey *survey, const json_t *slice)
+{
+	const json_t *port;
+	size_t i;
+
+	survey->has_family = true;
+	if (!has_endpoints(slice))
+		return;
+	survey->has_endpoints = true;
+	json_array_foreach(json_object_get(slice, "ports"), i, port)
+	{
+		if (tcp_port_of(port))
+			port_note(survey, port);
+	}
+}
+
+/* One name can have several numbers (a named targetPort), and one number several names. */
+static bool is_ambiguous(const struct kubernetes_state *state, const struct survey *survey)
+{
+	return !state->conf->port && survey->names_differ && survey->numbers_differ;
+}
+
+/* Leaves `ret_error` alone if all is well. A Service without pods is no error. */
+static void mismatch_describe(const struct kubernetes_state *state, const struct survey *survey,
+			      bool has_port, char *ret_error)
+{
+	const int ports_len = (int)strlen(survey->ports) - 1; /* without the last comma */
+	char service[144], kept[48] = "";
+
+	snprintf(service, sizeof(service), "Service %.63s/%.63s", state->name_space,
+		 state->conf->service);
+	if (has_port)
+		snprintf(kept, sizeof(kept), "; until then port %u stays in use", state->port_used);
+	if (!json_object_size(state->slices))
+		snprintf(ret_error, REGISTRY_TEXT,
+			 "%s does not exist, or has no EndpointSlice (no selector, or type "
+			 "ExternalName); check `service` and `namespace`",
+			 service);
+	else if (!survey->has_family)
+		snprintf(ret_error, REGISTRY_TEXT,
+			 "%s has only %s addresses; change or remove `ip_family`", service,
+			 survey->unused_type);
+	else if (survey->has_endpoints && !survey->first_port)
+		snprintf(ret_error, REGISTRY_TEXT, "%s has no TCP port; add one to its `ports`",
+			 service);
+	else if (is_ambiguous(state, survey))
+		snprintf(ret_error, REGISTRY_TEXT,
+			 "%s has several TCP ports; set `port` to one of:%.*s%s", service,
+			 ports_len, survey->ports, kept);
+	else if (survey->has_endpoints && !has_port)
+		snprintf(ret_error, REGISTRY_TEXT,
+			 "%s has no TCP port \"%.63s\" (a number means the targetPort, not the "
+			 "Service's port); set `port` to one of:%.*s",
+			 service, state->conf->port, ports_len, survey->ports);
+}
+
+int kubernetes_fill(void *arg, char *ret_error)
+{
+	struct kubernetes_state *state = arg;
+	struct survey survey = { .unused_type = unused_type(state) };
+	const char *name, *wanted = state->conf->port;
+	const json_t *slice;
+	char port_used[24];
+	bool has_port = false;
+
+	json_object_foreach(state->slices, name, slice)
+	{
+		if (!is_unused(&survey, slice))
+			slice_note(&survey, slice);
+	}
+	/* The order of ports is arbitrary, so none is guessed. But a Service that gains a second
+	 * port keeps its traffic. */
+	if (is_ambiguous(state, &survey)) {
+		snprintf(port_used, sizeof(port_used), "%u", state->port_used);
+		wanted = port_used;
+	} else if (survey.first_port) {
+		state->port_used = tcp_port_of(survey.first_port);
+	}
+	registry_book_clear(state->book);
+	json_object_foreach(state->slices, name, slice)
+	{
+		unsigned port = port_of(slice, wanted);
+		if (!port || is_unused(&survey, slice) || !has_endpoints(slice))
+			continue;
+		has_port = true;
+		int r = endpoints_put(slice, port, is_ready, state->book);
+		if (r == 0 && state->book->unready)
+			r = endpoints_put(slice, port, is_unready, state->book->unready);
+		if (r < 0)
+			return err_pass(r);
+	}
+	mismatch_describe(state, &survey, has_port, ret_error);
+	return 0;
 }
 
 /* ---- hearing -----------------------------------------------------------------------------------
  */
+
+/* False: out of memory. */
+static bool slice_put(struct kubernetes_state *state, json_t *slice)
+{
+	return json_object_set(state->slices, meta_of(slice, "name"), slice) == 0;
+}
 
 /* It becomes part of an URL. */
 static bool version_take(struct kubernetes_state *state, const json_t *object)
@@ -187,42 +379,51 @@ static bool version_take(struct kubernetes_state *state, const json_t *object)
 	return true;
 }
 
-static enum registry_outcome wrong(struct kubernetes_state *state, char *reterr, const char *reason)
+static enum registry_outcome wrong(char *reterr, const char *reason)
 {
-	state->watches = false;
-	snprintf(reterr, REGISTRY_TEXT, "%.190s", reason);
+	snprintf(reterr, REGISTRY_TEXT, "%s", reason);
 	return REGISTRY_WRONG;
 }
 
+static const char *remedy_for(const struct kubernetes_state *state, long code)
+{
+	if (code != 401 && code != 403)
+		return "";
+	if (state->lacks_token && !state->conf->tls.certificate)
+		return "; no token could be read: check `token_file`, or the pod's "
+		       "automountServiceAccountToken";
+	return code == 401 ? "; the token or the client certificate is invalid or has expired"
+			   : "; grant list and watch on endpointslices with a Role";
+}
+
 /* A Status, be it an answer or an event. */
-static enum registry_outcome refusal_hear(struct kubernetes_state *state, long code,
+static enum registry_outcome refusal_hear(const struct kubernetes_state *state, long code,
 					  const json_t *status, char *reterr)
 {
-	const char *text = json_string_value(json_object_get(status, "message"));
-	char reason[REGISTRY_TEXT];
+	const char *text = text_of(status, "message");
 
-	if (code == GONE && state->watches) {
-		state->watches = false;
+	if (code == GONE && state->watches)
 		return REGISTRY_LOST;
-	}
-	snprintf(reason, sizeof(reason), "status %ld%s%.150s", code, text ? ": " : "",
-		 text ? text : "");
-	return wrong(state, reterr, reason);
+	snprintf(reterr, REGISTRY_TEXT, "status %ld%s%.280s%s", code, text[0] ? ": " : "", text,
+		 remedy_for(state, code));
+	return REGISTRY_WRONG;
 }
 
 static enum registry_outcome list_hear(struct kubernetes_state *state, const json_t *list,
 				       char *reterr)
 {
-	const json_t *slice;
+	json_t *slice;
 	size_t i;
 
 	if (!version_take(state, list))
-		return wrong(state, reterr, "the list has no version");
-	registry_book_clear(state->book);
+		return wrong(reterr, "the list has no version");
+	json_decref(state->slices);
+	state->slices = json_object();
+	state->has_had_ipv4 = false;
 	json_array_foreach(json_object_get(list, "items"), i, slice)
 	{
-		if (slice_put(state, slice) < 0)
-			return wrong(state, reterr, "out of memory");
+		if (!slice_put(state, slice))
+			return wrong(reterr, "out of memory");
 	}
 	state->watches = true;
 	return REGISTRY_CHANGED;
@@ -231,22 +432,21 @@ static enum registry_outcome list_hear(struct kubernetes_state *state, const jso
 static enum registry_outcome event_hear(struct kubernetes_state *state, const json_t *event,
 					char *reterr)
 {
-	const json_t *object = json_object_get(event, "object");
+	json_t *object = json_object_get(event, "object");
 	const char *type = json_string_value(json_object_get(event, "type"));
 
 	if (!type || !json_is_object(object))
-		return wrong(state, reterr, "an event without a type");
+		return wrong(reterr, "an event without a type");
 	if (strcmp(type, "ERROR") == 0)
 		return refusal_hear(state,
 				    (long)json_integer_value(json_object_get(object, "code")),
 				    object, reterr);
-	(void)version_take(state, object); /* else the one before holds still */
 	if (strcmp(type, "BOOKMARK") == 0)
 		return REGISTRY_HEARD;
 	if (strcmp(type, "DELETED") == 0)
-		registry_book_remove(state->book, span_str(meta_of(object, "name")));
-	else if (slice_put(state, object) < 0)
-		return wrong(state, reterr, "out of memory");
+		json_object_del(state->slices, meta_of(object, "name"));
+	else if (!slice_put(state, object))
+		return wrong(reterr, "out of memory");
 	return REGISTRY_CHANGED;
 }
 
@@ -266,5 +466,5 @@ enum registry_outcome kubernetes_hear(void *arg, long status, struct span text, 
 
 	if (status != 200)
 		return refusal_hear(state, status, answer, reterr);
-	return answer ? kubernetes_hear_json(state, answer, reterr) : wrong(state, reterr, error);
+	return answer ? kubernetes_hear_json(state, answer, reterr) : wrong(reterr, error);
 }

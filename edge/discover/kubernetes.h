@@ -14,12 +14,19 @@ struct kubernetes_state {
 	const struct kubernetes_conf *conf;
 	struct registry_book *book;
 	bool watches;                           /* else all is asked for */
-	char version[KUBERNETES_VERSION_BYTES]; /* the last that we have heard of */
+	char version[KUBERNETES_VERSION_BYTES]; /* of the last list */
 	char name_space[KUBERNETES_NAME_BYTES];
+	json_t *slices;     /* owned; an object, by name */
+	bool has_had_ipv4;  /* an IPv4 slice has had endpoints since the last list */
+	unsigned port_used; /* without `port`: the one in use; 0: none yet */
+	bool lacks_token;   /* the last request was sent without one */
 };
 
 void kubernetes_init(void *state, const struct discover_conf *conf, struct registry_book *book);
+void kubernetes_fini(void *state);
+void kubernetes_resume(void *state, const struct origin_conf *server);
 void kubernetes_ask(void *state, struct registry_ask *ask);
 enum registry_outcome kubernetes_hear(void *state, long status, struct span text, char *reterr);
 enum registry_outcome kubernetes_hear_json(void *state, const json_t *answer, char *reterr);
+int kubernetes_fill(void *state, char *ret_error);
 void kubernetes_relist(void *state);

@@ -21,6 +21,7 @@ enum {
 	SILENCE_MS = 15 * 60 * 1000, /* of a stream; TCP asks for signs of life sooner */
 	WAIT_MS = 200,               /* after a failure; doubled with each */
 	MAX_DOUBLED = 6,
+	STABLE_MS = 2000, /* a watch that stays open this long works */
 };
 
 struct registry {
@@ -38,45 +39,66 @@ struct registry {
 	struct buf url;
 	enum registry_outcome last; /* of a stream's lines */
 	char reason[REGISTRY_TEXT];
-	unsigned n_failures; /* since a stream has brought something */
+	unsigned n_failures; /* since a watch last worked */
+	bool watch_works;    /* the current one has brought a change, or has lasted STABLE_MS */
+	bool watch_failed;   /* the last one never worked: a successful list keeps the error */
 	struct rng rng;
-	struct loop_timer timer;
+	struct loop_timer timer; /* during a watch: STABLE_MS; otherwise the next request */
 };
 
 static void tell(struct registry *registry)
 {
 	CLEANUP(free_drop) struct origin_conf *servers = NULL;
 	CLEANUP(free_drop) struct origin_conf *unready = NULL;
+	char error[REGISTRY_TEXT] = "";
 
-	if (registry_book_read(&registry->book, &servers) < 0 ||
+	if ((registry->type->fill && registry->type->fill(registry->state, error) < 0) ||
+	    registry_book_read(&registry->book, &servers) < 0 ||
 	    registry_book_read(&registry->unready, &unready) < 0)
 		return; /* with the next change, then */
-	if (registry->type->tells_unready)
-		discover_tell_ready(registry->discover, servers, registry->book.n_servers, unready,
-				    registry->unready.n_servers);
-	else
-		discover_tell(registry->discover, servers, registry->book.n_servers);
+	const struct discover_answer answer = {
+		.servers = servers,
+		.n = registry->book.n_servers,
+		.unready = registry->type->tells_unready ? unready : NULL,
+		.n_unready = registry->unready.n_servers,
+		.error = registry->watch_failed ? discover_report(registry->discover).trouble
+						: error,
+	};
+	discover_tell_answer(registry->discover, &answer);
+}
+
+static void watch_confirm(struct registry *registry)
+{
+	registry->watch_works = true;
+	registry->watch_failed = false;
+	registry->n_failures = 0;
+	tell(registry);
 }
 
 /* ---- what comes next ---------------------------------------------------------------------------
  */
 
-/* Half of it is chance, so that many edges do not come back together. */
+/* Lists again after a delay. Half of it is random, so that many edges do not return together. */
 static void ask_later(struct registry *registry)
 {
+	registry->n_failures++;
+	registry->type->relist(registry->state);
 	uint64_t wait_ms = (uint64_t)WAIT_MS << MIN(registry->n_failures, (unsigned)MAX_DOUBLED);
-
 	wait_ms = wait_ms / 2 + rng_below(&registry->rng, wait_ms / 2 + 1);
 	loop_timer_set(&registry->timer,
 		       mono_add_ms(loop_now(registry->setup->loop), (int64_t)wait_ms));
 }
 
+/* The URL's query is left out: it changes with each attempt, and each new text is logged. */
 static void fail(struct registry *registry, const char *reason)
 {
-	discover_fail(registry->discover, "%s: %s", buf_text(&registry->url), reason);
-	registry->n_failures++;
+	struct span url = buf_span(&registry->url);
+
+	discover_fail(registry->discover, "%.*s: %s%s",
+		      SPAN_FMT(span_first(url, span_find(url, '?'))),
+		      registry->ask.streams ? "watch: " : "", reason);
+	registry->watch_failed = registry->ask.streams && !registry->watch_works;
 	registry->server++;
-	registry->type->relist(registry->state);
 	ask_later(registry);
 }
 
@@ -93,7 +115,6 @@ static void go_on(struct registry *registry, enum registry_outcome outcome)
 		ask(registry);
 		return;
 	case REGISTRY_LOST:
-		registry->n_failures++;
 		ask_later(registry);
 		return;
 	case REGISTRY_WRONG:
@@ -111,7 +132,6 @@ static enum registry_outcome line_hear(struct registry *registry, struct span li
 	line = span_trim(line);
 	if (!line.len)
 		return REGISTRY_HEARD;
-	registry->n_failures = 0;
 	return registry->type->hear(registry->state, 200, line, registry->reason);
 }
 
@@ -131,7 +151,7 @@ static bool lines_hear(struct registry *registry)
 	}
 	buf_drop_front(&registry->line, registry->line.len - rest.len);
 	if (changed)
-		tell(registry);
+		watch_confirm(registry);
 	return registry->last == REGISTRY_HEARD || registry->last == REGISTRY_CHANGED;
 }
 
@@ -149,7 +169,7 @@ static bool on_piece(long status, struct span piece, void *arg)
 	return status != 200 || lines_hear(registry);
 }
 
-/* Servers end a stream now and then; where it was, it goes on. */
+/* Servers end a watch now and then, which is no failure. */
 static enum registry_outcome stream_end(struct registry *registry, long status)
 {
 	if (registry->last == REGISTRY_LOST || registry->last == REGISTRY_WRONG)
@@ -236,7 +256,7 @@ static void on_answer(const struct fetch_response *response, void *arg)
 static int ask_start(struct registry *registry)
 {
 	struct registry_ask *ask = &registry->ask;
-	const struct registry_tls_conf *tls = registry->type->tls(registry->setup->conf);
+	const struct registry_tls_conf tls = registry->type->tls(registry->setup->conf);
 	const char *headers[5] = { "Content-Type: application/json", "Accept: application/json" };
 	size_t n_headers = 2;
 
@@ -254,9 +274,9 @@ static int ask_start(struct registry *registry)
 		.headers = headers,
 		.body = buf_span(&ask->body),
 		.method = ask->body.len ? "POST" : NULL,
-		.ca_file = tls->ca,
-		.certificate_file = tls->certificate,
-		.key_file = tls->key,
+		.ca_file = tls.ca,
+		.certificate_file = tls.certificate,
+		.key_file = tls.key,
 		.timeout_ms = ask->streams ? SILENCE_MS : ANSWER_MS,
 		.on_piece = ask->streams ? on_piece : NULL,
 		.max_body_bytes = MAX_TEXT_BYTES,
@@ -274,17 +294,26 @@ static void ask(struct registry *registry)
 	buf_empty(&ask->header);
 	buf_empty(&registry->line);
 	ask->streams = false;
+	registry->watch_works = false;
 	registry->last = REGISTRY_HEARD;
 	registry->type->ask(registry->state, ask);
 	bool whole = !ask->path.failed && !ask->body.failed && !ask->header.failed;
 	int r = whole ? ask_start(registry) : err_new(-ENOMEM);
 	if (r < 0)
 		fail(registry, err_text(r));
+	else if (ask->streams)
+		loop_timer_set(&registry->timer,
+			       mono_add_ms(loop_now(registry->setup->loop), STABLE_MS));
 }
 
 static void on_timer(void *arg)
 {
-	ask(OBJ_CAST(struct registry, arg, REGISTRY_KIND));
+	struct registry *registry = OBJ_CAST(struct registry, arg, REGISTRY_KIND);
+
+	if (!registry->fetch)
+		ask(registry);
+	else if (!registry->watch_works)
+		watch_confirm(registry);
 }
 
 /* ---- birth and death ---------------------------------------------------------------------------
@@ -314,6 +343,10 @@ int registry_start(const struct registry_kind *kind, struct discover *discover,
 	buf_init(&registry->line, MAX_TEXT_BYTES);
 	registry->book.unready = &registry->unready;
 	kind->init(registry->state, setup->conf, &registry->book);
+	size_t n_known;
+	const struct origin_conf *known = discover_servers(discover, &n_known);
+	if (kind->resume && n_known)
+		kind->resume(registry->state, known);
 	ask(registry);
 	*ret_source = registry;
 	return 0;
@@ -334,6 +367,8 @@ void registry_stop(void *source)
 	buf_fini(&registry->ask.header);
 	buf_fini(&registry->url);
 	buf_fini(&registry->line);
+	if (registry->type->fini)
+		registry->type->fini(registry->state);
 	free(registry->state);
 	OBJ_FREE(registry);
 }

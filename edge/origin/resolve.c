@@ -50,7 +50,7 @@ bool resolve_split(struct span server, struct span *ret_host, uint16_t *ret_port
 static int addrs_take(struct resolve *resolve, const struct addr *from, size_t n)
 {
 	CLEANUP(free_drop) struct addr *addrs = calloc(MAX(n, (size_t)1), sizeof(*addrs));
-	bool same = n == resolve->n_addrs;
+	size_t n_distinct = 0;
 
 	if (!addrs)
 		return err_new(-ENOMEM);
@@ -59,6 +59,12 @@ static int addrs_take(struct resolve *resolve, const struct addr *from, size_t n
 		addr_set_port(&addrs[i], resolve->port);
 	}
 	qsort(addrs, n, sizeof(*addrs), resolver_compare_addrs);
+	for (size_t i = 0; i < n; i++) { /* Consul answers an AAAA query with the A record */
+		if (!n_distinct || !addr_eq(&addrs[i], &addrs[n_distinct - 1]))
+			addrs[n_distinct++] = addrs[i];
+	}
+	n = n_distinct;
+	bool same = n == resolve->n_addrs;
 	for (size_t i = 0; same && i < n; i++)
 		same = addr_eq(&addrs[i], &resolve->addrs[i]);
 	if (same)

@@ -8,13 +8,13 @@ set(main
 	grpc guard guard_access guard_ask guard_basic guard_jwt guard_limit harness headers health http1 http2 isolation
 	life logs overview rescue retry routing steering tcp tls tracing waf websocket)
 # `tests/run --long`: soaks and packaging.
-set(long chain delivery dns_soak drill_defaults platforms scale soak)
+set(long chain delivery dns_soak drill_defaults kube_apiserver platforms scale soak)
 # libfaketime conflicts with the sanitizers; the others build, package or grade the release programs.
 set(release_only clocks delivery graders manifests quickstart)
 # The paths that every request takes also run on the release build.
 set(release_too cache cache_disk ctl edge files http1 http2 life rights secrets steering tcp tls)
 # These download packages. All others run in a network namespace that has only loopback.
-set(needs_network delivery node platforms quickstart)
+set(needs_network delivery kube_apiserver node platforms quickstart)
 # These keep a CPU busy, so each takes the place of three files.
 set(cpu_heavy capacity change docs drill_ready graders idle)
 # Started first, because they take longest.

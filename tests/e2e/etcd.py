@@ -2,6 +2,7 @@
 """A real etcd of one member, on loopback ports of its own."""
 import os
 import pathlib
+import shutil
 import subprocess
 
 from ports import free_port
@@ -15,13 +16,18 @@ class Etcd:
         self.url, self.peers = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
         self.process: subprocess.Popen | None = None
 
-    def start(self) -> "Etcd":
+    def launch(self, *others: "Etcd") -> None:
+        """Starts the process, as one member of a cluster with `others`."""
+        members = ",".join(f"{member.folder.name}={member.peers}" for member in (self, *others))
         with open(self.folder / "log", "ab") as log:
             self.process = subprocess.Popen(
-                ["etcd", "--name", "one", "--data-dir", self.folder / "data", "--listen-client-urls", self.url,
+                ["etcd", "--name", self.folder.name, "--data-dir", self.folder / "data", "--listen-client-urls", self.url,
                  "--advertise-client-urls", self.url, "--listen-peer-urls", self.peers,
-                 "--initial-advertise-peer-urls", self.peers, "--initial-cluster", f"one={self.peers}"],
+                 "--initial-advertise-peer-urls", self.peers, "--initial-cluster", members],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def start(self, *others: "Etcd") -> "Etcd":
+        self.launch(*others)
         until(lambda: self.ctl("endpoint", "health"), "etcd is up", deadline_s=60)
         return self
 
@@ -30,6 +36,17 @@ class Etcd:
                               capture_output=True, text=True, timeout=60, env={**os.environ, "ETCDCTL_API": "3"})
         assert done.returncode == 0, done.stderr
         return done.stdout + done.stderr
+
+    def save_snapshot(self) -> None:
+        self.ctl("snapshot", "save", str(self.folder / "snapshot"))
+
+    def restore_snapshot(self) -> None:
+        self.kill()
+        shutil.rmtree(self.folder / "data")
+        self.ctl("snapshot", "restore", str(self.folder / "snapshot"), f"--data-dir={self.folder / 'data'}",
+                 f"--name={self.folder.name}", f"--initial-cluster={self.folder.name}={self.peers}",
+                 f"--initial-advertise-peer-urls={self.peers}")
+        self.start()
 
     def kill(self) -> None:
         if self.process:

@@ -28,6 +28,7 @@ class Kubernetes:
         self.watched_from: list[str] = []
         self.forgotten = False  # the next watch gets 410
         self.down = False  # every request gets 503
+        self.may_watch = True  # otherwise a watch gets 403
         self.may_list = threading.Event()  # while it is clear, a list is delayed
         self.may_list.set()
         self.events: queue.Queue[str | None] = queue.Queue()
@@ -46,6 +47,8 @@ class Kubernetes:
                     api.lists += 1
                     self.say(200, {"metadata": {"resourceVersion": str(api.version)},
                                    "items": list(api.slices.values())})
+                elif not api.may_watch:
+                    self.say(403, {"kind": "Status", "code": 403, "message": "cannot watch"})
                 elif api.forgotten:
                     api.forgotten = False
                     self.say(410, {"kind": "Status", "code": 410, "message": "too old resource version"})

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A name server that says what a test tells it to, over UDP, and over TCP if the answer is large."""
+"""A name server that says what a test tells it to, over UDP and TCP."""
 import contextlib
 import socket
 import threading
@@ -68,7 +68,9 @@ class NameServer:
     def _serve(self, conn: socket.socket) -> None:
         with conn, contextlib.suppress(EOFError, OSError):
             while True:
-                dns.query.send_tcp(conn, self._answer(dns.query.receive_tcp(conn)[0]).to_wire(max_size=65535))
+                query = dns.query.receive_tcp(conn)[0]
+                if not self.silent:
+                    dns.query.send_tcp(conn, self._answer(query).to_wire(max_size=65535))
 
     def stop(self) -> None:
         self._sock.close()

@@ -38,11 +38,12 @@ def assert_unused(site: Site, server: Origin, cookie: bytes = b"") -> None:
     assert len(server.requests("/load")) == before
 
 
-def assert_emptied(site: Site, server: Origin, cookie: bytes = b"") -> None:
+def assert_emptied(site: Site, server: Origin, cookie: bytes = b"", has_slices: bool = True) -> None:
     site.knows()
     until(lambda: not server._open, "its keep-alive connections are closed")
     assert_unused(site, server, cookie)
-    assert site.pool()["discover"]["trouble"] == ""
+    trouble = site.pool()["discover"]["trouble"]
+    assert trouble == "" if has_slices else "has no EndpointSlice" in trouble
 
 
 class Pods:
@@ -108,7 +109,7 @@ def test_scale_to_zero_or_a_deleted_slice_ends_even_sticky_sessions(pods, kind):
     server = pods.add()
     cookie = b"Cookie: " + re.search(rb"pod=\w+", get(pods.site))[0] + b"\r\n"
     pods.send(kind, "a")
-    assert_emptied(pods.site, server, cookie)
+    assert_emptied(pods.site, server, cookie, has_slices=kind == "MODIFIED")
 
 
 @pytest.mark.parametrize("reload", (False, True))
@@ -145,7 +146,7 @@ def test_a_deletion_that_the_watch_missed_is_found_by_the_next_list(pods):
     server = pods.add()
     pods.api.slices.clear()
     pods.api.send(json.dumps({"type": "ERROR", "object": {"kind": "Status", "code": 410}}) + "\n")
-    assert_emptied(pods.site, server)
+    assert_emptied(pods.site, server, has_slices=False)
 
 
 def test_a_list_that_is_parsed_in_the_background_replaces_the_pods(pods):
@@ -167,7 +168,7 @@ def test_an_unreachable_api_leaves_the_pods_in_use_until_it_answers(pods):
     assert_served(pods.site, server)
     pods.api.slices.clear()
     pods.api.down = False
-    assert_emptied(pods.site, server)
+    assert_emptied(pods.site, server, has_slices=False)
 
 
 @pytest.mark.parametrize("how", ("reload", "crash", "upgrade"))

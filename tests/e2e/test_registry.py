@@ -112,20 +112,19 @@ def test_kubernetes_is_followed_through_all_that_it_does(cluster_api, tmp_path):
         api.send(api.event("MODIFIED", endpoint_slice("a", 151, one.address, ready=False)))
         is_left(one, load)
         lost = api.event("ADDED", endpoint_slice("c", 152, three.address))
-        api.send(lost[:50])  # the stream is cut within a line: it comes again
+        api.send(lost[:50])  # the stream is cut within a line: the next list has it
         api.end()
         until(lambda: len(api.watched_from) == 2, "it watches again")
-        assert api.watched_from[1] == "151"
-        api.send(lost)
+        assert api.watched_from[1] == str(api.version)
         is_asked(three, load)
         lists = api.lists
-        api.send(json.dumps({"type": "ERROR", "object": {"kind": "Status", "code": 410}}) + "\n")
         api.event("DELETED", endpoint_slice("b", 160))
+        api.send(json.dumps({"type": "ERROR", "object": {"kind": "Status", "code": 410}}) + "\n")
         until(lambda: api.lists == lists + 1, "what was forgotten is asked for as a whole")
         is_left(two, load)
         api.forgotten = True
         api.end()
-        until(lambda: api.lists == lists + 2, "likewise")
+        until(lambda: api.lists == lists + 3, "likewise")
     finally:
         load.end()
         site.stop()

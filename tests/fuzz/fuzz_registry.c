@@ -19,7 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	};
 	struct span rest = span_of(data, size), line;
 	struct kubernetes_state kubernetes = { .watches = false };
-	struct etcd_state etcd = { .next_revision = 0 };
+	struct etcd_state etcd = { .revision = 0 };
 	struct registry_book book = { .n_servers = 0 };
 	struct origin_conf *servers = NULL;
 	char reterr[REGISTRY_TEXT];
@@ -37,12 +37,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		buf_init(&ask.body, 8192);
 		buf_init(&ask.header, 8192);
 		line = span_from(line, status == 410);
+		enum registry_outcome outcome;
 		if (is_etcd) {
 			etcd_ask(&etcd, &ask);
-			etcd_hear(&etcd, status, line, reterr);
+			outcome = etcd_hear(&etcd, status, line, reterr);
 		} else {
 			kubernetes_ask(&kubernetes, &ask);
-			kubernetes_hear(&kubernetes, status, line, reterr);
+			outcome = kubernetes_hear(&kubernetes, status, line, reterr);
+			MUST(kubernetes_fill(&kubernetes, reterr) == 0);
+		}
+		if (outcome == REGISTRY_LOST || outcome == REGISTRY_WRONG) {
+			etcd_relist(&etcd);
+			kubernetes_relist(&kubernetes);
 		}
 		MUST(span_find(buf_span(&ask.path), ' ') == ask.path.len);
 		MUST(span_find(buf_span(&ask.header), '\n') == ask.header.len);
@@ -52,6 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	MUST(registry_book_read(&book, &servers) == 0);
 	free(servers);
+	kubernetes_fini(&kubernetes);
 	registry_book_clear(&book);
 	return 0;
 }

@@ -19,7 +19,7 @@ static int begin(void **state)
 {
 	(void)state;
 	conf.etcd.user = conf.etcd.password = NULL;
-	etcd = (struct etcd_state){ .next_revision = 0 };
+	etcd = (struct etcd_state){ .revision = 0 };
 	etcd_init(&etcd, &conf, &book);
 	return 0;
 }
@@ -74,9 +74,31 @@ static void list_is_followed_from_its_revision(void **state)
 			      "\",\"mod_revision\":\"52\"}}]}}"),
 			 REGISTRY_CHANGED);
 	book_is(&book, "10.0.0.2:80*3");
-	asks("/v3/watch", "\"start_revision\":\"53\"", true);
 	assert_int_equal(hear("{\"result\":{\"header\":{\"revision\":\"70\"}}}"), REGISTRY_HEARD);
-	asks("/v3/watch", "\"start_revision\":\"71\"", true); /* progress: nothing was ours */
+	etcd_relist(&etcd);
+	asks("/v3/kv/range", "", false);
+}
+
+static void watch_at_an_older_revision_than_the_list_is_abandoned(void **state)
+{
+	(void)state;
+	list();
+	assert_int_equal(hear("{\"result\":{\"header\":{\"revision\":\"41\"},\"created\":true}}"),
+			 REGISTRY_HEARD);
+	assert_int_equal(hear("{\"result\":{\"header\":{\"revision\":\"40\"},\"created\":true}}"),
+			 REGISTRY_LOST);
+}
+
+static void watch_errors_name_their_cause(void **state)
+{
+	(void)state;
+	list();
+	assert_int_equal(hear("{\"error\":{\"grpc_code\":14,\"message\":\"no leader\"}}"),
+			 REGISTRY_WRONG);
+	assert_string_equal(reterr, "no leader");
+	assert_int_equal(hear("{\"result\":{\"canceled\":true,\"cancel_reason\":\"denied\"}}"),
+			 REGISTRY_WRONG);
+	assert_string_equal(reterr, "denied");
 }
 
 static void compacted_revision_asks_for_all_again(void **state)
@@ -85,6 +107,7 @@ static void compacted_revision_asks_for_all_again(void **state)
 	list();
 	assert_int_equal(hear("{\"result\":{\"canceled\":true,\"compact_revision\":\"90\"}}"),
 			 REGISTRY_LOST);
+	etcd_relist(&etcd);
 	asks("/v3/kv/range", "", false);
 	book_is(&book, "10.0.0.1:80"); /* until then */
 	list();
@@ -130,6 +153,7 @@ static void user_logs_in_and_again_when_the_token_is_old(void **state)
 		etcd_hear(&etcd, 401, SPAN_LIT("{\"message\":\"invalid auth token\"}"), reterr),
 		REGISTRY_WRONG);
 	assert_string_equal(reterr, "status 401: invalid auth token");
+	etcd_relist(&etcd);
 	asks("/v3/auth/authenticate", "edge", false);
 }
 
@@ -137,6 +161,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(list_is_followed_from_its_revision, begin, end),
+		cmocka_unit_test_setup_teardown(
+			watch_at_an_older_revision_than_the_list_is_abandoned, begin, end),
+		cmocka_unit_test_setup_teardown(watch_errors_name_their_cause, begin, end),
 		cmocka_unit_test_setup_teardown(compacted_revision_asks_for_all_again, begin, end),
 		cmocka_unit_test_setup_teardown(value_that_is_no_server_changes_nothing, begin,
 						end),

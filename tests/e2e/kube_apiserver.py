@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A real kube-apiserver with its etcd and the EndpointSlice controller. There is no kubelet: tests set a pod's status."""
+import json
+import pathlib
+import shutil
+import ssl
+import subprocess
+import urllib.request
+
+import pytest
+
+from etcd import Etcd
+from ports import free_port
+from program import ROOT
+from wait import until
+
+ADMIN_TOKEN = "token-of-the-test"
+CORE = "/api/v1/namespaces/default"
+RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
+
+
+def find_programs() -> pathlib.Path:
+    """The directory of the Kubernetes programs: on the PATH, or else installed once into the build directory."""
+    found = shutil.which("kube-apiserver")
+    if found and pathlib.Path(found).with_name("kube-controller-manager").exists():
+        return pathlib.Path(found).parent
+    prefix = ROOT / "build/kubernetes-server"
+    if not (prefix / "installed").exists():
+        if not shutil.which("micromamba"):
+            pytest.skip("kube-apiserver and kube-controller-manager are not on the PATH, and micromamba, which "
+                        "would install conda-forge's kubernetes-server, is missing")
+        shutil.rmtree(prefix, ignore_errors=True)
+        subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", prefix, "--override-channels",
+                        "--channel", "conda-forge", "kubernetes-server"], check=True, timeout=600)
+        (prefix / "installed").touch()
+    return prefix / "bin"
+
+
+class KubeApiserver:
+    def __init__(self, programs: pathlib.Path, folder: pathlib.Path):
+        self.programs, self.folder, self.port = programs, folder, free_port()
+        self.url, self.ca = f"https://127.0.0.1:{self.port}", folder / "certificates/apiserver.crt"
+        self.etcd = Etcd(folder / "etcd")
+        self.processes: list[subprocess.Popen] = []
+        subprocess.run(["openssl", "genrsa", "-out", folder / "accounts.key", "2048"], check=True, capture_output=True)
+        (folder / "tokens.csv").write_text(f"{ADMIN_TOKEN},admin,admin,system:masters\n")
+        (folder / "kubeconfig").write_text(json.dumps({
+            "apiVersion": "v1", "kind": "Config", "current-context": "test",
+            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "admin"}}],
+            "clusters": [{"name": "test", "cluster": {"server": self.url, "certificate-authority": str(self.ca)}}],
+            "users": [{"name": "admin", "user": {"token": ADMIN_TOKEN}}]}))
+
+    def _run(self, program: str, *options: str) -> None:
+        with open(self.folder / f"{program}.log", "ab") as log:
+            self.processes.append(subprocess.Popen([self.programs / program, *options], cwd=self.folder,
+                                                   stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+
+    def start(self) -> None:
+        """etcd must be running."""
+        self._run("kube-apiserver", f"--etcd-servers={self.etcd.url}", "--bind-address=127.0.0.1",
+                  f"--secure-port={self.port}", "--cert-dir=certificates", "--token-auth-file=tokens.csv",
+                  "--authorization-mode=RBAC", "--service-account-issuer=https://kubernetes.default.svc",
+                  "--service-account-key-file=accounts.key", "--service-account-signing-key-file=accounts.key",
+                  "--service-cluster-ip-range=10.96.0.0/24,fd00:96::/120", "--advertise-address=192.0.2.1",
+                  "--endpoint-reconciler-type=none")
+        until(lambda: self.request("GET", "/readyz") and self.request("GET", CORE), "the API server is ready", 180, 0.5)
+        self._run("kube-controller-manager", "--kubeconfig=kubeconfig", "--controllers=endpointslice",
+                  "--leader-elect=false", "--secure-port=0")
+
+    def kill(self) -> None:
+        """Leaves etcd running."""
+        while self.processes:
+            process = self.processes.pop()
+            process.kill()
+            process.wait()
+
+    def request(self, method: str, path: str, body: dict | None = None) -> bytes:
+        kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        request = urllib.request.Request(self.url + path, body and json.dumps(body).encode(), method=method,
+                                         headers={"Authorization": f"Bearer {ADMIN_TOKEN}", "Content-Type": kind})
+        with urllib.request.urlopen(request, timeout=60, context=ssl.create_default_context(cafile=self.ca)) as response:
+            return response.read()
+
+    def create(self, path: str, name: str, labels: dict | None = None, **fields: object) -> None:
+        self.request("POST", path, {"metadata": {"name": name, "labels": labels}, **fields})
+
+    def add_account(self, name: str, *verbs: str) -> pathlib.Path:
+        """A service account that may do this with EndpointSlices. Returns its token file."""
+        self.create(f"{CORE}/serviceaccounts", name)
+        self.create(f"{RBAC}/roles", name,
+                    rules=[{"apiGroups": ["discovery.k8s.io"], "resources": ["endpointslices"], "verbs": verbs}])
+        self.create(f"{RBAC}/rolebindings", name, roleRef={"kind": "Role", "name": name},
+                    subjects=[{"kind": "ServiceAccount", "name": name, "namespace": "default"}])
+        answer = json.loads(self.request("POST", f"{CORE}/serviceaccounts/{name}/token", {"spec": {}}))
+        (self.folder / f"{name}.token").write_text(answer["status"]["token"])
+        return self.folder / f"{name}.token"
+
+    def add_service(self, name: str, app: str, *ports: dict, **spec: object) -> None:
+        self.create(f"{CORE}/services", name, spec={"selector": {"app": app}, "ports": ports, **spec})
+
+    def add_pod(self, app: str, number: int) -> None:
+        """A ready pod on the node `node`, at 10.244.0.NUMBER and fd00:244::NUMBER."""
+        self.create(f"{CORE}/pods", f"pod-{number}", {"app": app},
+                    spec={"nodeName": "node", "containers": [{"name": "app", "image": "app"}]})
+        self.request("PATCH", f"{CORE}/pods/pod-{number}/status", {"status": {
+            "phase": "Running", "conditions": [{"type": "Ready", "status": "True"}], "podIP": f"10.244.0.{number}",
+            "podIPs": [{"ip": f"10.244.0.{number}"}, {"ip": f"fd00:244::{number}"}]}})
+
+    def delete_pod(self, number: int) -> None:
+        """Without a kubelet, it stays terminating."""
+        self.request("DELETE", f"{CORE}/pods/pod-{number}")
