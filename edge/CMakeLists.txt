@@ -265,6 +265,7 @@ target_sources(edge-lib PRIVATE
 	http/connection_auth.c
 	http/date.c
 	http/entity_tag.c
+	http/fault.c
 	http/field_rules.c
 	http/forward.c
 	http/host.c
@@ -284,6 +285,7 @@ target_sources(edge-lib PRIVATE
 	http1/h1_in.c
 	http1/h1_out.c
 	http1/h1_parse.c
+	http1/h1_repair.c
 	http1/h1_respond.c
 	http1/h1_server.c
 	http1/h1_servers.c
@@ -293,6 +295,7 @@ target_sources(edge-lib PRIVATE
 	http2/h2_client.c
 	http2/h2_decode.c
 	http2/h2_encode.c
+	http2/h2_fault.c
 	http2/h2_frame.c
 	http2/h2_headers.c
 	http2/h2_priority.c

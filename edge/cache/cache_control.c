@@ -66,13 +66,19 @@ static void fields_take(struct cache_control *control, enum cache_says what, str
 
 static bool says_take(struct cache_control *control, const struct directive *directive)
 {
+	/* The list is searched for each header. A longer one applies to the whole response, which
+	 * RFC 9111 5.2.2.4 and 5.2.2.7 allow. */
+	enum { MAX_NAMES_BYTES = 2048 };
+	bool has_names = directive->quoted && directive->argument.len &&
+			 directive->argument.len <= MAX_NAMES_BYTES;
+
 	for (size_t i = 0; i < CACHE_N_SAYS; i++) {
 		if (!span_ieq(directive->name, says_names[i]))
 			continue;
-		if (i == CACHE_NO_CACHE && directive->quoted && directive->argument.len)
+		if (i == CACHE_NO_CACHE && has_names)
 			fields_take(control, CACHE_NO_CACHE, &control->no_cache_fields,
 				    directive->argument);
-		else if (i == CACHE_PRIVATE && directive->quoted && directive->argument.len)
+		else if (i == CACHE_PRIVATE && has_names)
 			fields_take(control, CACHE_PRIVATE, &control->private_fields,
 				    directive->argument);
 		else

@@ -4,6 +4,9 @@
  */
 #include "edge/cache/freshen.h"
 
+#include <stdlib.h>
+#include <strings.h>
+
 #include "core/error.h"
 #include "edge/http/entity_tag.h"
 
@@ -21,23 +24,33 @@ static bool updates(const struct http_field *field)
 	}
 }
 
-static bool has_update(const struct http_head *head, struct span name)
+static int name_compare(const void *left, const void *right)
 {
-	for (uint16_t i = 0; i < head->n_fields; i++) {
-		if (updates(&head->fields[i]) && span_ieq(head->fields[i].name, name))
-			return true;
-	}
-	return false;
+	const struct span *a = left, *b = right;
+
+	if (a->len != b->len)
+		return a->len < b->len ? -1 : 1;
+	return strncasecmp((const char *)a->at, (const char *)b->at, a->len);
 }
 
 int freshen_head(const struct http_head *stored, const struct http_head *news, struct arena *arena,
 		 struct http_head *ret_head)
 {
-	int r = http_head_init(ret_head, arena);
+	/* Sorted, because both heads may have a thousand fields. */
+	struct span *updated = arena_take(arena, news->n_fields * sizeof(*updated));
+	size_t n = 0;
+	int r = updated ? http_head_init(ret_head, arena) : err_new(-ENOBUFS);
 
+	if (r < 0)
+		return err_pass(r);
+	for (uint16_t i = 0; i < news->n_fields; i++) {
+		if (updates(&news->fields[i]))
+			updated[n++] = news->fields[i].name;
+	}
+	qsort(updated, n, sizeof(*updated), name_compare);
 	ret_head->status = stored->status;
 	for (uint16_t i = 0; r == 0 && i < stored->n_fields; i++) {
-		if (!has_update(news, stored->fields[i].name))
+		if (!bsearch(&stored->fields[i].name, updated, n, sizeof(*updated), name_compare))
 			r = http_head_add_found(ret_head, stored->fields[i]);
 	}
 	for (uint16_t i = 0; r == 0 && i < news->n_fields; i++) {

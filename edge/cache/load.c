@@ -12,8 +12,6 @@
 
 #define LOAD_KIND OBJ_KIND('l', 'o', 'a', 'd')
 
-enum { ARENA_MAX_BYTES = 256 * 1024 };
-
 struct cache_load {
 	uint32_t kind;
 	LIST_ENTRY(cache_load) link;
@@ -105,7 +103,7 @@ static int object_make(struct cache_load *load, const struct cache_record *recor
 
 	if (!packed_is_sound(record->head) || !packed_is_sound(record->trailers))
 		return err_new(-EBADMSG);
-	arena_init(&arena, ARENA_MAX_BYTES);
+	arena_init(&arena, HTTP_ARENA_BYTES);
 	uint32_t *tags = arena_take(&arena, record->tags.len + 1);
 	if (!tags) {
 		arena_fini(&arena);

@@ -45,6 +45,11 @@ void pools_check(struct conf *conf, const struct edge_conf *edge)
 
 	for (size_t i = 0; i < edge->n_pools; i++) {
 		const struct pool_conf *pool = &edge->pools[i];
+		if (pool->accept_invalid_responses &&
+		    (pool->protocol == POOL_HTTP2 || pool->protocol == POOL_TCP))
+			conf_warn(conf, &pool->accept_invalid_responses,
+				  "`accept_invalid_responses` applies only to HTTP/1, which this "
+				  "pool's `protocol` excludes; remove it");
 		if (pool->proxy_protocol &&
 		    (pool->protocol == POOL_HTTP2 || pool->protocol == POOL_AUTO))
 			conf_fault(conf, &pool->proxy_protocol,

@@ -47,6 +47,7 @@ static const struct conf_key pool_keys[] = {
 	CONF_DURATION(struct pool_conf, "idle_timeout",       idle_timeout_ms,       10, DAY_MS,  "60s", "how long an idle connection is kept: less than the origin keeps it"),
 	CONF_CHOICE  (struct pool_conf, proxy_protocol, proxy_versions, "off", "begin each connection with a PROXY header that names the client: `off`, `v1` or `v2`. Such a connection serves one request, or one client connection with NTLM or Negotiate. Health checks begin with one, too, always of version 1"),
 	CONF_CHOICE  (struct pool_conf, protocol, pool_protocols, "http1", "what is spoken to the origins: `http1`, `http2` (over TLS by ALPN, else by prior knowledge), `auto`: what the origin chooses by ALPN; or `tcp`: no HTTP, for listeners with `tcp`"),
+	CONF_BOOL    (struct pool_conf, accept_invalid_responses, "false", "serve HTTP/1 responses with harmless syntax errors, such as lines that end in LF or padded chunk sizes. The connection is closed after such a response. Ambiguous framing is still refused. See docs/invalid-responses.md"),
 	CONF_SECTION_OPTIONAL(struct pool_conf, tls, &pool_tls_section, "TLS to the origins"),
 	CONF_SECTION_OPTIONAL(struct pool_conf, health_check, &health_check_section, "how their health is found out"),
 	CONF_COUNT   (struct pool_conf, max_fails, 0, 100000, "0", "requests without an answer (no connection, silence, a break) within `fail_timeout` that put an origin out for as long; then one request tries it. 0: any number"),

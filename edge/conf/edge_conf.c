@@ -36,10 +36,11 @@ static const struct conf_section timeouts_section = {
 };
 
 static const struct conf_key limits_keys[] = {
-	CONF_SIZE (struct limits_conf, "request_line",  request_line_bytes,  256,  16384, "8KiB",  "of a request's first line; a longer one gets 414"),
-	CONF_SIZE (struct limits_conf, "request_head",  request_head_bytes,  1024, 16384, "16KiB", "of a request's head; a longer one gets 431"),
-	CONF_COUNT(struct limits_conf, request_fields, 1, 100, "100", "of a request's head; more get 431"),
-	CONF_SIZE (struct limits_conf, "response_head", response_head_bytes, 1024, 16384, "16KiB", "of an origin's head; a longer one makes 502"),
+	CONF_SIZE (struct limits_conf, "request_line",  request_line_bytes,  256,  HTTP_MAX_HEAD_BYTES, "8KiB",  "maximum size of the request line; a longer one gets 414. It also counts towards `request_head`"),
+	CONF_SIZE (struct limits_conf, "request_head",  request_head_bytes,  1024, HTTP_MAX_HEAD_BYTES, "32KiB", "maximum size of the request line and all request headers; a larger request gets 431"),
+	CONF_COUNT(struct limits_conf, request_fields,  1, HTTP_MAX_RECEIVED_FIELDS, "1000", "maximum number of request headers; a request with more gets 431. HTTP/2 cookie crumbs count as one"),
+	CONF_SIZE (struct limits_conf, "response_head", response_head_bytes, 1024, HTTP_MAX_HEAD_BYTES, "32KiB", "maximum size of an origin's status line and response headers; a larger response becomes 502"),
+	CONF_COUNT(struct limits_conf, response_fields, 1, HTTP_MAX_RECEIVED_FIELDS, "1000", "maximum number of an origin's response headers; a response with more becomes 502"),
 	CONF_COUNT(struct limits_conf, connections, 1, 10000000, "1000000", "of clients, over all listeners and workers. For one more an idle one is closed, of the client that has the most; while none is idle, the new one. The same holds when descriptors run out, of which some are kept for origins, health checks and the admin port"),
 	CONF_COUNT(struct limits_conf, client_connections, 0, 1000000, "0", "of one client, over all listeners and workers; more are closed at once. 0: any number. Behind proxies that send a PROXY header, the client is who they say; connections of other proxies in front of you are theirs, so leave it off there"),
 	CONF_COUNT(struct limits_conf, client_v4_bits, 8, 32, "32", "whose IPv4 address begins with the same so many bits is one client"),

@@ -77,7 +77,7 @@ struct timeouts_conf {
 
 struct limits_conf {
 	uint64_t request_line_bytes, request_head_bytes, response_head_bytes;
-	uint32_t request_fields;
+	uint32_t request_fields, response_fields;
 	uint32_t connections;                    /* of clients, in all */
 	uint32_t client_connections;             /* of one; 0: any number */
 	uint32_t client_v4_bits, client_v6_bits; /* whose address begins alike is one */

@@ -7,6 +7,7 @@
  * ours while the responder empties it, so that what it has not sent is known at the end.
  */
 #include "core/error.h"
+#include "core/log.h"
 #include "core/obj.h"
 #include "edge/exchange/admission.h"
 #include "edge/exchange/alter.h"
@@ -395,6 +396,18 @@ static bool head_dress(struct exchange *x, struct http_head *head)
 	       exchange_head_finish(x, head) == 0;
 }
 
+static void handshake_log(const struct exchange *x, const struct http_head *head)
+{
+	LOG_WARN("origin.malformed",
+		 kv_str("msg",
+			"invalid response refused: it does not complete the upgrade handshake; "
+			"check that the origin supports WebSocket and sends a correct "
+			"Sec-WebSocket-Accept"),
+		 kv_str("pool", x->world->pools[x->pool].conf->name),
+		 kv_addr("origin", origin_addr(fetch_origin(x->fetch))), kv_bool("accepted", false),
+		 kv_uint("status", head->status));
+}
+
 static void on_head(void *arg, struct http_head *head, bool end)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
@@ -406,6 +419,8 @@ static void on_head(void *arg, struct http_head *head, bool end)
 	int r = x->upgrade.len || head->body == HTTP_BODY_TUNNEL
 			? tunnel_judge(x->request, x->upstream, head, fetch_arena(x->fetch))
 			: TUNNEL_NONE;
+	if (r == TUNNEL_BROKEN)
+		handshake_log(x, head);
 	if (r < 0 || r == TUNNEL_BROKEN) {
 		exchange_fail(x, r < 0 ? REASON_MEMORY : REASON_ORIGIN_MALFORMED);
 		return;

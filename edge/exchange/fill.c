@@ -14,8 +14,6 @@
 #include "edge/exchange/fill_priv.h"
 #include "edge/exchange/lookup.h"
 
-enum { ARENA_MAX_BYTES = 256 * 1024 };
-
 /* ---- life --------------------------------------------------------------------------------------
  */
 
@@ -178,7 +176,7 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 		fill->from = *setup->from;
 	if (setup->to)
 		fill->to = *setup->to;
-	arena_init(&fill->arena, ARENA_MAX_BYTES);
+	arena_init(&fill->arena, HTTP_ARENA_BYTES);
 	LIST_INSERT_HEAD(&setup->env->fills, fill, link);
 	int r = fill_make(fill, setup);
 	const struct fetch_setup fetch = {

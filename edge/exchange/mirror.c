@@ -15,7 +15,7 @@
 
 #define MIRROR_KIND OBJ_KIND('m', 'i', 'r', 'r')
 
-enum { ARENA_MAX_BYTES = 64 * 1024, MAX_ANSWER_BYTES = 1 << 20, TOTAL_MS = 60 * 1000 };
+enum { MAX_ANSWER_BYTES = 1 << 20, TOTAL_MS = 60 * 1000 };
 
 enum mirror_state {
 	MIRROR_COPIES, /* the request is on its way to us */
@@ -285,7 +285,7 @@ void mirror_begin(struct exchange *x)
 	mirror->to = *conn_local(x->conn);
 	mirror->task = (struct loop_task){ .fn = on_task, .arg = mirror };
 	body_buffer_init(&mirror->body, env->slab, conf->max_body_bytes);
-	arena_init(&mirror->arena, ARENA_MAX_BYTES);
+	arena_init(&mirror->arena, HTTP_ARENA_BYTES);
 	loop_timer_init(&mirror->total, env->loop, on_total_timeout, mirror);
 	loop_timer_set(&mirror->total, mono_add_ms(loop_now(env->loop), TOTAL_MS));
 	LIST_INSERT_HEAD(&env->mirrors, mirror, link);

@@ -12,7 +12,6 @@
 
 enum {
 	MAX_ROUNDS = 4, /* from the beginning */
-	ARENA_MAX_BYTES = 256 * 1024,
 };
 /* No representation is so long: a range that is found there was counted from the end. */
 #define FAR_AWAY (UINT64_C(1) << 62)
@@ -47,7 +46,7 @@ int slices_begin(struct exchange *x)
 		return err_new(-ENOBUFS);
 	slices->bytes = cache_rules_conf(lookup->rules)->slice_bytes;
 	slices->whole = lookup->key;
-	arena_init(&slices->arena, ARENA_MAX_BYTES);
+	arena_init(&slices->arena, HTTP_ARENA_BYTES);
 	lookup->slices = slices;
 	return 0;
 }

@@ -9,7 +9,7 @@
 #include "edge/cache/packed.h"
 #include "edge/exchange/slices_priv.h"
 
-enum { MAX_TRIES = 8, MAX_FORESEEN = 4096, ARENA_MAX_BYTES = 256 * 1024 };
+enum { MAX_TRIES = 8, MAX_FORESEEN = 4096 };
 
 static int64_t now_s(const struct exchange *x)
 {
@@ -30,7 +30,7 @@ bool slices_part(const struct slices *slices, uint64_t index, const struct cache
 	struct http_head head;
 	struct arena arena;
 
-	arena_init(&arena, ARENA_MAX_BYTES);
+	arena_init(&arena, HTTP_ARENA_BYTES);
 	bool is = object->status == 206 && http_head_init(&head, &arena) == 0 &&
 		  packed_read(cache_object_head(object), &head) == 0 &&
 		  cache_part_read(&head, ret_part) && ret_part->of &&

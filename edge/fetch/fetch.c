@@ -9,7 +9,8 @@
 #include "edge/http/connection_auth.h"
 #include "edge/report/edge_metrics.h"
 
-enum { ARENA_MAX_BYTES = 256 * 1024, MAX_STOCKED = 256 };
+/* The arena holds the response head of every try. */
+enum { ARENA_MAX_BYTES = 2 * HTTP_ARENA_BYTES, MAX_STOCKED = 256 };
 
 /* ---- states ------------------------------------------------------------------------------------
  */

@@ -88,6 +88,7 @@ static struct requester_setup requester_setup(struct fetch_try *try, struct conn
 		.kept = kept,
 		.arena = &fetch->arena,
 		.limits = *origin_limits(try->origin),
+		.pool_name = fetch->pool->conf->name,
 		.events = &fetch_response_events,
 		.fetch = try,
 		.keep = on_reusable,

@@ -21,11 +21,10 @@ struct draft {
 	struct conn *conn;
 	struct arena *arena;
 	struct http_head *head;
-	struct span peer;                     /* the address of who speaks to us, as text */
-	struct span forwarded_for, forwarded; /* what trusted ones have said, as one list */
-	struct span id_name;                  /* of the field of our number; empty: none */
-	bool has_proto, has_host, has_port;   /* a trusted one has said so */
-	bool failed;                          /* the arena is full */
+	struct span peer;                   /* the address of who speaks to us, as text */
+	struct span id_name;                /* of the field of our number; empty: none */
+	bool has_proto, has_host, has_port; /* a trusted one has said so */
+	bool failed;                        /* the arena is full */
 };
 
 /* All of it in the arena, one after the other; .at NULL when that is full. */
@@ -55,15 +54,29 @@ static void add_other(struct draft *draft, struct span name, struct span value)
 	draft->failed |= !value.at || http_head_add_other(draft->head, name, value) < 0;
 }
 
-/* "a" and "b" become "a, b". */
-static void list_add(struct draft *draft, struct span *list, struct span value)
+/* Adds one field: the values that a trusted proxy sent under that name, if `append`, then ours. */
+static void list_add(struct draft *draft, enum http_name id, bool append, struct span ours)
 {
-	const struct span parts[] = { *list, SPAN_LIT(", "), value };
+	const struct http_head *request = draft->request;
+	size_t n_fields = append && draft->client->trusted ? request->n_fields : 0, len = 0;
 
-	if (value.len == 0)
+	for (size_t i = 0; i < n_fields; i++) {
+		if (request->fields[i].id == id && request->fields[i].value.len)
+			len += request->fields[i].value.len + 2;
+	}
+	if (len == 0 || !ours.at) {
+		add(draft, id, ours);
 		return;
-	*list = list->len ? joined(draft->arena, parts, ARRAY_LEN(parts)) : value;
-	draft->failed |= !list->at;
+	}
+	uint8_t *list = arena_take_bytes(draft->arena, len + ours.len), *at = list;
+	for (size_t i = 0; list && i < n_fields; i++) {
+		struct span value = request->fields[i].value;
+		if (request->fields[i].id == id && value.len)
+			at = mempcpy(mempcpy(at, value.at, value.len), ", ", 2);
+	}
+	if (list)
+		memcpy(at, ours.at, ours.len);
+	add(draft, id, list ? span_of(list, len + ours.len) : SPAN_NONE);
 }
 
 /* ---- what comes from the client ----------------------------------------------------------------
@@ -118,12 +131,8 @@ static bool passes(struct draft *draft, const struct http_field *field)
 		return false;
 	switch ((unsigned)field->id) {
 	case HTTP_NAME_X_FORWARDED_FOR:
-		if (conf->x_forwarded_for == FORWARD_FOR_APPEND && trusted)
-			list_add(draft, &draft->forwarded_for, field->value);
 		return conf->x_forwarded_for == FORWARD_FOR_OFF && trusted;
 	case HTTP_NAME_FORWARDED:
-		if (conf->forwarded && trusted)
-			list_add(draft, &draft->forwarded, field->value);
 		return !conf->forwarded && trusted;
 	case HTTP_NAME_X_FORWARDED_PROTO:
 		return kept(draft, &draft->has_proto);
@@ -195,9 +204,8 @@ static void add_forwarded(struct draft *draft)
 		SPAN_LIT("\""),
 	};
 
-	list_add(draft, &draft->forwarded,
+	list_add(draft, HTTP_NAME_FORWARDED, true,
 		 joined(draft->arena, parts, request->authority.len ? 9 : 6));
-	add(draft, HTTP_NAME_FORWARDED, draft->forwarded);
 }
 
 static void add_port(struct draft *draft)
@@ -230,10 +238,9 @@ static void add_client(struct draft *draft)
 	const struct forward_conf *conf = draft->conf;
 	const struct http_head *request = draft->request;
 
-	if (conf->x_forwarded_for != FORWARD_FOR_OFF) {
-		list_add(draft, &draft->forwarded_for, draft->peer);
-		add(draft, HTTP_NAME_X_FORWARDED_FOR, draft->forwarded_for);
-	}
+	if (conf->x_forwarded_for != FORWARD_FOR_OFF)
+		list_add(draft, HTTP_NAME_X_FORWARDED_FOR,
+			 conf->x_forwarded_for == FORWARD_FOR_APPEND, draft->peer);
 	if (conf->x_real_ip)
 		add(draft, HTTP_NAME_X_REAL_IP, ip_span(draft->client->addr, draft->arena));
 	if (conf->x_forwarded_proto && !draft->has_proto)

@@ -161,7 +161,7 @@ static void text_copy(struct span *text, struct arena *arena, bool *failed)
 
 int http_head_copy(const struct http_head *head, struct arena *arena, struct http_head *ret_head)
 {
-	size_t n_max = MIN((size_t)head->n_fields + 8, HTTP_MAX_FIELDS);
+	size_t n_max = (size_t)head->n_fields + 8;
 	struct http_field *fields = arena_take(arena, n_max * sizeof(*fields));
 	bool failed = false;
 

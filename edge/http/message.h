@@ -53,7 +53,19 @@ struct http_field {
 };
 
 /* A method of more bytes is none that anybody means. */
-enum { HTTP_MAX_FIELDS = 100, HTTP_MAX_METHOD = 32 };
+enum { HTTP_MAX_METHOD = 32 };
+
+enum {
+	/* The highest configurable limits. Above 64 KiB a header's name no longer fits the cache's
+	 * format, and nghttp2's HPACK decoder ends the connection on its value. */
+	HTTP_MAX_HEAD_BYTES = 64 * 1024,
+	HTTP_MAX_RECEIVED_FIELDS = 2000,
+	/* With those that the edge adds. */
+	HTTP_MAX_FIELDS = 2304,
+	/* For an arena that holds the largest request and response, and the copies made of them.
+	 * This is a bound: an arena allocates only what is used. */
+	HTTP_ARENA_BYTES = 2 * 1024 * 1024,
+};
 
 struct http_head {
 	/* Requests. */
@@ -72,6 +84,8 @@ struct http_head {
 
 	/* Responses. */
 	uint16_t status;
+	bool has_idle_timeout; /* HTTP/1: Keep-Alive has a timeout */
+	uint32_t idle_timeout_s;
 	struct span reason;
 
 	/* Both. */

@@ -160,7 +160,14 @@ struct requester_limits {
 	int64_t first_byte_timeout_ms; /* request sent, no head */
 	int64_t read_timeout_ms;       /* no progress in the body */
 	size_t max_head_bytes;
+	uint16_t max_fields; /* 0: as many as a head holds */
+	bool accept_invalid; /* HTTP/1: tolerate what edge/http/fault.def allows */
 };
+
+static inline uint16_t requester_max_fields(const struct requester_limits *limits)
+{
+	return limits->max_fields ? limits->max_fields : (uint16_t)HTTP_MAX_FIELDS;
+}
 
 /* Given an open conn (fresh or kept), makes a requester for one request. conn is moved; when it
  * ends reusable it is given to `keep(conn, keep_arg)`, else closed. Declared for each version in
@@ -172,6 +179,7 @@ struct requester_setup {
 	bool kept; /* the conn has served before: a close before the answer may be `untouched` */
 	struct arena *arena;
 	struct requester_limits limits;
+	const char *pool_name; /* for the log; borrowed */
 	const struct response_events *events;
 	void *fetch;
 	void (*keep)(struct conn *conn, void *arg);

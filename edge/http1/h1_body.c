@@ -6,7 +6,8 @@
  *     last    = "0" [ ";" extension ] CRLF *( trailer CRLF ) CRLF
  *
  * A line ends with CRLF, never with LF alone. Spaces around a size, which RFC 9112 7.1.1 calls bad,
- * are refused: readers that differ there have been used for smuggling.
+ * are refused: readers that differ there have been used for smuggling. The lenient mode accepts
+ * both, except for LF in an extension, which some readers take for part of a quoted string.
  */
 #include "edge/http1/h1_body.h"
 
@@ -18,6 +19,7 @@
 	X(LENGTH)        /* so many bytes                */ \
 	X(UNTIL_CLOSE)   /* all that comes               */ \
 	X(SIZE)          /* of a chunk                   */ \
+	X(PADDING)       /* spaces after the size        */ \
 	X(EXTENSION)     /* behind its ';'               */ \
 	X(SIZE_LF)       /* behind the CR of that line   */ \
 	X(DATA)          /*                              */ \
@@ -70,21 +72,64 @@ static int hex_value(uint8_t byte)
 	return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
 }
 
+static enum h1_body_state refuse(struct h1_body *body, enum http_fault_kind fault)
+{
+	body->fault = fault;
+	return STATE_MALFORMED;
+}
+
+static enum h1_body_state tolerate(struct h1_body *body, enum http_fault_kind fault,
+				   enum h1_body_state next)
+{
+	if (!body->lenient)
+		return refuse(body, fault);
+	if (!body->fault)
+		body->fault = fault;
+	return next;
+}
+
+static enum h1_body_state size_line_end(struct h1_body *body)
+{
+	body->n_digits = 0;
+	body->extension_bytes = 0;
+	return body->left ? STATE_DATA : STATE_TRAILER;
+}
+
+/* Padding counts against the limit of one chunk's extension. */
+static enum h1_body_state pad(struct h1_body *body, enum h1_body_state next)
+{
+	if (body->extension_bytes++ == H1_MAX_EXTENSION_BYTES)
+		return refuse(body, HTTP_FAULT_CHUNK_SIZE);
+	return tolerate(body, HTTP_FAULT_CHUNK_PADDING, next);
+}
+
+static enum h1_body_state after_size(struct h1_body *body, uint8_t byte)
+{
+	if (byte == '\r')
+		return STATE_SIZE_LF;
+	if (byte == ';')
+		return STATE_EXTENSION;
+	if (byte == '\n')
+		return tolerate(body, HTTP_FAULT_CHUNK_BARE_LF, size_line_end(body));
+	if (byte == ' ' || byte == '\t')
+		return pad(body, STATE_PADDING);
+	return refuse(body, HTTP_FAULT_CHUNK_SIZE);
+}
+
 static enum h1_body_state on_size(struct h1_body *body, uint8_t byte)
 {
 	int value = hex_value(byte);
 
-	if (value >= 0) {
-		if (body->n_digits++ == H1_MAX_SIZE_DIGITS)
-			return STATE_MALFORMED;
-		body->left = body->left << 4 | (unsigned)value;
-		return body->left <= INT64_MAX ? STATE_SIZE : STATE_MALFORMED;
-	}
-	if (body->n_digits == 0)
-		return STATE_MALFORMED;
-	if (byte == ';')
-		return STATE_EXTENSION;
-	return byte == '\r' ? STATE_SIZE_LF : STATE_MALFORMED;
+	if (value < 0)
+		return body->n_digits ? after_size(body, byte)
+				      : refuse(body, HTTP_FAULT_CHUNK_SIZE);
+	if (body->left > INT64_MAX >> 4)
+		return refuse(body, HTTP_FAULT_CHUNK_SIZE);
+	body->left = body->left << 4 | (unsigned)value;
+	if (body->n_digits == H1_MAX_SIZE_DIGITS)
+		return pad(body, STATE_SIZE);
+	body->n_digits++;
+	return STATE_SIZE;
 }
 
 static enum h1_body_state on_extension(struct h1_body *body, uint8_t byte)
@@ -94,40 +139,43 @@ static enum h1_body_state on_extension(struct h1_body *body, uint8_t byte)
 	if (!http_char_is(byte, HTTP_CHAR_VALUE) ||
 	    body->extension_bytes++ == H1_MAX_EXTENSION_BYTES ||
 	    body->extensions_bytes++ == H1_MAX_EXTENSIONS_BYTES)
-		return STATE_MALFORMED;
+		return refuse(body, HTTP_FAULT_CHUNK_EXTENSION);
 	return STATE_EXTENSION;
-}
-
-static enum h1_body_state on_size_lf(struct h1_body *body, uint8_t byte)
-{
-	body->n_digits = 0;
-	body->extension_bytes = 0;
-	if (byte != '\n')
-		return STATE_MALFORMED;
-	return body->left ? STATE_DATA : STATE_TRAILER;
 }
 
 /* A trailer line: a token, a colon, a value; no folding. */
 static enum h1_body_state on_trailer(struct h1_body *body, uint8_t byte)
 {
 	if (body->trailer_bytes++ == H1_MAX_TRAILER_BYTES)
-		return STATE_MALFORMED;
+		return refuse(body, HTTP_FAULT_TRAILER);
 	switch (body->state) {
 	case STATE_TRAILER:
 		if (byte == '\r')
 			return STATE_LAST_LF;
-		return http_char_is(byte, HTTP_CHAR_TOKEN) ? STATE_TRAILER_NAME : STATE_MALFORMED;
+		if (byte == '\n')
+			return tolerate(body, HTTP_FAULT_CHUNK_BARE_LF, STATE_ENDED);
+		if (http_char_is(byte, HTTP_CHAR_TOKEN))
+			return STATE_TRAILER_NAME;
+		break;
 	case STATE_TRAILER_NAME:
 		if (byte == ':')
 			return STATE_TRAILER_VALUE;
-		return http_char_is(byte, HTTP_CHAR_TOKEN) ? STATE_TRAILER_NAME : STATE_MALFORMED;
+		if (http_char_is(byte, HTTP_CHAR_TOKEN))
+			return STATE_TRAILER_NAME;
+		break;
 	case STATE_TRAILER_VALUE:
 		if (byte == '\r')
 			return STATE_TRAILER_LF;
-		return http_char_is(byte, HTTP_CHAR_VALUE) ? STATE_TRAILER_VALUE : STATE_MALFORMED;
+		if (byte == '\n')
+			return tolerate(body, HTTP_FAULT_CHUNK_BARE_LF, STATE_TRAILER);
+		if (http_char_is(byte, HTTP_CHAR_VALUE))
+			return STATE_TRAILER_VALUE;
+		break;
 	default:
-		return byte == '\n' ? STATE_TRAILER : STATE_MALFORMED;
+		if (byte == '\n')
+			return STATE_TRAILER;
 	}
+	return refuse(body, HTTP_FAULT_TRAILER);
 }
 
 static enum h1_body_state on_byte(struct h1_body *body, uint8_t byte)
@@ -135,16 +183,20 @@ static enum h1_body_state on_byte(struct h1_body *body, uint8_t byte)
 	switch (body->state) {
 	case STATE_SIZE:
 		return on_size(body, byte);
+	case STATE_PADDING:
+		return after_size(body, byte);
 	case STATE_EXTENSION:
 		return on_extension(body, byte);
 	case STATE_SIZE_LF:
-		return on_size_lf(body, byte);
+		return byte == '\n' ? size_line_end(body) : refuse(body, HTTP_FAULT_CR_OR_NUL);
 	case STATE_DATA_CR:
-		return byte == '\r' ? STATE_DATA_LF : STATE_MALFORMED;
+		if (byte == '\n')
+			return tolerate(body, HTTP_FAULT_CHUNK_BARE_LF, STATE_SIZE);
+		return byte == '\r' ? STATE_DATA_LF : refuse(body, HTTP_FAULT_CHUNK_END);
 	case STATE_DATA_LF:
-		return byte == '\n' ? STATE_SIZE : STATE_MALFORMED;
+		return byte == '\n' ? STATE_SIZE : refuse(body, HTTP_FAULT_CHUNK_END);
 	case STATE_LAST_LF:
-		return byte == '\n' ? STATE_ENDED : STATE_MALFORMED;
+		return byte == '\n' ? STATE_ENDED : refuse(body, HTTP_FAULT_CR_OR_NUL);
 	default:
 		return on_trailer(body, byte);
 	}
@@ -161,7 +213,7 @@ static size_t trailers_eat(struct h1_body *body, struct span input)
 	size_t at = 0;
 
 	while (at < input.len && in_trailers(body)) {
-		if (body->state == STATE_TRAILER && input.at[at] == '\r')
+		if (body->state == STATE_TRAILER && (input.at[at] == '\r' || input.at[at] == '\n'))
 			break;
 		body->state = (uint8_t)on_trailer(body, input.at[at++]);
 	}

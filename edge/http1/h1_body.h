@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "edge/http/fault.h"
 #include "edge/http/message.h"
 
 enum {
@@ -29,13 +30,15 @@ struct h1_body {
 	uint8_t n_digits;
 	uint16_t extension_bytes; /* of this chunk */
 	uint16_t extensions_bytes, trailer_bytes;
-	uint64_t left; /* of the body, or of this chunk */
+	uint64_t left;              /* of the body, or of this chunk */
+	bool lenient;               /* tolerable faults are accepted; set after h1_body_init() */
+	enum http_fault_kind fault; /* why it is malformed; or the first fault that was tolerated */
 };
 
 void h1_body_init(struct h1_body *body, enum http_body kind, uint64_t length);
 /* Eats from the front of `input`: *ret_eaten bytes, those of *ret_data included. After END or
  * MALFORMED it says the same again. All pieces of the trailer section together are whole lines,
- * each a token, a colon and a value, with its CRLF. */
+ * each a token, a colon and a value, with its CRLF, or with LF if `lenient`. */
 int h1_body_next(struct h1_body *body, struct span input, size_t *ret_eaten, struct span *ret_data);
 bool h1_body_ended(const struct h1_body *body);
 /* Whether the end of the connection is an end of the body. */

@@ -14,6 +14,7 @@
 #include "core/obj.h"
 #include "edge/http1/h1_in.h"
 #include "edge/http1/h1_parse.h"
+#include "edge/http1/h1_repair.h"
 #include "edge/http1/h1_trailers.h"
 #include "edge/http1/h1_write.h"
 
@@ -24,7 +25,6 @@ enum {
 	MAX_INTERIMS = 16,
 	FAR_MS = 3600 * 1000,
 	SCARCE_MS = 20, /* until a try to get a block that was not to be had */
-	MAX_HEAD_BYTES = BLOCK_BYTES - 8,
 	/* Pipes are for bodies of which so much is still to come: measured, in
 	 * docs/decisions/0010-splice.md. */
 	PIPE_LEAST_BYTES = 512 * 1024,
@@ -64,6 +64,7 @@ struct h1_client {
 	uint8_t n_interims;
 	bool got_bytes; /* of an answer */
 	bool keep;      /* the origin lets the connection serve on */
+	bool tolerated; /* an invalid response was accepted: the connection is not reused */
 	bool eof;       /* the origin has finished sending */
 	bool wants_body;
 	bool starved; /* send_body() left some */
@@ -154,6 +155,26 @@ static void fail(struct h1_client *client, enum close_reason reason)
 	events->on_failed(fetch, reason, untouched);
 }
 
+/* Always false: the client is no more. */
+static bool refuse(struct h1_client *client, struct http_fault fault)
+{
+	fail(client, http_fault_log_refused(&client->setup, client->conn, fault));
+	return false;
+}
+
+static bool refuse_as(struct h1_client *client, enum http_fault_kind kind)
+{
+	return refuse(client, (struct http_fault){ .kind = kind });
+}
+
+/* The origin may disagree with us about where this response ends. On a connection that is closed
+ * afterwards, no bytes of it can become the response to another request. */
+static void tolerate(struct h1_client *client, struct http_fault fault)
+{
+	client->tolerated = true;
+	http_fault_log_tolerated(&client->setup, client->conn, fault);
+}
+
 /* Has the origin sent more than its response? The next request may take the connection in this
  * turn, before the loop polls it, and would get those bytes as its response. Usually a short read
  * has just shown that there are none, and no system call is needed. */
@@ -174,7 +195,8 @@ static void finish(struct h1_client *client)
 	const struct response_events *events = client->setup.events;
 	void *fetch = client->setup.fetch;
 
-	if (client->keep && client->asked && !client->tunnel && !has_surplus(client))
+	if (client->keep && !client->tolerated && client->asked && !client->tunnel &&
+	    !has_surplus(client))
 		client->setup.keep(client->conn, client->setup.keep_arg);
 	else
 		conn_close(client->conn);
@@ -204,10 +226,12 @@ static bool trailers_tell(struct h1_client *client)
 	const struct http_head *trailers;
 	int r = h1_trailers_take(&client->in, client->setup.arena, &trailers);
 
-	if (r != H1_PARSED) {
-		fail(client, r < 0 ? REASON_MEMORY : REASON_ORIGIN_MALFORMED);
+	if (r < 0) {
+		fail(client, REASON_MEMORY);
 		return false;
 	}
+	if (r != H1_PARSED)
+		return refuse_as(client, HTTP_FAULT_TRAILER);
 	return !trailers || CALL_BACK(client, on_trailers, trailers);
 }
 
@@ -218,17 +242,35 @@ static bool pipe_deliver(struct h1_client *client)
 	return CALL_BACK(client, on_pipe, TAKE(client->pipe));
 }
 
+/* As h1_in_decode(), but -1 if the response has failed and the client is no more. */
+static int body_decode(struct h1_client *client)
+{
+	enum http_fault_kind before = client->in.decoder.fault;
+	int r = h1_in_decode(&client->in);
+	enum http_fault_kind fault = client->in.decoder.fault;
+
+	if (r < 0) {
+		fail(client, REASON_MEMORY);
+		return -1;
+	}
+	if (r == H1_BODY_MALFORMED) {
+		refuse_as(client, fault);
+		return -1;
+	}
+	if (fault != before)
+		tolerate(client, (struct http_fault){ .kind = fault });
+	return r;
+}
+
 /* Hands on what has come of the body. False: the client is no more. */
 static bool body_deliver(struct h1_client *client)
 {
 	if (client->pipe && !pipe_deliver(client))
 		return false;
 	while (client->state == STATE_BODY && client->wants_body) {
-		int r = h1_in_decode(&client->in);
-		if (r < 0 || r == H1_BODY_MALFORMED) {
-			fail(client, r < 0 ? REASON_MEMORY : REASON_ORIGIN_MALFORMED);
+		int r = body_decode(client);
+		if (r < 0)
 			return false;
-		}
 		bool end = r == H1_BODY_END ||
 			   (client->eof && h1_body_ends_at_close(&client->in.decoder) &&
 			    h1_in_left(&client->in).len == 0);
@@ -252,10 +294,8 @@ static bool body_deliver(struct h1_client *client)
 /* 1xx: handed on, then another head is due. False: the client is no more. */
 static bool interim_take(struct h1_client *client)
 {
-	if (client->n_interims++ == MAX_INTERIMS) {
-		fail(client, REASON_ORIGIN_MALFORMED);
-		return false;
-	}
+	if (client->n_interims++ == MAX_INTERIMS)
+		return refuse_as(client, HTTP_FAULT_INTERIMS);
 	client->scan = (struct h1_scan){ 0 };
 	client->read_at = in_ms(client, client->setup.limits.first_byte_timeout_ms);
 	return CALL_BACK(client, on_interim, &client->head);
@@ -268,6 +308,7 @@ static bool head_give(struct h1_client *client, const struct h1_parsed *parsed)
 	client->keep = parsed->keep_alive;
 	client->state = STATE_BODY;
 	h1_body_init(&client->in.decoder, client->head.body, client->head.body_length);
+	client->in.decoder.lenient = client->setup.limits.accept_invalid;
 	if (!CALL_BACK(client, on_head, &client->head, end))
 		return false;
 	return !end || response_end(client);
@@ -277,10 +318,8 @@ static bool head_give(struct h1_client *client, const struct h1_parsed *parsed)
 static bool tunnel_take(struct h1_client *client, const struct h1_parsed *parsed)
 {
 	if (!client->asked || !client->upgrade.len ||
-	    !span_ieq(client->upgrade, client->head.upgrade)) {
-		fail(client, REASON_ORIGIN_MALFORMED);
-		return false;
-	}
+	    !span_ieq(client->upgrade, client->head.upgrade))
+		return refuse_as(client, HTTP_FAULT_UPGRADE);
 	client->tunnel = true;
 	client->head.body = HTTP_BODY_TUNNEL;
 	client->out.framing = HTTP_BODY_TUNNEL;
@@ -288,23 +327,47 @@ static bool tunnel_take(struct h1_client *client, const struct h1_parsed *parsed
 	return head_give(client, parsed);
 }
 
+/* The parser has rejected `bytes`, the head as it arrived. False: the client is no more. */
+static bool head_refuse(struct h1_client *client, struct span bytes, int r,
+			const struct h1_parsed *parsed)
+{
+	if (r < 0 && client->n_interims == 0) {
+		fail(client, REASON_MEMORY);
+		return false;
+	}
+	if (r < 0) /* the interim responses have filled the arena */
+		return refuse_as(client, HTTP_FAULT_INTERIMS);
+	struct http_fault fault = h1_diagnose(bytes);
+	/* The parser knows the framing better, unless it stopped at a fault that can be repaired.
+	 */
+	bool is_repairable = !client->setup.limits.accept_invalid && fault.kind &&
+			     parsed->fault != HTTP_FAULT_LENGTH_AND_CODING;
+	if (r == H1_HEAD_LARGE || (parsed->fault && !is_repairable))
+		return refuse_as(client, parsed->fault);
+	return refuse(client, fault);
+}
+
 /* A head of so many bytes has come. False: the client is no more. */
 static bool head_parse(struct h1_client *client, size_t len, const struct h1_limits *limits)
 {
-	struct span bytes = span_first(h1_in_left(&client->in), len);
+	struct arena *arena = client->setup.arena;
+	struct span raw = span_first(h1_in_left(&client->in), len);
 	struct h1_parsed parsed = { .keep_alive = false };
+	struct http_fault fault = { .kind = HTTP_FAULT_NONE };
 
-	bytes = arena_copy(client->setup.arena, bytes);
-	h1_in_use(&client->in, len);
-	int r = bytes.at ? h1_parse_response(bytes, client->method, limits, client->setup.arena,
-					     &client->head, &parsed)
+	if (client->setup.limits.accept_invalid)
+		fault = h1_diagnose(raw);
+	if (fault.kind && !http_fault_is_tolerable(fault.kind))
+		return refuse(client, fault);
+	struct span bytes = fault.kind ? h1_repair(raw, arena) : arena_copy(arena, raw);
+	int r = bytes.at ? h1_parse_response(bytes, client->method, limits, arena, &client->head,
+					     &parsed)
 			 : err_new(-ENOBUFS);
-	if (r != H1_PARSED) {
-		/* It is the interim responses that have filled the arena, if there were some. */
-		bool ours = r < 0 && client->n_interims == 0;
-		fail(client, ours ? REASON_MEMORY : REASON_ORIGIN_MALFORMED);
-		return false;
-	}
+	if (r != H1_PARSED)
+		return head_refuse(client, raw, r, &parsed);
+	if (fault.kind)
+		tolerate(client, fault);
+	h1_in_use(&client->in, len);
 	if (client->head.status == 101)
 		return tunnel_take(client, &parsed);
 	return client->head.status < 200 ? interim_take(client) : head_give(client, &parsed);
@@ -313,18 +376,22 @@ static bool head_parse(struct h1_client *client, size_t len, const struct h1_lim
 /* Looks for heads in what has come. False: the client is no more. */
 static bool head_take(struct h1_client *client)
 {
-	size_t max = MIN(client->setup.limits.max_head_bytes, (size_t)MAX_HEAD_BYTES);
-	const struct h1_limits limits = { max, max, HTTP_MAX_FIELDS };
+	const struct requester_limits *allowed = &client->setup.limits;
+	const struct h1_limits limits = { allowed->max_head_bytes, allowed->max_head_bytes,
+					  requester_max_fields(allowed) };
 	size_t len;
 
 	while (client->state == STATE_HEAD) {
-		int r = h1_find_end(&client->scan, h1_in_left(&client->in), &limits, &len);
+		struct span left = h1_in_left(&client->in);
+		int r = allowed->accept_invalid
+				? h1_repair_find_end(&client->scan, left, &limits, &len)
+				: h1_find_end(&client->scan, left, &limits, &len);
 		if (r == H1_NEED_MORE)
 			return true;
-		if (r != H1_PARSED || client->scan.start) { /* no empty line before it */
-			fail(client, REASON_ORIGIN_MALFORMED);
-			return false;
-		}
+		if (r == H1_MALFORMED || client->scan.start) /* no empty line before it */
+			return refuse(client, h1_diagnose(left));
+		if (r != H1_PARSED)
+			return refuse_as(client, HTTP_FAULT_HEAD_BYTES);
 		if (!head_parse(client, len, &limits))
 			return false;
 	}
@@ -407,7 +474,7 @@ static void on_readable(struct conn *conn, void *arg)
 			return;
 		}
 		if (client->out.outlet.n_written == 0) { /* an answer to nothing */
-			fail(client, REASON_ORIGIN_MALFORMED);
+			refuse_as(client, HTTP_FAULT_UNSOLICITED);
 			return;
 		}
 		client->got_bytes = true;

@@ -38,6 +38,23 @@ static int expect_note(struct h1_special *special, struct span value)
 	return H1_PARSED;
 }
 
+/* "timeout=5, max=100". The lowest timeout counts. */
+static void keep_alive_note(struct http_head *head, struct span value)
+{
+	struct span part, name;
+	uint64_t timeout_s;
+
+	while (span_cut(&value, ',', &part)) {
+		if (!span_cut(&part, '=', &name) ||
+		    !span_ieq(span_trim(name), SPAN_LIT("timeout")) ||
+		    !span_to_u64(span_trim(part), UINT32_MAX, &timeout_s))
+			continue;
+		if (!head->has_idle_timeout || timeout_s < head->idle_timeout_s)
+			head->idle_timeout_s = (uint32_t)timeout_s;
+		head->has_idle_timeout = true;
+	}
+}
+
 /* What is the connection's own affair leaves the fields. */
 static bool is_special(unsigned id)
 {
@@ -52,7 +69,7 @@ static bool is_special(unsigned id)
 	return special >> id & 1;
 }
 
-static int special_note(struct h1_special *special, struct http_field field)
+static int special_note(struct h1_special *special, struct http_head *head, struct http_field field)
 {
 	switch ((unsigned)field.id) {
 	case HTTP_NAME_HOST:
@@ -73,6 +90,9 @@ static int special_note(struct h1_special *special, struct http_field field)
 		return expect_note(special, field.value);
 	case HTTP_NAME_UPGRADE:
 		special->upgrade = field.value;
+		return H1_PARSED;
+	case HTTP_NAME_KEEP_ALIVE:
+		keep_alive_note(head, field.value);
 		return H1_PARSED;
 	case HTTP_NAME_TE:
 		special->takes_trailers |= names_trailers(field.value);
@@ -100,7 +120,7 @@ static int line_read(struct span bytes, size_t *at, struct http_head *head,
 	MUST(*at <= bytes.len && bytes.at[end + 1] == '\n');
 	MUST_SLOW(http_find_control(value, 0) == value.len);
 	if (is_special(field.id))
-		return special_note(special, field);
+		return special_note(special, head, field);
 	return http_head_add_found(head, field);
 }
 
@@ -146,8 +166,10 @@ int h1_fields_read(struct span bytes, const struct h1_limits *limits, struct htt
 
 	memset(special, 0, offsetof(struct h1_special, connections));
 	while (at < bytes.len && bytes.at[at] != '\r') {
-		if (n_lines++ == limits->max_fields)
+		if (n_lines++ == limits->max_fields) {
+			special->too_many_fields = true;
 			return H1_HEAD_LARGE;
+		}
 		int r = line_read(bytes, &at, head, special);
 		if (r != H1_PARSED)
 			return r < 0 ? err_pass(r) : r;

@@ -14,6 +14,7 @@ struct h1_special {
 	unsigned n_hosts, n_lengths, n_codings, n_connections;
 	struct span host, length, coding, upgrade;
 	bool expects_continue, expects_else, takes_trailers;
+	bool too_many_fields; /* with H1_HEAD_LARGE; false: Connection is over its limits */
 	/* Of Connection: */
 	bool close, keep_alive, names_upgrade;
 	struct span connections[H1_MAX_CONNECTION_LINES]; /* so many as n_connections says */

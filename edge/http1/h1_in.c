@@ -62,15 +62,28 @@ void h1_in_fini(struct h1_in *in)
 
 struct span h1_in_left(const struct h1_in *in)
 {
-	if (!in->block)
+	if (!in->block || in->parked)
 		return span_of(in->parked, in->n_parked);
 	return span_of(in->block->bytes + in->from, in->block->len - in->from);
+}
+
+/* The head ended within the last read, so what follows it fits the block. */
+static void large_head_use(struct h1_in *in, size_t n)
+{
+	MUST(in->block && n <= in->n_parked && in->n_parked - n <= BLOCK_BYTES);
+	in->block->len = in->n_parked - (uint32_t)n;
+	memcpy(in->block->bytes, in->parked + n, in->block->len);
+	unpark(in);
 }
 
 void h1_in_use(struct h1_in *in, size_t n)
 {
 	if (n == 0)
 		return;
+	if (in->parked) {
+		large_head_use(in, n);
+		n = 0;
+	}
 	MUST(in->block && n <= in->block->len - in->from);
 	in->from += (uint32_t)n;
 	if (in->from == in->block->len)
@@ -127,13 +140,31 @@ static int room_make(struct h1_in *in, bool head)
 	return block_turn(in);
 }
 
+/* No byte of the block has been used, so no slice refers to it. */
+static int large_head_read(struct h1_in *in, struct conn *conn, bool *ret_more)
+{
+	size_t len = h1_in_left(in).len, room = BLOCK_BYTES - len % BLOCK_BYTES, n;
+	uint8_t *at = room == BLOCK_BYTES ? realloc(in->parked, len + room) : in->parked;
+
+	MUST(in->from == 0 && in->block->owner.n_refs == 1);
+	if (!at)
+		return err_new(-ENOMEM);
+	if (len == BLOCK_BYTES)
+		memcpy(at, in->block->bytes, len);
+	in->parked = at;
+	int r = conn_read(conn, at + len, room, &n);
+	in->n_parked = (uint32_t)(len + n);
+	*ret_more = n == room;
+	return r;
+}
+
 int h1_in_read(struct h1_in *in, struct conn *conn, bool head, bool *ret_more)
 {
 	size_t n;
 
 	*ret_more = false;
 	if (!h1_in_has_room(in))
-		return CONN_BLOCKED;
+		return head ? large_head_read(in, conn, ret_more) : CONN_BLOCKED;
 	int r = room_make(in, head);
 	if (r < 0)
 		return err_pass(r);
@@ -147,7 +178,7 @@ int h1_in_read(struct h1_in *in, struct conn *conn, bool head, bool *ret_more)
 	return r;
 }
 
-/* The section is not longer than H1_MAX_TRAILER_BYTES. */
+/* The section is not longer than H1_MAX_TRAILER_BYTES. A tolerated bare LF gets its CR. */
 static int trailer_keep(struct h1_in *in, struct span piece)
 {
 	struct block *block = in->trailers ? in->trailers : slab_take(in->slab);
@@ -155,9 +186,12 @@ static int trailer_keep(struct h1_in *in, struct span piece)
 	if (!block)
 		return err_new(-ENOMEM);
 	in->trailers = block;
-	MUST(piece.len <= BLOCK_BYTES - block->len);
-	memcpy(block->bytes + block->len, piece.at, piece.len);
-	block->len += (uint32_t)piece.len;
+	for (size_t i = 0; i < piece.len; i++) {
+		MUST(block->len + 2 <= BLOCK_BYTES);
+		if (piece.at[i] == '\n' && block->len && block->bytes[block->len - 1] != '\r')
+			block->bytes[block->len++] = '\r';
+		block->bytes[block->len++] = piece.at[i];
+	}
 	return 0;
 }
 

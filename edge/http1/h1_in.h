@@ -14,7 +14,10 @@ struct h1_in {
 	struct block *block; /* owned reference; NULL: nothing is held */
 	uint32_t from;       /* of the block: the first byte that was not used */
 	uint32_t n_parked;
-	uint8_t *parked; /* what is left, instead of the block; owned; NULL: nothing */
+	/* What is left, instead of the block; owned; NULL: nothing. Without a block it is a few
+	 * bytes. With one it is a head that outgrew the block, which stays reserved for the bytes
+	 * after the head, and so that the slab bounds the number of such connections. */
+	uint8_t *parked;
 	struct h1_body decoder;
 	struct chain body; /* decoded, waits for its taker */
 	/* The trailer section so far, as h1_body.h gives it; owned reference; NULL: none. */
@@ -30,8 +33,9 @@ void h1_in_use(struct h1_in *in, size_t n);
 /* More will be long in coming, perhaps: a few bytes shall not hold a block of 16 KiB meanwhile. */
 void h1_in_park(struct h1_in *in);
 /* Reads once. CONN_OK: *ret_more says whether the read was full, so that there may be more at once.
- * CONN_BLOCKED also when there is no room before what is left is used. `head`: one is wanted, for
- * which blocks are kept that no body gets. Errors: -ENOMEM: blocks are scarce; a later try may do
+ * CONN_BLOCKED also when there is no room before what is left is used. `head`: what is left is an
+ * incomplete head. It may use blocks that no body gets, and grows by up to a block with each read:
+ * the caller checks its limit. Errors: -ENOMEM: blocks are scarce; a later try may do
  * better.
  */
 int h1_in_read(struct h1_in *in, struct conn *conn, bool head, bool *ret_more);

@@ -138,6 +138,17 @@ static bool lets_keep(const struct http_head *head, const struct h1_special *spe
 	return !special->close && (head->version_minor > 0 || special->keep_alive);
 }
 
+static int fields_read(struct span bytes, const struct h1_limits *limits, struct http_head *head,
+		       struct h1_special *special, struct h1_parsed *parsed)
+{
+	int r = h1_fields_read(bytes, limits, head, special);
+
+	if (r == H1_HEAD_LARGE)
+		parsed->fault = special->too_many_fields ? HTTP_FAULT_FIELDS
+							 : HTTP_FAULT_CONNECTION_OPTIONS;
+	return r;
+}
+
 /* ---- requests ---- */
 
 /* Up to the space behind it; 0: it is none. */
@@ -283,7 +294,7 @@ static int request_read(struct span bytes, const struct h1_limits *limits, struc
 
 	int r = request_line_read(&bytes, head);
 	if (r == H1_PARSED)
-		r = h1_fields_read(bytes, limits, head, &special);
+		r = fields_read(bytes, limits, head, &special, parsed);
 	if (r == H1_PARSED)
 		r = host_read(&special, arena, head, &host);
 	if (r == H1_PARSED)
@@ -309,6 +320,7 @@ int h1_parse_request(struct span bytes, struct span scheme, const struct h1_limi
 	if (r < 0)
 		return err_pass(r);
 	head->scheme = scheme;
+	parsed->fault = HTTP_FAULT_NONE;
 	r = request_read(bytes, limits, arena, head, parsed);
 	return r < 0 ? err_pass(r) : r;
 }
@@ -372,12 +384,18 @@ static int response_body(const struct h1_special *special, enum http_method meth
 	int r = until_close ? H1_PARSED : h1_framing_read(special, head, &parsed->chunked);
 	bool said_body = until_close || head->body != HTTP_BODY_NONE;
 
-	if (r != H1_PARSED)
+	if (r != H1_PARSED) {
+		parsed->fault = !special->n_codings  ? HTTP_FAULT_LENGTH
+				: special->n_lengths ? HTTP_FAULT_LENGTH_AND_CODING
+						     : HTTP_FAULT_CODING;
 		return H1_MALFORMED;
+	}
 	/* A body that 1xx and 204 cannot have (RFC 9112 6.1, RFC 9110 8.6): who says so may send
 	 * it, and that would be read as the next response. */
-	if (head->status < 200 && said_body)
+	if (head->status < 200 && said_body) {
+		parsed->fault = HTTP_FAULT_INTERIM;
 		return H1_MALFORMED;
+	}
 	parsed->keep_alive &= !until_close && !(head->status == 204 && said_body);
 	if (!http_status_has_body(head->status) || method == HTTP_METHOD_HEAD) {
 		head->body = HTTP_BODY_NONE;
@@ -397,7 +415,7 @@ static int response_read(struct span bytes, enum http_method method, const struc
 
 	int r = status_line_read(&bytes, head);
 	if (r == H1_PARSED)
-		r = h1_fields_read(bytes, limits, head, &special);
+		r = fields_read(bytes, limits, head, &special, parsed);
 	if (r != H1_PARSED)
 		return r < 0 ? err_pass(r) : r;
 	parsed->keep_alive = lets_keep(head, &special);
@@ -416,6 +434,7 @@ int h1_parse_response(struct span bytes, enum http_method method, const struct h
 
 	if (r < 0)
 		return err_pass(r);
+	parsed->fault = HTTP_FAULT_NONE;
 	r = response_read(bytes, method, limits, head, parsed);
 	return r < 0 ? err_pass(r) : r;
 }

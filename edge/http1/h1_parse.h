@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "edge/http/fault.h"
 #include "edge/http/message.h"
 #include "edge/report/reasons.h"
 
@@ -47,11 +48,15 @@ int h1_find_end(struct h1_scan *scan, struct span input, const struct h1_limits 
 struct h1_parsed {
 	bool keep_alive; /* the other side lets the connection serve on (RFC 9112 9.3) */
 	bool chunked;
+	/* With H1_HEAD_LARGE: the limit. With H1_MALFORMED: what is wrong with a response's
+	 * framing, or HTTP_FAULT_NONE. */
+	enum http_fault_kind fault;
 };
 
 /* `bytes` is a whole head as h1_find_end() found it; the spans of `head` point into it, into the
  * arena or at static text. `scheme` is the connection's. `head` and `parsed` are filled in where
- * they stand, and of no use after anything but H1_PARSED. Errors: -ENOBUFS (the arena is full). */
+ * they stand, and only `fault` is valid after an outcome other than H1_PARSED. Errors: -ENOBUFS
+ * (the arena is full). */
 int h1_parse_request(struct span bytes, struct span scheme, const struct h1_limits *limits,
 		     struct arena *arena, struct http_head *head, struct h1_parsed *parsed);
 /* `method` is the request's. `bytes` begins where the input did: an empty line before a response is

@@ -33,8 +33,6 @@ enum {
 	SCARCE_MS = 20,
 	/* Who takes less than this in limits.pressure_ms holds what others need. */
 	PRESSED_BYTES = 4096,
-	/* A head and an empty line before it must fit in a block together. */
-	MAX_HEAD_BYTES = BLOCK_BYTES - 8,
 };
 
 static const struct span http2_preface = { (const uint8_t *)"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
@@ -304,7 +302,7 @@ static void head_parse(struct h1_server *server, size_t len, const struct h1_lim
 	if (r < 0) {
 		answer_without_memory(server);
 	} else if (r != H1_PARSED) {
-		refuse(server, h1_outcome_reason((enum h1_outcome)r));
+		refuse(server, h1_server_rejection(server, r, parsed.fault));
 	} else {
 		request->keep = parsed.keep_alive;
 		request->is_final = !parsed.keep_alive;
@@ -347,8 +345,7 @@ static bool http2_give(struct h1_server *server)
 static bool head_take(struct h1_server *server)
 {
 	const struct h1_server_limits *limits = &server->servers->limits;
-	const struct h1_limits parse_limits = { limits->max_line_bytes,
-						MIN(limits->max_head_bytes, (size_t)MAX_HEAD_BYTES),
+	const struct h1_limits parse_limits = { limits->max_line_bytes, limits->max_head_bytes,
 						limits->max_fields };
 	struct h1_request *request = server->request;
 	struct span left = h1_in_left(&request->in);
@@ -366,7 +363,7 @@ static bool head_take(struct h1_server *server)
 	if (r == H1_PARSED) {
 		head_parse(server, len, &parse_limits);
 	} else if (r != H1_NEED_MORE) {
-		refuse(server, h1_outcome_reason((enum h1_outcome)r));
+		refuse(server, h1_server_rejection(server, r, HTTP_FAULT_HEAD_BYTES));
 	} else if (server->eof) {
 		h1_server_end(server, left.len ? REASON_CLIENT_GONE : REASON_DONE, true);
 		return false;

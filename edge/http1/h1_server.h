@@ -20,7 +20,7 @@ struct h1_request;
 
 struct h1_server_limits {
 	size_t max_line_bytes;      /* request line: 414 */
-	size_t max_head_bytes;      /* all of the head, at most BLOCK_BYTES: 431 */
+	size_t max_head_bytes;      /* all of the head: 431 */
 	uint16_t max_fields;        /* at most HTTP_MAX_FIELDS: 431 */
 	int64_t head_timeout_ms;    /* from a request's first byte (or from the start) to its head's
 				       end */
@@ -32,7 +32,7 @@ struct h1_server_limits {
 	int64_t drain_grace_ms; /* how long an idle connection may still bring a request in a drain
 				 */
 };
-/* 8 KiB, 16 KiB, 100; 10 s, 30 s, 75 s, 30 s, 2 s, 2 s, 1 s. */
+/* 8 KiB, 16 KiB, HTTP_MAX_FIELDS; 10 s, 30 s, 75 s, 30 s, 2 s, 2 s, 1 s. */
 extern const struct h1_server_limits h1_server_limits_usual;
 
 LIST_HEAD(h1_server_list, h1_server);

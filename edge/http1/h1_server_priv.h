@@ -81,6 +81,10 @@ extern const struct responder_ops h1_responder_ops;
 struct h1_request *h1_request_new(struct h1_server *server); /* NULL: out of memory */
 void h1_request_free(struct h1_request *request);
 struct span h1_servers_date(struct h1_servers *servers);
+/* The reason for a parser's outcome. Logs an exceeded limit; `limit` says which for H1_HEAD_LARGE.
+ */
+enum close_reason h1_server_rejection(const struct h1_server *server, int outcome,
+				      enum http_fault_kind limit);
 
 /* So many bytes have left; before, nothing waited, or something did. */
 void h1_request_wrote(struct h1_request *request, bool was_empty, uint64_t n);

@@ -8,11 +8,7 @@
 #include "core/obj.h"
 #include "edge/http1/h1_server_priv.h"
 
-enum {
-	MAX_SPARE = 64,
-	/* Beside the head: fields that the exchange adds, keys, small strings. */
-	ARENA_EXTRA_BYTES = 48 * 1024,
-};
+enum { MAX_SPARE = 64 };
 
 const struct h1_server_limits h1_server_limits_usual = {
 	.max_line_bytes = 8192,
@@ -83,7 +79,7 @@ struct h1_request *h1_request_new(struct h1_server *server)
 		.write = { .until = MONO_NEVER },
 		.look_at = MONO_NEVER,
 	};
-	request->arena.max_bytes = servers->limits.max_head_bytes + ARENA_EXTRA_BYTES;
+	request->arena.max_bytes = HTTP_ARENA_BYTES;
 	h1_in_init(&request->in, servers->maker->slab);
 	h1_out_init(&request->out, servers->maker->slab);
 	return request;
@@ -110,6 +106,20 @@ void h1_request_free(struct h1_request *request)
 struct span h1_servers_date(struct h1_servers *servers)
 {
 	return http_date_now(&servers->date, loop_wall_s(servers->maker->loop));
+}
+
+enum close_reason h1_server_rejection(const struct h1_server *server, int outcome,
+				      enum http_fault_kind limit)
+{
+	const struct h1_server_limits *limits = &server->servers->limits;
+	const struct http_request_limits values = { limits->max_line_bytes, limits->max_head_bytes,
+						    limits->max_fields };
+
+	if (outcome == H1_URI_LONG || outcome == H1_HEAD_LARGE)
+		http_fault_log_request(server->conn,
+				       outcome == H1_URI_LONG ? HTTP_FAULT_LINE_BYTES : limit,
+				       values);
+	return h1_outcome_reason((enum h1_outcome)outcome);
 }
 
 void h1_servers_drain(struct h1_servers *servers)

@@ -58,10 +58,13 @@ static void fail(struct h2_client_stream *s, enum close_reason reason, bool unto
 }
 
 /* The origin broke the rules of HTTP in what it said on this stream. */
-static void fault(struct h2_client_stream *s)
+static void fault(struct h2_client_stream *s, struct http_fault cause)
 {
+	enum close_reason reason =
+		http_fault_log_refused(&s->setup, h2_session_conn(s->stream.session), cause);
+
 	h2_stream_refuse(&s->stream, H2_PROTOCOL_ERROR);
-	fail(s, REASON_ORIGIN_MALFORMED, false);
+	fail(s, reason, false);
 }
 
 /* ---- the response ------------------------------------------------------------------------------
@@ -119,7 +122,7 @@ static void on_head(struct h2_stream *stream, enum h2_decoded outcome)
 	if (!s->live)
 		return;
 	if (outcome != H2_DECODED) {
-		fault(s);
+		fault(s, h2_session_last_fault(stream->session));
 		return;
 	}
 	if (stream->head.status < 200) {
@@ -129,7 +132,8 @@ static void on_head(struct h2_stream *stream, enum h2_decoded outcome)
 		return;
 	}
 	if (!body_set(s)) {
-		fault(s);
+		fault(s, (struct http_fault){ .kind = s->tunnel ? HTTP_FAULT_H2_FRAME
+								: HTTP_FAULT_H2_BODY_LENGTH });
 		return;
 	}
 	bool end = stream->in_ended || stream->head.body == HTTP_BODY_NONE;
@@ -170,7 +174,12 @@ static void on_sent(struct h2_stream *stream)
 
 static void on_reset(struct h2_stream *stream, enum close_reason reason, bool refused)
 {
-	fail(own(stream), reason, refused);
+	struct h2_client_stream *s = own(stream);
+
+	if (s->live && reason == REASON_ORIGIN_MALFORMED)
+		reason = http_fault_log_refused(&s->setup, h2_session_conn(stream->session),
+						h2_session_last_fault(stream->session));
+	fail(s, reason, refused);
 }
 
 static void on_wake(struct h2_stream *stream)

@@ -14,7 +14,6 @@ enum {
 	/* So many times the limit are decoded and dropped, to answer 431 and keep the connection.
 	 */
 	BOMB_FACTOR = 8,
-	MAX_COOKIES = 100,
 };
 
 enum pseudo {
@@ -39,16 +38,22 @@ void h2_decoder_fini(struct h2_decoder *decoder)
 	decoder->inflater = NULL;
 }
 
+size_t h2_decode_list_size(const struct h2_decode_limits *limits)
+{
+	return limits->max_bytes + (size_t)limits->max_fields * FIELD_OVERHEAD_BYTES;
+}
+
 void h2_decode_begin(struct h2_decoder *decoder, enum h2_block kind, struct http_head *head,
 		     struct span scheme)
 {
 	decoder->kind = kind;
 	decoder->head = head;
 	decoder->outcome = H2_DECODED;
-	decoder->bytes = 0;
+	decoder->fault = HTTP_FAULT_NONE;
+	decoder->bytes = decoder->list_bytes = 0;
 	decoder->seen = 0;
 	decoder->fields_begun = false;
-	decoder->n_cookies = 0;
+	decoder->cookie = NULL;
 	decoder->scheme = scheme;
 	decoder->host = SPAN_NONE;
 	decoder->protocol = SPAN_NONE;
@@ -58,10 +63,13 @@ void h2_decode_begin(struct h2_decoder *decoder, enum h2_block kind, struct http
 	head->version_minor = 0;
 }
 
-static void fault(struct h2_decoder *decoder, enum h2_decoded outcome)
+static void fault(struct h2_decoder *decoder, enum h2_decoded outcome, enum http_fault_kind kind)
 {
-	if (decoder->outcome == H2_DECODED)
-		decoder->outcome = outcome;
+	if (decoder->outcome != H2_DECODED)
+		return;
+	decoder->outcome = (uint8_t)outcome;
+	decoder->fault = (uint8_t)kind;
+	decoder->fault_name = SPAN_NONE;
 }
 
 static struct span keep(struct h2_decoder *decoder, struct span bytes)
@@ -69,7 +77,7 @@ static struct span keep(struct h2_decoder *decoder, struct span bytes)
 	struct span kept = arena_copy(decoder->head->arena, bytes);
 
 	if (!kept.at)
-		fault(decoder, H2_DECODED_LARGE);
+		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_HEAD_BYTES);
 	return kept;
 }
 
@@ -103,7 +111,7 @@ static bool status_read(struct span value, struct http_head *head)
 {
 	uint64_t status;
 
-	if (value.len != 3 || !span_to_u64(value, 999, &status) || status < 100)
+	if (value.len != 3 || !span_to_u64(value, 599, &status) || status < 100)
 		return false;
 	head->status = (uint16_t)status;
 	head->reason = http_status_reason((unsigned)status);
@@ -147,8 +155,8 @@ static void pseudo_take(struct h2_decoder *decoder, struct span name, struct spa
 
 	if (!(bit & allowed) || (decoder->seen & bit) || decoder->fields_begun ||
 	    !pseudo_value(decoder, bit, value))
-		fault(decoder, H2_DECODED_MALFORMED);
-	decoder->seen |= bit;
+		fault(decoder, H2_DECODED_MALFORMED, HTTP_FAULT_H2_PSEUDO);
+	decoder->seen |= (uint8_t)bit;
 }
 
 /* ---- fields ------------------------------------------------------------------------------------
@@ -159,14 +167,14 @@ static void length_take(struct h2_decoder *decoder, struct span value)
 	struct http_head *head = decoder->head;
 
 	if (head->has_length || !span_to_u64(value, INT64_MAX, &head->body_length))
-		fault(decoder, H2_DECODED_MALFORMED);
+		fault(decoder, H2_DECODED_MALFORMED, HTTP_FAULT_LENGTH);
 	head->has_length = true;
 }
 
 static void host_take(struct h2_decoder *decoder, struct span value)
 {
 	if (decoder->host.at)
-		fault(decoder, H2_DECODED_MALFORMED);
+		fault(decoder, H2_DECODED_MALFORMED, HTTP_FAULT_H2_FIELD);
 	else
 		decoder->host = keep(decoder, value);
 }
@@ -176,7 +184,65 @@ static void expect_take(struct h2_decoder *decoder, struct span value)
 	if (span_ieq(value, SPAN_LIT("100-continue")))
 		decoder->head->expects_continue = true;
 	else
-		fault(decoder, H2_DECODED_EXPECTATION);
+		fault(decoder, H2_DECODED_EXPECTATION, HTTP_FAULT_NONE);
+}
+
+/* Cookie crumbs usually arrive in a row, so the value can grow in place at the end of the arena.
+ * Otherwise it moves and its room doubles, which keeps the copying linear. */
+static bool cookie_reserve(struct h2_decoder *decoder, size_t len, size_t needed)
+{
+	struct arena *arena = decoder->head->arena;
+
+	if (needed <= decoder->cookie_room)
+		return true;
+	size_t more = needed - decoder->cookie_room;
+	bool in_place = arena->at == decoder->cookie + decoder->cookie_room &&
+			more <= (size_t)(arena->end - arena->at);
+	uint8_t *at = arena_take_bytes(arena, in_place ? more : 2 * needed);
+	if (!at)
+		return false;
+	if (!in_place)
+		decoder->cookie = memcpy(at, decoder->cookie, len);
+	decoder->cookie_room = (uint32_t)(in_place ? needed : 2 * needed);
+	return true;
+}
+
+static void cookie_begin(struct h2_decoder *decoder, struct span crumb)
+{
+	struct http_head *head = decoder->head;
+
+	if (head->n_fields >= decoder->limits.max_fields) {
+		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_FIELDS);
+		return;
+	}
+	if (http_head_add(head, HTTP_NAME_COOKIE, SPAN_LIT("")) < 0 ||
+	    !(decoder->cookie = arena_take_bytes(head->arena, crumb.len))) {
+		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_HEAD_BYTES);
+		return;
+	}
+	decoder->cookie_field = head->n_fields - 1;
+	decoder->cookie_room = (uint32_t)crumb.len;
+}
+
+/* RFC 9113 8.2.3: the crumbs are one field. Empty ones say nothing. */
+static void cookie_take(struct h2_decoder *decoder, struct span crumb)
+{
+	if (!decoder->cookie)
+		cookie_begin(decoder, crumb);
+	if (!decoder->cookie || crumb.len == 0)
+		return;
+	struct span *value = &decoder->head->fields[decoder->cookie_field].value;
+	size_t at = value->len ? value->len + 2 : 0;
+	if (!cookie_reserve(decoder, value->len, at + crumb.len)) {
+		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_HEAD_BYTES);
+		return;
+	}
+	if (at) {
+		decoder->cookie[at - 2] = ';';
+		decoder->cookie[at - 1] = ' ';
+	}
+	memcpy(decoder->cookie + at, crumb.at, crumb.len);
+	*value = span_of(decoder->cookie, at + crumb.len);
 }
 
 /* Those that the neutral form has a place of their own for. False: an ordinary field. */
@@ -200,9 +266,8 @@ static bool special_take(struct h2_decoder *decoder, enum http_name id, struct s
 			expect_take(decoder, value);
 		return request;
 	case HTTP_NAME_COOKIE:
-		if (decoder->n_cookies < MAX_COOKIES)
-			decoder->n_cookies++;
-		return false;
+		cookie_take(decoder, value);
+		return true;
 	default:
 		return false;
 	}
@@ -216,7 +281,7 @@ static void field_add(struct h2_decoder *decoder, enum http_name id, struct span
 	int r = 0;
 
 	if (!kept_value.at || head->n_fields >= decoder->limits.max_fields) {
-		fault(decoder, H2_DECODED_LARGE);
+		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_FIELDS);
 		return;
 	}
 	if (id) {
@@ -227,7 +292,7 @@ static void field_add(struct h2_decoder *decoder, enum http_name id, struct span
 			r = http_head_add_other(head, kept_name, kept_value);
 	}
 	if (r < 0)
-		fault(decoder, H2_DECODED_LARGE);
+		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_HEAD_BYTES);
 }
 
 static void field_take(struct h2_decoder *decoder, struct span name, struct span value)
@@ -236,12 +301,12 @@ static void field_take(struct h2_decoder *decoder, struct span name, struct span
 
 	decoder->fields_begun = true;
 	if (!http2_name_is_valid(name) || !http_value_is_valid(value)) {
-		fault(decoder, H2_DECODED_MALFORMED);
+		fault(decoder, H2_DECODED_MALFORMED, HTTP_FAULT_H2_FIELD);
 		return;
 	}
 	id = http_name_lookup(name);
 	if (http2_field_is_connection_specific(id, name, value)) {
-		fault(decoder, H2_DECODED_MALFORMED);
+		fault(decoder, H2_DECODED_MALFORMED, HTTP_FAULT_H2_CONNECTION_FIELD);
 		return;
 	}
 	if (decoder->kind == H2_BLOCK_TRAILERS) {
@@ -257,19 +322,24 @@ static int emitted(struct h2_decoder *decoder, const nghttp2_nv *nv)
 	struct span name = span_of(nv->name, nv->namelen);
 	struct span value = span_of(nv->value, nv->valuelen);
 
-	decoder->bytes += name.len + value.len + FIELD_OVERHEAD_BYTES;
-	if (decoder->bytes > decoder->limits.max_bytes * BOMB_FACTOR)
+	decoder->list_bytes += (uint32_t)(name.len + value.len + FIELD_OVERHEAD_BYTES);
+	if (decoder->list_bytes > h2_decode_list_size(&decoder->limits) * BOMB_FACTOR)
 		return H2_DECODED_BOMB;
 	if (!decoder->head)
 		return H2_DECODED;
+	/* A further crumb adds "; " and its value. */
+	bool is_crumb = decoder->cookie && span_eq(name, SPAN_LIT("cookie"));
+	decoder->bytes += (uint32_t)((is_crumb ? 2 : name.len) + value.len);
 	if (decoder->bytes > decoder->limits.max_bytes)
-		fault(decoder, H2_DECODED_LARGE);
+		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_HEAD_BYTES);
 	if (decoder->outcome != H2_DECODED)
 		return H2_DECODED;
 	if (name.len && name.at[0] == ':')
 		pseudo_take(decoder, name, value);
 	else
 		field_take(decoder, name, value);
+	if (decoder->outcome == H2_DECODED_MALFORMED)
+		decoder->fault_name = arena_copy(decoder->head->arena, name);
 	return H2_DECODED;
 }
 
@@ -299,30 +369,6 @@ int h2_decode_feed(struct h2_decoder *decoder, struct span piece, bool last)
 
 /* ---- the whole head ----------------------------------------------------------------------------
  */
-
-/* RFC 9113 8.2.3: the crumbs become one field again. Empty ones say nothing. */
-static int cookies_join(struct http_head *head)
-{
-	size_t len = 0, room = 0;
-
-	for (size_t i = 0; i < head->n_fields; i++)
-		room += head->fields[i].id == HTTP_NAME_COOKIE ? head->fields[i].value.len + 2 : 0;
-	uint8_t *at = arena_take_bytes(head->arena, room);
-	if (!at)
-		return err_new(-ENOBUFS);
-	for (size_t i = 0; i < head->n_fields; i++) {
-		struct span crumb = head->fields[i].value;
-		if (head->fields[i].id != HTTP_NAME_COOKIE || crumb.len == 0)
-			continue;
-		if (len) {
-			at[len++] = ';';
-			at[len++] = ' ';
-		}
-		memcpy(at + len, crumb.at, crumb.len);
-		len += crumb.len;
-	}
-	return err_pass(http_head_set(head, HTTP_NAME_COOKIE, span_of(at, len)));
-}
 
 static int authority_end(struct h2_decoder *decoder)
 {
@@ -404,21 +450,18 @@ static int request_end(struct h2_decoder *decoder, bool end)
 
 int h2_decode_end(struct h2_decoder *decoder, bool end)
 {
-	int r = (int)decoder->outcome;
+	int r = decoder->outcome;
 
 	if (r != H2_DECODED || !decoder->head)
 		return r;
-	if (decoder->n_cookies > 1) {
-		r = cookies_join(decoder->head);
-		if (r < 0)
-			return err_pass(r);
-	}
 	switch (decoder->kind) {
 	case H2_BLOCK_REQUEST:
 		return request_end(decoder, end);
 	case H2_BLOCK_RESPONSE:
 		body_end(decoder, end);
-		return decoder->seen & PSEUDO_STATUS ? H2_DECODED : H2_DECODED_MALFORMED;
+		if (!(decoder->seen & PSEUDO_STATUS))
+			fault(decoder, H2_DECODED_MALFORMED, HTTP_FAULT_H2_PSEUDO);
+		return decoder->outcome;
 	case H2_BLOCK_TRAILERS:
 	case H2_BLOCK_DISCARD:
 		return H2_DECODED;

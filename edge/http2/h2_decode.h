@@ -8,6 +8,7 @@
 
 #include <nghttp2/nghttp2.h>
 
+#include "edge/http/fault.h"
 #include "edge/http/message.h"
 
 enum h2_block {
@@ -27,22 +28,33 @@ enum h2_decoded {
 };
 
 struct h2_decode_limits {
-	size_t max_bytes; /* names, values and 32 for each (RFC 7541 4.1) */
-	uint16_t max_fields;
+	size_t max_bytes;    /* of names and values; all cookies count as one field */
+	uint16_t max_fields; /* without pseudo-headers */
 };
+
+/* For SETTINGS_MAX_HEADER_LIST_SIZE, which counts 32 bytes more for each field. */
+size_t h2_decode_list_size(const struct h2_decode_limits *limits);
 
 struct h2_decoder {
 	nghttp2_hd_inflater *inflater; /* owned */
 	struct h2_decode_limits limits;
 	/* Of the block under way. */
-	enum h2_block kind;
 	struct http_head *head; /* borrowed; NULL with H2_BLOCK_DISCARD */
-	enum h2_decoded outcome;
-	size_t bytes;
-	unsigned seen; /* pseudo-header fields, as bits */
+	enum h2_block kind;
+	uint8_t outcome; /* enum h2_decoded */
+	uint8_t fault;   /* enum http_fault_kind: the cause of the outcome */
+	uint8_t seen;    /* pseudo-header fields, as bits */
 	bool fields_begun;
-	uint8_t n_cookies;
-	struct span scheme, host, protocol;
+	uint32_t bytes;      /* as max_bytes counts */
+	uint32_t list_bytes; /* as RFC 7541 4.1 counts */
+	uint8_t *cookie;     /* the value of the Cookie field, in the arena; NULL: none yet */
+	uint32_t cookie_room;
+	uint16_t cookie_field; /* its index */
+	struct span scheme, protocol;
+	union {
+		struct span host;       /* until there is a fault */
+		struct span fault_name; /* after it: the header, in the arena; empty: unknown */
+	};
 };
 
 /* Errors: -ENOMEM. */
@@ -55,5 +67,5 @@ void h2_decode_begin(struct h2_decoder *decoder, enum h2_block kind, struct http
 /* The next piece. H2_DECODED, or one of the two that end the connection. Errors: -ENOMEM. */
 int h2_decode_feed(struct h2_decoder *decoder, struct span piece, bool last);
 /* After the last piece: what became of the head. Its body is H2_BODY_NONE if `end`, else by its
- * length. Errors: -ENOBUFS. */
+ * length. */
 int h2_decode_end(struct h2_decoder *decoder, bool end);

@@ -58,8 +58,7 @@ static void trailers_begin(struct h2_session *session, struct h2_stream *stream,
 
 	if (!end) { /* RFC 9113 8.1 */
 		stream->in_ended = true;
-		h2_stream_refuse(stream, H2_PROTOCOL_ERROR);
-		session->role->on_reset(stream, session->role->malformed, false);
+		h2_stream_fault(stream, H2_PROTOCOL_ERROR, HTTP_FAULT_TRAILER);
 		return;
 	}
 	trailers = ARENA_NEW(stream->head.arena, struct http_head);
@@ -72,8 +71,7 @@ static void trailers_begin(struct h2_session *session, struct h2_stream *stream,
 static void again(struct h2_session *session, struct h2_stream *stream, bool end)
 {
 	if (stream->in_ended) { /* RFC 9113 5.1, half-closed (remote) */
-		h2_stream_refuse(stream, H2_STREAM_CLOSED);
-		session->role->on_reset(stream, session->role->malformed, false);
+		h2_stream_fault(stream, H2_STREAM_CLOSED, HTTP_FAULT_H2_FRAME);
 		return;
 	}
 	session->headers.stream = stream;
@@ -107,7 +105,7 @@ void h2_headers_begin(struct h2_session *session, const struct h2_header *header
 
 	if (header->type == H2_CONTINUATION) {
 		if (++block->n_continuations > MAX_CONTINUATIONS)
-			h2_session_fail(session, H2_ENHANCE_YOUR_CALM, session->role->abuse);
+			h2_session_fault(session, H2_ENHANCE_YOUR_CALM, HTTP_FAULT_CONTINUATIONS);
 		return;
 	}
 	stream = h2_streams_find(session, header->stream_id);
@@ -131,10 +129,8 @@ void h2_headers_priority(struct h2_session *session, uint32_t depends_on)
 	if ((depends_on & H2_STREAM_MAX) != session->headers.stream_id)
 		return;
 	/* RFC 7540 5.3.1: nothing depends on itself. */
-	if (stream) {
-		h2_stream_refuse(stream, H2_PROTOCOL_ERROR);
-		session->role->on_reset(stream, session->role->malformed, false);
-	}
+	if (stream)
+		h2_stream_fault(stream, H2_PROTOCOL_ERROR, HTTP_FAULT_H2_FRAME);
 }
 
 /* ---- a block is whole --------------------------------------------------------------------------
@@ -156,10 +152,16 @@ static void response_take(struct h2_session *session, struct h2_stream *stream, 
 {
 	bool interim = outcome == H2_DECODED && stream->head.status < 200;
 
-	if (interim && (end || stream->head.status == 101 || stream->n_interims++ == MAX_INTERIMS))
-		outcome = H2_DECODED_MALFORMED;
-	else if (!interim)
+	if (!interim)
 		body_expect(stream, end);
+	else if (end)
+		session->fault = HTTP_FAULT_INTERIM;
+	else if (stream->head.status == 101)
+		session->fault = HTTP_FAULT_UPGRADE;
+	else if (stream->n_interims++ == MAX_INTERIMS)
+		session->fault = HTTP_FAULT_INTERIMS;
+	if (interim && session->fault)
+		outcome = H2_DECODED_MALFORMED;
 	session->role->on_head(stream, (enum h2_decoded)outcome);
 }
 
@@ -168,8 +170,9 @@ static void trailers_take(struct h2_session *session, struct h2_stream *stream, 
 	if (outcome == H2_DECODED_MALFORMED ||
 	    (stream->length_left && stream->length_left != UINT64_MAX)) {
 		stream->in_ended = true;
-		h2_stream_refuse(stream, H2_PROTOCOL_ERROR);
-		session->role->on_reset(stream, session->role->malformed, false);
+		h2_stream_fault(stream, H2_PROTOCOL_ERROR,
+				outcome == H2_DECODED_MALFORMED ? session->fault
+								: HTTP_FAULT_H2_BODY_LENGTH);
 		return;
 	}
 	if (outcome != H2_DECODED)
@@ -195,8 +198,7 @@ static void block_end(struct h2_session *session)
 	}
 	if (!stream || stream->closed)
 		return;
-	if (outcome < 0)
-		outcome = H2_DECODED_LARGE;
+	session->fault = session->decoder.fault;
 	switch (session->decoder.kind) {
 	case H2_BLOCK_REQUEST:
 		body_expect(stream, block.end_stream);
@@ -223,10 +225,13 @@ void h2_headers_piece(struct h2_session *session, struct span piece, bool last_o
 	if (piece.len || last)
 		r = h2_decode_feed(&session->decoder, piece, last);
 	if (r == H2_DECODED_BOMB)
-		h2_session_fail(session, H2_ENHANCE_YOUR_CALM, session->role->abuse);
+		h2_session_fault(session, H2_ENHANCE_YOUR_CALM, HTTP_FAULT_HEAD_BYTES);
+	else if (r < 0)
+		h2_session_fail(session, H2_INTERNAL_ERROR, REASON_MEMORY);
 	else if (r != H2_DECODED)
-		h2_session_fail(session, r < 0 ? H2_INTERNAL_ERROR : H2_COMPRESSION_ERROR,
-				r < 0 ? REASON_MEMORY : session->role->malformed);
+		h2_session_fault(session, H2_COMPRESSION_ERROR, HTTP_FAULT_H2_HPACK);
 	else if (last)
 		block_end(session);
+	if (last) /* the name of a faulty header is in the arena of a stream that may end now */
+		session->fault = session->decoder.fault = HTTP_FAULT_NONE;
 }

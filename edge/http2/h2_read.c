@@ -31,18 +31,22 @@ static void use(struct h2_session *session, size_t n)
 	session->from += (uint32_t)n;
 }
 
+static enum http_fault_kind fault_of(enum h2_error error)
+{
+	return error == H2_FLOW_CONTROL_ERROR ? HTTP_FAULT_H2_FLOW_CONTROL : HTTP_FAULT_H2_FRAME;
+}
+
 static void malformed(struct h2_session *session, enum h2_error error)
 {
-	h2_session_fail(session, error, session->role->malformed);
+	bool is_first = session->state == H2_SESSION_SETTINGS;
+
+	h2_session_fault(session, error, is_first ? HTTP_FAULT_H2_PREFACE : fault_of(error));
 }
 
 /* The stream's fault. */
 static void stream_fault(struct h2_stream *stream, enum h2_error error)
 {
-	struct h2_session *session = stream->session;
-
-	h2_stream_refuse(stream, error);
-	session->role->on_reset(stream, session->role->malformed, false);
+	h2_stream_fault(stream, error, fault_of(error));
 }
 
 /* ---- DATA --------------------------------------------------------------------------------------
@@ -117,7 +121,8 @@ static void data_piece(struct h2_session *session, struct span piece, bool last)
 		return;
 	if (piece.len > stream->length_left ||
 	    (end && stream->length_left != UINT64_MAX && piece.len != stream->length_left)) {
-		stream_fault(stream, H2_PROTOCOL_ERROR); /* RFC 9113 8.1.1 */
+		/* RFC 9113 8.1.1 */
+		h2_stream_fault(stream, H2_PROTOCOL_ERROR, HTTP_FAULT_H2_BODY_LENGTH);
 		return;
 	}
 	if (stream->length_left != UINT64_MAX)

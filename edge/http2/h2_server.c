@@ -14,8 +14,6 @@ enum {
 	MAX_SPARE = 256,
 	/* Order is ours to decide until the kernel has the bytes (RFC 9218 10). */
 	MAX_UNSENT_BYTES = 128 * 1024,
-	/* Beside the head: fields that the exchange adds, keys, small strings. */
-	ARENA_EXTRA_BYTES = 48 * 1024,
 };
 
 #define H2_SERVER_KIND OBJ_KIND('h', '2', 's', 'v')
@@ -148,7 +146,7 @@ static struct h2_stream *on_open(struct h2_session *session)
 	*s = (struct h2_server_stream){ .responder = { &responder_ops },
 					.arena = arena,
 					.fault = REASON_DONE };
-	s->arena.max_bytes = servers->shared.limits.head.max_bytes + ARENA_EXTRA_BYTES;
+	s->arena.max_bytes = HTTP_ARENA_BYTES;
 	h2_stream_init(&s->stream, session);
 	http_head_init(&s->stream.head, &s->arena);
 	return &s->stream;
@@ -177,6 +175,7 @@ static void on_head(struct h2_stream *stream, enum h2_decoded outcome)
 	const struct http_field *priority;
 
 	if (outcome == H2_DECODED_LARGE || outcome == H2_DECODED_EXPECTATION) {
+		h2_session_log_limit(stream->session, h2_session_last_fault(stream->session).kind);
 		refuse(s, outcome == H2_DECODED_LARGE ? REASON_CLIENT_HEAD_LARGE
 						      : REASON_EXPECTATION_UNKNOWN);
 		return;
@@ -188,6 +187,7 @@ static void on_head(struct h2_stream *stream, enum h2_decoded outcome)
 	}
 	if (stream->head.method_text.len + stream->head.target.len >
 	    servers_of(s)->shared.limits.max_line_bytes) {
+		h2_session_log_limit(stream->session, HTTP_FAULT_LINE_BYTES);
 		refuse(s, REASON_CLIENT_URI_LONG);
 		return;
 	}

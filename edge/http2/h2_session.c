@@ -16,7 +16,8 @@ enum {
 	MAX_WRITES = 4,
 	/* While so much waits for the conn nothing is read: who does not listen is not heard. */
 	MAX_BACKLOG_BYTES = 128 * 1024,
-	SCRATCH_MAX_BYTES = 64 * 1024,
+	/* An encoded head, with what the edge has added. Its frames must fit one outlet. */
+	SCRATCH_MAX_BYTES = 3 * HTTP_MAX_HEAD_BYTES,
 	CONNECTION_WINDOW_BYTES = 1024 * 1024,
 	/* What the other side may be thought to take before it says: RFC 9113 6.5.2 recommends no
 	 * less. */
@@ -657,14 +658,14 @@ static void greet(struct h2_session *session)
 	const uint32_t server[][2] = {
 		{ H2_SETTING_MAX_CONCURRENT_STREAMS, limits->max_streams },
 		{ H2_SETTING_INITIAL_WINDOW_SIZE, limits->window_bytes },
-		{ H2_SETTING_MAX_HEADER_LIST_SIZE, (uint32_t)limits->head.max_bytes },
+		{ H2_SETTING_MAX_HEADER_LIST_SIZE, (uint32_t)h2_decode_list_size(&limits->head) },
 		{ H2_SETTING_ENABLE_CONNECT_PROTOCOL, 1 },
 		{ H2_SETTING_NO_RFC7540_PRIORITIES, 1 },
 	};
 	const uint32_t client[][2] = {
 		{ H2_SETTING_ENABLE_PUSH, 0 },
 		{ H2_SETTING_INITIAL_WINDOW_SIZE, limits->window_bytes },
-		{ H2_SETTING_MAX_HEADER_LIST_SIZE, (uint32_t)limits->head.max_bytes },
+		{ H2_SETTING_MAX_HEADER_LIST_SIZE, (uint32_t)h2_decode_list_size(&limits->head) },
 	};
 
 	if (session->role->is_server) {

@@ -43,9 +43,8 @@ struct h2_limits {
 	int64_t silence_ms;
 };
 
-/* 100 streams, 128 KiB, heads of 16 KiB and 100 fields; 10 s, 30 s, 75 s, 30 s (2 s), 2 s, 1 s;
- * resets:
- * 200 and 20/s; controls: 2000 and 500/s. */
+/* 100 streams, 128 KiB, heads of 16 KiB and HTTP_MAX_FIELDS; 10 s, 30 s, 75 s, 30 s (2 s), 2 s, 1
+ * s; resets: 200 and 20/s; controls: 2000 and 500/s. */
 extern const struct h2_limits h2_limits_usual;
 
 struct h2_session;
@@ -134,6 +133,9 @@ void h2_shared_init(struct h2_shared *shared, struct loop *loop, struct slab *sl
 		    struct metric_block *metrics, const struct h2_limits *limits);
 void h2_shared_fini(struct h2_shared *shared);
 
+/* Logs that a client's request exceeds this limit. */
+void h2_session_log_limit(const struct h2_session *session, enum http_fault_kind kind);
+
 /* conn is moved, also on failure. Nothing happens before h2_session_start(). Errors: -ENOMEM. */
 int h2_session_new(const struct h2_role *role, struct h2_shared *shared, void *owner,
 		   struct conn *conn, struct h2_session **ret_session);
@@ -149,6 +151,8 @@ void h2_session_drain(struct h2_session *session);
 
 void *h2_session_owner(const struct h2_session *session);
 struct conn *h2_session_conn(const struct h2_session *session);
+/* In on_head with an outcome other than H2_DECODED, and in on_reset for role->malformed: why. */
+struct http_fault h2_session_last_fault(const struct h2_session *session);
 struct h2_shared *h2_session_shared(const struct h2_session *session);
 size_t h2_session_n_streams(const struct h2_session *session);
 bool h2_session_is_draining(const struct h2_session *session); /* by either side */

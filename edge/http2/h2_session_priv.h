@@ -88,6 +88,7 @@ struct h2_session {
 	uint32_t reset_ids[H2_RESET_RING]; /* of those that we reset: what still comes is passed
 					      over */
 	uint8_t reset_at;
+	uint8_t fault;            /* enum http_fault_kind, while the role is told of it */
 	uint32_t reset_forgotten; /* the highest that has left the ring */
 	uint32_t goaway_id;       /* streams above it are not ours to answer */
 	bool goaway_sent, goaway_got, draining;
@@ -110,6 +111,10 @@ void h2_session_state_set(struct h2_session *session, enum h2_session_state next
 mono_t h2_in_ms(const struct h2_session *session, int64_t ms);
 /* The connection is of no use: GOAWAY, then the end. All streams are reset. */
 void h2_session_fail(struct h2_session *session, enum h2_error error, enum close_reason reason);
+/* The same for a violation by the other side, which the role can log. */
+void h2_session_fault(struct h2_session *session, enum h2_error error, enum http_fault_kind kind);
+/* A violation that ends only this stream. */
+void h2_stream_fault(struct h2_stream *stream, enum h2_error error, enum http_fault_kind kind);
 void h2_session_wake(struct h2_session *session, mono_t at);
 /* The other side has so long (the write timeout) to take something; less when blocks are scarce. */
 void h2_session_wait(struct h2_session *session, mono_t until);

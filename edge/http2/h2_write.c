@@ -95,6 +95,13 @@ static bool has_room(const struct h2_session *session)
 /* ---- header blocks -----------------------------------------------------------------------------
  */
 
+/* Each frame of a large block takes a slice, and one stays free for control frames. */
+static bool block_fits(const struct h2_session *session, struct span block)
+{
+	return has_room(session) &&
+	       outlet_slices(&session->out) > block.len / (BLOCK_BYTES - H2_HEADER_BYTES) + 1;
+}
+
 static void block_put(struct h2_stream *stream, struct span block, bool end)
 {
 	h2_put_headers(&stream->session->out, stream->id, block, end);
@@ -129,7 +136,8 @@ int h2_stream_send_block(struct h2_stream *stream, struct span block, bool end)
 
 	MUST(!stream->out_ended && !stream->closed);
 	h2_session_run_later(session);
-	if (stream->held || !has_room(session))
+	/* No block overtakes one that waits: streams must open in the order of their numbers. */
+	if (!TAILQ_EMPTY(&session->held) || !block_fits(session, block))
 		return err_pass(block_hold(stream, block, end));
 	block_put(stream, block, end);
 	return session->out.failed ? err_new(-ENOMEM) : 0;
@@ -147,8 +155,7 @@ static void held_pump(struct h2_session *session)
 {
 	struct h2_stream *stream;
 
-	while ((stream = TAILQ_FIRST(&session->held)) && has_room(session)) {
-		MUST(stream->held);
+	while ((stream = TAILQ_FIRST(&session->held)) && block_fits(session, stream->held->block)) {
 		struct h2_held_block held = *stream->held;
 		stream->held = held.next;
 		if (!held.next)

@@ -155,6 +155,7 @@ static void http2_init(struct origin_shared *shared)
 	limits.resets = limits.controls =
 		(struct h2_budget_conf){ .burst = ORIGIN_BUDGET, .per_s = ORIGIN_BUDGET };
 	limits.head.max_bytes = setup->limits.max_head_bytes;
+	limits.head.max_fields = requester_max_fields(&setup->limits);
 	limits.head_timeout_ms = setup->connect_timeout_ms;
 	limits.idle_timeout_ms = setup->idle_timeout_ms;
 	limits.silence_ms = setup->silence_ms;

@@ -93,6 +93,7 @@ struct pool_conf {
 	int64_t idle_timeout_ms;
 	int protocol;       /* enum pool_protocol */
 	int proxy_protocol; /* enum proxy_version */
+	bool accept_invalid_responses;
 	struct pool_tls_conf tls;
 	struct health_check_conf health_check;
 	/* Passive health: what requests tell. */

@@ -245,7 +245,7 @@ class Kinds:
         bad = rng.choice([b"GET / HTTP/1.1\r\n\r\n", b"GET  / HTTP/1.1\r\nHost: a\r\n\r\n", b"\x00\x01\x02\r\n\r\n",
                           b"POST / HTTP/1.1\r\nHost: %s\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n",
                           b"GET / HTTP/1.1\r\nHost: %s\r\nX: a\r\n b\r\n\r\n", b"GET /" + b"x" * 9000 + b" HTTP/1.1\r\n",
-                          b"GET / HTTP/1.1\r\nHost: %s\r\n" + b"X: y\r\n" * 200 + b"\r\n"])
+                          b"GET / HTTP/1.1\r\nHost: %s\r\n" + b"X: y\r\n" * 1200 + b"\r\n"])
         with Wire(self, rng.random() < 0.5) as wire:
             wire.sock.sendall(bad.replace(b"%s", WWW.encode()))
             status, fields, _ = wire.answer()

@@ -144,7 +144,7 @@ REFUSED = {  # what is said; the status; the beginning of the request's line in 
     "control": (b"GET /bad\x01 HTTP/1.1\r\n" + HOST + b"\r\n", 400, ""),
     "field": (b"GET /bad-field HTTP/1.1\r\n" + HOST + b"bad field: x\r\n\r\n", 400, "GET /bad-field"),
     "chunk": (b"POST /chunk HTTP/1.1\r\n" + HOST + b"Transfer-Encoding: chunked\r\n\r\nzz\r\n", 400, "POST /chunk"),
-    "fields": (b"GET /many HTTP/1.1\r\n" + HOST + b"X: y\r\n" * 200 + b"\r\n", 431, "GET /many"),
+    "fields": (b"GET /many HTTP/1.1\r\n" + HOST + b"X: y\r\n" * 1200 + b"\r\n", 431, "GET /many"),
     "ssh": (b"SSH-2.0-OpenSSH_9.2\r\n", 400, ""),
     "http/0.9": (b"GET /\r\n", 400, ""),
 }

@@ -242,8 +242,8 @@ def test_a_path_over_the_limit_gets_414_and_the_connection_stays(edge):
 
 def test_a_head_over_the_limit_gets_431_and_the_connection_stays(edge):
     with edge.h2() as client:
-        many = client.get("/here", "GET", *((f"x-{i}", "y") for i in range(120)))
-        long = client.get("/here", "GET", *((f"x-{i}", "y" * 3000) for i in range(6)))
+        many = client.get("/here", "GET", *((f"x-{i}", "y") for i in range(1001)))
+        long = client.get("/here", "GET", *(("x-long", "y" * 3000) for _ in range(11)))
         assert (many.status, long.status) == (431, 431)
         assert client.get("/here").status == 200
 

@@ -17,6 +17,7 @@ from clients import curl
 from cluster import WWW, ZONE_NAME, Cluster
 from grpc_play import Server, install
 from h2_wire import H2
+from large_headers import filler, http1, only_filler, response
 from load import reach
 from ntlm import Client, Logins
 from origin import Peer, plain
@@ -92,6 +93,14 @@ def logs(cluster: Cluster, edge: str, line: str) -> None:
 
 
 # -- what is carried -----------------------------------------------------------------------------------
+
+def test_the_largest_headers_are_rescued_both_ways(cluster):
+    headers = filler(999, 32 * 1024 - 100)
+    cluster.far.answers["/far/headers"] = response(headers)
+    got = http1(cluster.http(EU), "/far/headers", headers)
+    assert (got.status, only_filler(got.headers)) == (200, headers)
+    assert only_filler(cluster.far.requests("/far/headers")[0].headers) == headers
+
 
 @pytest.mark.parametrize("version", ["1.1", "2"])
 def test_origin_and_logs_see_the_real_client(cluster, version):

@@ -13,14 +13,16 @@ struct result {
 	int outcome;
 	size_t eaten, n_data, n_trailers;
 	uint64_t sum;
+	enum http_fault_kind fault;
 };
 
-static struct result decode(struct span input, size_t step)
+static struct result decode(struct span input, size_t step, bool lenient)
 {
 	struct result result = { .outcome = H1_BODY_MORE };
 	struct h1_body body;
 
 	h1_body_init(&body, HTTP_BODY_STREAM, 0);
+	body.lenient = lenient;
 	while (result.outcome == H1_BODY_DATA || result.outcome == H1_BODY_TRAILER ||
 	       (result.outcome == H1_BODY_MORE && result.eaten < input.len)) {
 		struct span data;
@@ -39,34 +41,33 @@ static struct result decode(struct span input, size_t step)
 			result.sum = result.sum * 31 + data.at[i];
 	}
 	MUST(h1_body_ended(&body) == (result.outcome == H1_BODY_END));
+	MUST(result.outcome != H1_BODY_MALFORMED || body.fault);
+	result.fault = body.fault;
 	return result;
 }
 
 /* The trailers are read; those that are kept are clean. */
-static void trailers_read(struct span input)
+static void trailers_read(struct span input, bool lenient)
 {
 	const struct http_head *trailers = NULL;
-	struct h1_body body;
 	struct h1_in in;
 	struct slab *slab;
 	struct arena arena;
-	struct span data;
-	size_t at = 0, eaten;
-	int r = H1_BODY_DATA;
+	int r = H1_BODY_MORE;
 
-	MUST(slab_new(1, &slab) == 0);
+	MUST(slab_new(2, &slab) == 0);
 	arena_init(&arena, (size_t)1 << 20);
 	h1_in_init(&in, slab);
-	in.trailers = slab_take(slab);
-	MUST(in.trailers);
-	h1_body_init(&body, HTTP_BODY_STREAM, 0);
-	while (r == H1_BODY_DATA || r == H1_BODY_TRAILER) {
-		r = h1_body_next(&body, span_from(input, at), &eaten, &data);
-		at += eaten;
-		if (r != H1_BODY_TRAILER)
-			continue;
-		memcpy(in.trailers->bytes + in.trailers->len, data.at, data.len);
-		in.trailers->len += (uint32_t)data.len;
+	in.block = slab_take(slab);
+	MUST(in.block);
+	in.block->len = (uint32_t)span_first(input, BLOCK_BYTES).len;
+	if (input.len)
+		memcpy(in.block->bytes, input.at, in.block->len);
+	h1_body_init(&in.decoder, HTTP_BODY_STREAM, 0);
+	in.decoder.lenient = lenient;
+	while (r == H1_BODY_MORE && h1_in_left(&in).len) {
+		r = h1_in_decode(&in);
+		chain_clear(&in.body);
 	}
 	if (r == H1_BODY_END && h1_trailers_take(&in, &arena, &trailers) == H1_PARSED && trailers)
 		MUST(!http_head_find(trailers, HTTP_NAME_CONTENT_LENGTH) &&
@@ -76,21 +77,31 @@ static void trailers_read(struct span input)
 	slab_free(slab);
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static struct result check(struct span input, bool lenient)
 {
 	static const size_t steps[] = { 1, 2, 3, 7, 64 };
-	struct span input = span_of(data, size);
-	struct result whole = decode(input, SIZE_MAX);
+	struct result whole = decode(input, SIZE_MAX, lenient);
 
-	MUST(whole.n_data <= size);
-	trailers_read(input);
+	MUST(whole.n_data <= input.len);
+	trailers_read(input, lenient);
 	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
-		struct result cut = decode(input, steps[i]);
+		struct result cut = decode(input, steps[i], lenient);
 		MUST(cut.outcome == whole.outcome && cut.eaten == whole.eaten);
 		MUST(cut.n_data == whole.n_data);
 		/* What is malformed may have given some of its trailers, or none. */
 		MUST(whole.outcome == H1_BODY_MALFORMED ||
 		     (cut.n_trailers == whole.n_trailers && cut.sum == whole.sum));
 	}
+	return whole;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct result strict = check(span_of(data, size), false);
+	struct result lenient = check(span_of(data, size), true);
+
+	/* The modes differ only with a fault, after which the connection is not reused. */
+	MUST((strict.outcome == H1_BODY_MALFORMED) == (lenient.fault != HTTP_FAULT_NONE));
+	MUST(lenient.fault || (strict.eaten == lenient.eaten && strict.sum == lenient.sum));
 	return 0;
 }

@@ -77,7 +77,7 @@ static void what_is_not_said_has_its_default(void **state)
 	assert_int_equal(edge->pools[0].retries, 2);
 	assert_int_equal(edge->timeouts.keep_alive_ms, 75000);
 	assert_int_equal(edge->timeouts.total_ms, 0);
-	assert_int_equal(edge->limits.request_head_bytes, 16384);
+	assert_int_equal(edge->limits.request_head_bytes, 32768);
 	assert_int_equal(edge->forwarded.x_forwarded_for, FORWARD_FOR_APPEND);
 	assert_string_equal(edge->forwarded.via, "meridian");
 	assert_int_equal(edge->services[0].degraded_below_pct, 50);

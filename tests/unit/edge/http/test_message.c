@@ -11,7 +11,7 @@ static struct arena arena;
 static int setup(void **state)
 {
 	(void)state;
-	arena_init(&arena, 65536);
+	arena_init(&arena, HTTP_ARENA_BYTES);
 	return 0;
 }
 
@@ -114,7 +114,7 @@ static void fields_grow_up_to_the_limit(void **state)
 	assert_int_equal(http_head_add(&head, HTTP_NAME_VIA, SPAN_LIT("a")), -ENOBUFS);
 	assert_int_equal(head.n_fields, HTTP_MAX_FIELDS);
 	assert_true(span_eq(head.fields[0].name, SPAN_LIT("x-0")));
-	assert_true(span_eq(head.fields[HTTP_MAX_FIELDS - 1].name, SPAN_LIT("x-99")));
+	assert_true(span_eq(head.fields[HTTP_MAX_FIELDS - 1].name, SPAN_LIT("x-2303")));
 }
 
 static void full_arena_says_no_and_the_head_stays(void **state)

@@ -181,7 +181,7 @@ static void begin(struct fetch *fetch, bool kept)
 		.conn = TAKE(fetch->wire.conn),
 		.kept = kept,
 		.arena = &fetch->arena,
-		.limits = { 10000, 10000, 10000, 16384 },
+		.limits = { 10000, 10000, 10000, .max_head_bytes = 16384 },
 		.events = &events,
 		.fetch = fetch,
 		.keep = keep,

@@ -94,9 +94,37 @@ static void framing_is_read_from_what_left(void **state)
 	assert_true(chunked);
 }
 
+static void keep_alive_gives_its_lowest_timeout(void **state)
+{
+	static const struct {
+		const char *lines;
+		int timeout_s; /* -1: none */
+	} cases[] = {
+		{ "Keep-Alive: max=100, Timeout = 5\r\n\r\n", 5 },
+		{ "Keep-Alive: timeout=0\r\nKeep-Alive: timeout=7\r\n\r\n", 0 },
+		{ "Keep-Alive: 300, timeout, timeout=-1, timeout=\r\n\r\n", -1 },
+	};
+	const struct h1_limits wide = { 256, 256, 8 };
+	struct h1_special special;
+	struct http_head head;
+	struct arena arena;
+
+	(void)state;
+	arena_init(&arena, 65536);
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		assert_int_equal(http_head_init(&head, &arena), 0);
+		assert_int_equal(h1_fields_read(span_str(cases[i].lines), &wide, &head, &special),
+				 H1_PARSED);
+		assert_int_equal(head.has_idle_timeout ? (int)head.idle_timeout_s : -1,
+				 cases[i].timeout_s);
+	}
+	arena_fini(&arena);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(keep_alive_gives_its_lowest_timeout),
 		cmocka_unit_test(connection_takes_what_it_names),
 		cmocka_unit_test(what_is_for_all_readers_stays_though_connection_names_it),
 		cmocka_unit_test(nine_lines_of_connection_are_too_many),

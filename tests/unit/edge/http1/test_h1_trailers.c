@@ -15,7 +15,7 @@ struct stand {
 static void stand_open(struct stand *stand)
 {
 	assert_int_equal(slab_new(4, &stand->slab), 0);
-	arena_init(&stand->arena, 65536);
+	arena_init(&stand->arena, HTTP_ARENA_BYTES);
 	h1_in_init(&stand->in, stand->slab);
 }
 
@@ -93,7 +93,7 @@ static void what_is_left_keeps_its_order(void **state)
 static void too_many_are_malformed(void **state)
 {
 	const struct http_head *head;
-	char section[8192];
+	char section[BLOCK_BYTES];
 	struct stand stand;
 	size_t n = 0;
 

@@ -212,6 +212,29 @@ static void block_may_come_byte_by_byte(void **state)
 	arena_fini(&arena);
 }
 
+static void crumbs_between_other_fields_count_as_one(void **state)
+{
+	static char lines[20000], expected[4096];
+	size_t n = (size_t)snprintf(lines, sizeof(lines), "%s", BASE), len = 0;
+	struct http_head head;
+	struct arena arena;
+
+	(void)state;
+	arena_init(&arena, 65536);
+	for (int i = 0; i < 500; i++) {
+		n += (size_t)snprintf(lines + n, sizeof(lines) - n, "cookie c=%03d\n%s", i,
+				      i % 50 ? "" : "x y\n");
+		len += (size_t)snprintf(expected + len, sizeof(expected) - len, "c=%03d; ", i);
+	}
+	assert_int_equal(decode(lines, true, &arena, &head), H2_DECODED);
+	assert_int_equal(head.n_fields, 11);
+	assert_true(span_eq(head.fields[0].value, span_of(expected, len - 2)));
+	for (int i = 0; i < 100; i++)
+		n += (size_t)snprintf(lines + n, sizeof(lines) - n, "cookie c=%03d\n", i);
+	assert_int_equal(decode(lines, true, &arena, &head), H2_DECODED_LARGE);
+	arena_fini(&arena);
+}
+
 static void empty_crumbs_of_a_cookie_leave_nothing_behind(void **state)
 {
 	struct http_head head;
@@ -237,6 +260,7 @@ int main(void)
 		cmocka_unit_test(end_of_stream_must_fit_the_length),
 		cmocka_unit_test(large_heads_are_said_and_larger_ones_end_it),
 		cmocka_unit_test(coding_errors_are_the_connections),
+		cmocka_unit_test(crumbs_between_other_fields_count_as_one),
 		cmocka_unit_test(empty_crumbs_of_a_cookie_leave_nothing_behind),
 		cmocka_unit_test(block_may_come_byte_by_byte),
 	};

@@ -44,7 +44,7 @@ static void stage_open(struct stage *stage, enum pool_protocol protocol)
 					    .slab = stage->slab,
 					    .metrics = stage->metrics,
 					    .protocol = protocol,
-					    .limits = { 5000, 5000, 5000, 16384 },
+					    .limits = { 5000, 5000, 5000, .max_head_bytes = 16384 },
 					    .connect_timeout_ms = 5000,
 					    .idle_timeout_ms = 5000 };
 	assert_int_equal(origin_set_new(&setup, &stage->set), 0);
