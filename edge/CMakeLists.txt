@@ -93,6 +93,7 @@ target_sources(edge-lib PRIVATE
 	conf/check_outliers.c
 	conf/check_polish.c
 	conf/check_pools.c
+	conf/warn_pools.c
 	conf/check_retry.c
 	conf/check_rewrite.c
 	conf/check_routes.c

@@ -13,6 +13,7 @@
 
 #include <fcntl.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 
 #include "core/error.h"
 #include "core/net/tls_priv.h"
@@ -652,6 +653,13 @@ void conn_keep_alive(struct conn *conn, int64_t after_ms)
 	/* Unix sockets have none, and need none. */
 	setsockopt(conn->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
 	setsockopt(conn->fd, IPPROTO_TCP, TCP_KEEPIDLE, &after_s, sizeof(after_s));
+}
+
+bool conn_peer_has_closed(const struct conn *conn)
+{
+	struct pollfd state = { .fd = conn->fd, .events = POLLRDHUP };
+
+	return poll(&state, 1, 0) > 0;
 }
 
 void conn_finish(struct conn *conn)

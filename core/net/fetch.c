@@ -430,6 +430,12 @@ static bool trust_set(CURL *easy, const struct fetch_request *request)
 
 	curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, request->insecure ? 0L : 1L);
 	curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, verify_host);
+	if (request->tls_version)
+		curl_easy_setopt(easy, CURLOPT_SSLVERSION,
+				 request->tls_version == 0x0304
+					 ? (long)CURL_SSLVERSION_TLSv1_3
+					 : (long)CURL_SSLVERSION_TLSv1_2 |
+						   CURL_SSLVERSION_MAX_TLSv1_2);
 	if (request->ca_file &&
 	    curl_easy_setopt(easy, CURLOPT_CAINFO, request->ca_file) != CURLE_OK)
 		return false;

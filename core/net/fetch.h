@@ -34,6 +34,7 @@ struct fetch_request {
 	/* Without either: the system's bundle is read once a day, and not for each connection. */
 	bool keep_authorities;
 	bool insecure;
+	int tls_version;              /* the only one to speak: 0x0303 or 0x0304; 0: either */
 	const char *certificate_file; /* ours, PEM; NULL: none */
 	const char *key_file;         /* NULL: it stands in certificate_file */
 	int64_t timeout_ms;           /* whole; > 0. With on_piece: without a byte, in seconds */

@@ -6,6 +6,7 @@
 #include "edge/conf/check_priv.h"
 #include "edge/health/grpc_health.h"
 #include "edge/http/http_char.h"
+#include "edge/origin/resolve.h"
 
 /* What we or libcurl write ourselves. */
 static bool is_ours(struct span name)
@@ -18,6 +19,31 @@ static bool is_ours(struct span name)
 			return true;
 	}
 	return false;
+}
+
+static void host_check(struct conf *conf, const char *const *host)
+{
+	if (*host && !is_host(resolve_host_name(NULL, *host)))
+		conf_fault(conf, host, "expected a host, with or without a port");
+}
+
+static void sizes_check(struct conf *conf, const struct http_check_conf *http)
+{
+	size_t n_bytes = 0;
+
+	for (size_t i = 0; i < http->n_headers; i++)
+		n_bytes +=
+			span_str(http->headers[i].name).len + span_str(http->headers[i].value).len;
+	if (n_bytes > CHECK_MAX_HEADER_BYTES)
+		conf_warn(conf, &http->headers,
+			  "%zu bytes of headers exceed the limit of %d for a health check, so it "
+			  "may not be sent: remove some",
+			  n_bytes, CHECK_MAX_HEADER_BYTES);
+	if (strlen(http->path) > CHECK_MAX_PATH_BYTES)
+		conf_warn(conf, &http->path,
+			  "the path exceeds the limit of %d bytes for a health check, and may be "
+			  "cut off: shorten it",
+			  CHECK_MAX_PATH_BYTES);
 }
 
 static void headers_check(struct conf *conf, const struct http_check_conf *http)
@@ -54,8 +80,8 @@ static void http_check(struct conf *conf, const struct http_check_conf *http)
 	else if (strcmp(http->method, "HEAD") == 0 && http->body)
 		conf_fault(conf, &http->body, "an answer to HEAD has no body");
 	path_check(conf, &http->path, "path");
-	if (http->host && !is_host(span_str(http->host)))
-		conf_fault(conf, &http->host, "expected a host, with or without a port");
+	host_check(conf, &http->host);
+	sizes_check(conf, http);
 	headers_check(conf, http);
 	statuses_check(conf, http->expect, http->n_expect);
 }
@@ -67,8 +93,7 @@ static void grpc_check(struct conf *conf, const struct grpc_check_conf *grpc)
 	if (strlen(grpc->service) > GRPC_HEALTH_SERVICE_MAX)
 		conf_fault(conf, &grpc->service, "expected at most %d bytes",
 			   GRPC_HEALTH_SERVICE_MAX);
-	if (grpc->host && !is_host(span_str(grpc->host)))
-		conf_fault(conf, &grpc->host, "expected a host, with or without a port");
+	host_check(conf, &grpc->host);
 }
 
 static void intervals_check(struct conf *conf, const struct health_check_conf *check)

@@ -4,6 +4,8 @@
  */
 #include "core/obj.h"
 #include "edge/conf/check_priv.h"
+#include "edge/conf/warn_pools.h"
+#include "edge/origin/resolve.h"
 
 void pool_name_check(struct conf *conf, const struct edge_conf *edge, const char *const *name)
 {
@@ -35,8 +37,17 @@ static void pool_tls_check(struct conf *conf, const struct pool_tls_conf *tls)
 	secret_file_check(conf, tls->key ? &tls->key : &tls->certificate);
 	if (tls->key && !tls->certificate)
 		conf_fault(conf, &tls->key, "a key without a certificate");
-	if (tls->server_name && !is_host(span_str(tls->server_name)))
+	if (!tls->server_name)
+		return;
+	struct span name = resolve_host_name(NULL, tls->server_name);
+	struct addr ip;
+	if (!is_host(name))
 		conf_fault(conf, &tls->server_name, "expected the name of a server");
+	else if (span_find(name, ':') < name.len && !addr_parse_ip(name, &ip))
+		conf_warn(
+			conf, &tls->server_name,
+			"\"%s\" matches no certificate; write the name without a port or brackets",
+			tls->server_name);
 }
 
 void pools_check(struct conf *conf, const struct edge_conf *edge)
@@ -63,4 +74,5 @@ void pools_check(struct conf *conf, const struct edge_conf *edge)
 		retry_check(conf, &pool->retry);
 		pool_tls_check(conf, &pool->tls);
 	}
+	pools_warn(conf, edge);
 }

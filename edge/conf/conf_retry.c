@@ -22,7 +22,7 @@ static const struct conf_key retry_keys[] = {
 	{ .name = "methods", .type = CONF_TYPE_LIST, .offset = offsetof(struct pool_retry_conf, methods), .n_offset = offsetof(struct pool_retry_conf, n_methods),
 	  .item = CONF_TYPE_STRING, .max_items = 16, .help = "that may be repeated although an origin may have acted on them. None: the idempotent ones, `[GET, HEAD, OPTIONS, TRACE, PUT, DELETE]`" },
 	CONF_DURATION(struct pool_retry_conf, "try_timeout", try_timeout_ms, 0, DAY_MS, "0s", "with `timeout`: without an answer by then another origin is asked instead; the last one that can be asked has `first_byte_timeout`. 0s: each has"),
-	CONF_SIZE    (struct pool_retry_conf, "max_body", max_body_bytes, 0, 16.0 * 1024 * 1024, "64KiB", "so much of a request's body is held to be sent again, once `on` names more than the first two; a request with a larger one is sent once. With `buffer_request` all of it is held, whatever this says"),
+	CONF_SIZE    (struct pool_retry_conf, "max_body", max_body_bytes, 0, 16.0 * 1024 * 1024, "64KiB", "a request body up to this size is held, so that it can be sent again if a keep-alive connection was closed, or for what `on` lists; a larger one is sent once. With `buffer_request` all of it is held, whatever this says"),
 	CONF_COUNT   (struct pool_retry_conf, budget, 0, 100, "20", "percent of the pool's requests, in each worker and over some ten seconds: no more are sent again after an origin may have acted on them"),
 	CONF_COUNT   (struct pool_retry_conf, budget_floor, 0, 100000, "10", "but so many always are, for a pool that has few requests"),
 	CONF_END

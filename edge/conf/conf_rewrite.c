@@ -27,7 +27,7 @@ static const struct conf_key rewrite_keys[] = {
 	CONF_STRING (struct rewrite_conf, prefix, CONF_OPTIONAL, CONF_NO_INITIAL, "what takes the place of the route's own `path.prefix`: `/` takes that away, for a route of `/` `/app/` is put before all"),
 	CONF_STRING (struct rewrite_conf, path, CONF_OPTIONAL, CONF_NO_INITIAL, "or the whole path, with what the route's expression has captured: `/items/$capture_1`"),
 	CONF_SECTION(struct rewrite_conf, query, &query_section, CONF_OPTIONAL, "what changes in the query"),
-	CONF_BOOL   (struct rewrite_conf, redirects, "true", "where the origin is asked by another `prefix`, or another `Host`, its Location is turned round: clients are sent to what they know it by"),
+	CONF_BOOL   (struct rewrite_conf, redirects, "true", "rewrite `Location` and `Refresh` headers that name an origin's address, or the `prefix` or `Host` that the origin received, to the URL that the client uses. Like nginx's `proxy_redirect default`"),
 	CONF_END
 };
 const struct conf_section rewrite_section = {

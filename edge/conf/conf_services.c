@@ -57,6 +57,7 @@ static const struct conf_key service_keys[] = {
 	CONF_BOOL   (struct service_conf, rescue, "true", "where a listener has `rescue`: what cannot be served here is taken to another region, and what others cannot is served here"),
 	CONF_BOOL   (struct service_conf, error_steering, "true", "report failed requests to the cluster, so that GTMs move clients away from a region that fails while others work; see docs/error-steering.md"),
 	CONF_DURATION(struct service_conf, "stall_timeout", stall_timeout_ms, 0, DAY_MS, "3s", "for `error_steering`: a request counts as failed when it has waited this long for a response, and twice as long as its path has recently taken. The request is not aborted. 0s: waiting never counts"),
+	CONF_BOOL   (struct service_conf, allow_half_close, "false", "keep serving an HTTP/1 client that has closed its sending side. By default that cancels its origin request, because a disconnect looks the same. Like nginx's `proxy_ignore_client_abort on`"),
 	CONF_BOOL   (struct service_conf, trace, "false", "hand TRACE on to origins, which may reflect what it carries; else it gets 405"),
 	{ .name = "degraded_below", .type = CONF_TYPE_COUNT, .offset = offsetof(struct service_conf, degraded_below_pct), .has_range = true, .min = 0, .max = 100,
 	  .initial = "50", .help = "percent of its origins' weight that must be up, or the cluster hears that the service is degraded" },

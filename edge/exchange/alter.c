@@ -168,33 +168,91 @@ int alter_request(const struct exchange *x, struct http_head *upstream)
 /* ---- the response ------------------------------------------------------------------------------
  */
 
-/* Of an origin that was asked by another name or path than the client's. */
-static int location_turn(const struct exchange *x, struct http_head *head)
+static bool is_public_host(const struct exchange *x, struct span host)
 {
-	const struct http_head *request = x->request;
-	const struct turn_back way = {
+	const struct service_conf *service = x->service->conf;
+
+	for (size_t i = 0; i < service->n_hosts; i++) {
+		if (span_ieq(host, span_str(service->hosts[i])))
+			return true;
+	}
+	return span_eq(host, x->request->host);
+}
+
+/* Does the URL name an origin of the pool? Any of them, since a cached response does not record its
+ * origin. */
+static bool names_origin(const struct exchange *x, struct span url, struct span sent)
+{
+	const struct origin_set *origins = x->world->pools[x->pool].origins;
+	struct span authority = turn_back_authority(url);
+	struct http_host named, asked;
+
+	if (!authority.len || span_ieq(authority, x->request->authority) ||
+	    http_host_parse(authority, x->arena, &named) != HTTP_HOST_OK)
+		return false;
+	bool is_https = span_find(url, ':') == strlen("https");
+	uint16_t port = named.port ? named.port : is_https ? 443 : 80;
+	bool is_usual_port = port == 80 || port == 443;
+	struct span host = named.host;
+
+	/* An origin may have the site's public name in split-horizon DNS. */
+	if (is_usual_port && is_public_host(x, host))
+		return false;
+	if (host.at[0] == '[')
+		host = span_of(host.at + 1, host.len - 2);
+	if (origin_set_has(origins, host, port))
+		return true;
+	/* Many servers add their own port to the Host header. But a redirect from HTTP to HTTPS may
+	 * mean a listener of the edge that has the same number. */
+	return !is_usual_port && (x->client.secure || !is_https) &&
+	       http_host_parse(sent, x->arena, &asked) == HTTP_HOST_OK &&
+	       span_eq(asked.host, named.host) && origin_set_has(origins, SPAN_NONE, port);
+}
+
+/* The URL as the client is to see it. .at NULL: no room. */
+static struct span url_turn(const struct exchange *x, struct span url, struct arena *arena)
+{
+	struct turn_back way = {
 		.scheme = x->client.secure ? SPAN_LIT("https") : SPAN_LIT("http"),
-		.authority = request->authority,
-		.sent = x->authority.len ? x->authority : request->authority,
+		.authority = x->request->authority,
+		.sent = x->authority.len ? x->authority : x->request->authority,
 		.prefix = x->route->path,
 		.instead = x->to.instead,
 	};
 
+	if (names_origin(x, url, way.sent))
+		way.sent = turn_back_authority(url);
+	else if (!x->to.instead.at && !x->authority.len)
+		return url;
+	return turn_back(&way, url, arena);
+}
+
+/* Location and Refresh, like nginx's `proxy_redirect default`. */
+static int redirects_turn(const struct exchange *x, struct http_head *head)
+{
 	for (uint16_t i = 0; i < head->n_fields; i++) {
 		struct http_field *field = &head->fields[i];
-		if (field->id != HTTP_NAME_LOCATION)
+		bool is_location = field->id == HTTP_NAME_LOCATION;
+		if (!is_location && !span_ieq(field->name, SPAN_LIT("Refresh")))
 			continue;
-		field->value = turn_back(&way, field->value, head->arena);
-		if (!field->value.at)
+		size_t at = is_location ? 0 : turn_back_refresh_url(field->value);
+		if (at == field->value.len)
+			continue;
+		struct span url = url_turn(x, span_from(field->value, at), head->arena);
+		if (url.at && at)
+			url = span_str(arena_printf(head->arena, "%.*s%.*s",
+						    SPAN_FMT(span_first(field->value, at)),
+						    SPAN_FMT(url)));
+		if (!url.at)
 			return err_new(-ENOBUFS);
+		field->value = url;
 	}
 	return 0;
 }
 
 static bool is_turned(const struct exchange *x)
 {
-	return x->route && (x->fetch || x->lookup) && (x->to.instead.at || x->authority.len) &&
-	       x->request->authority.len && x->route->conf->rewrite.redirects;
+	return x->route && (x->fetch || x->lookup) && x->route->conf->rewrite.redirects;
 }
 
 int alter_response(const struct exchange *x, struct http_head *head)
@@ -202,7 +260,7 @@ int alter_response(const struct exchange *x, struct http_head *head)
 	const struct fields *of_service = x->service ? x->service->response_fields : NULL;
 	const struct fields *of_route = x->route ? x->route->response_fields : NULL;
 	struct facts facts;
-	int r = is_turned(x) ? location_turn(x, head) : 0;
+	int r = is_turned(x) ? redirects_turn(x, head) : 0;
 
 	if (r < 0 || (!of_service && !of_route))
 		return err_pass(r);

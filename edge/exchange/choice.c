@@ -85,8 +85,8 @@ static int cookie_write(const struct exchange *x, const struct pool_sticky_conf 
 
 	buf_init(&text, COOKIE_BYTES);
 	buf_printf(&text, "%s; Path=%s", pair, conf->path);
-	if (conf->ttl_ms)
-		buf_printf(&text, "; Max-Age=%" PRId64, conf->ttl_ms / MS_PER_S);
+	if (conf->ttl_ms) /* rounded up: Max-Age=0 would delete the cookie */
+		buf_printf(&text, "; Max-Age=%" PRId64, (conf->ttl_ms + MS_PER_S - 1) / MS_PER_S);
 	buf_printf(&text, "; SameSite=%s%s%s", same_site_text(conf), secure ? "; Secure" : "",
 		   conf->http_only ? "; HttpOnly" : "");
 	struct span value = arena_copy(head->arena, buf_span(&text));

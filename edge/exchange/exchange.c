@@ -674,14 +674,28 @@ static void on_sent(void *arg)
 	exchange_run(x);
 }
 
-/* Who closes while it waits for an overloaded pool is mostly somebody who has lost patience; his
- * request would take the place of one that is waited for. */
+/* Does the client wait for an origin, or is it about to? A cache fill goes on without it. */
+static bool waits_for_origin(const struct exchange *x)
+{
+	if (x->own || x->state == EXCHANGE_TUNNEL)
+		return false;
+	if (x->begun && x->response->has_length && x->response_bytes >= x->response->body_length)
+		return false; /* it has the whole body; only an HTTP/2 stream's end is missing */
+	if (x->fetch)
+		return !fetch_has_ended(x->fetch);
+	if (x->lookup)
+		return x->state == EXCHANGE_LOOKUP && x->lookup->outcome != LOOKUP_HIT;
+	return x->route && x->route->action == ROUTE_PROXY;
+}
+
+/* A FIN does not show whether the client has disconnected or only half-closed. Nearly always it has
+ * disconnected, and its request would occupy an origin for nothing. */
 static bool on_finished(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
 	outcome_on_client_close(x);
-	return x->own || !x->fetch || !fetch_is_queued(x->fetch);
+	return !waits_for_origin(x) || x->service->conf->allow_half_close;
 }
 
 static const struct request_events request_events = {

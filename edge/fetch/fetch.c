@@ -197,6 +197,7 @@ static void on_head(void *arg, struct http_head *head, bool end)
 	}
 	fetch_goto(fetch, FETCH_BODY);
 	fetch_try_goto(try, FETCH_TRY_BODY);
+	try->reusable_until = origin_reusable_until(try->origin, head);
 	fetch_body_settle(fetch);
 	fetch->tunnel = head->body == HTTP_BODY_TUNNEL;
 	fetch->events->on_head(fetch->subscriber, head, end);
@@ -394,9 +395,9 @@ uint64_t fetch_sticky(const struct fetch *fetch)
 	return fetch->try->pick.sticky;
 }
 
-bool fetch_is_queued(const struct fetch *fetch)
+bool fetch_has_ended(const struct fetch *fetch)
 {
-	return fetch->state == FETCH_QUEUE;
+	return fetch->state == FETCH_ENDED;
 }
 
 uint32_t fetch_n_tries(const struct fetch *fetch)

@@ -114,5 +114,5 @@ struct arena *fetch_arena(struct fetch *fetch);               /* of the response
 const struct origin *fetch_origin(const struct fetch *fetch); /* asked last; NULL: none was */
 /* What a cookie is to say of that origin; 0: what it says already, or nothing. */
 uint64_t fetch_sticky(const struct fetch *fetch);
-bool fetch_is_queued(const struct fetch *fetch); /* every origin has as much in hand as it may */
+bool fetch_has_ended(const struct fetch *fetch); /* it no longer occupies or awaits an origin */
 uint32_t fetch_n_tries(const struct fetch *fetch);

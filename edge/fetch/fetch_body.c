@@ -1,28 +1,47 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * fetch_body: the way of a request's body to an origin. Where the pool repeats requests that an
- * origin may have begun to act on, what passes is held, up to a limit, so that the next origin can
- * have it, too. Past the limit it goes straight through, and the request is sent once.
+ * origin may have begun to act on, or a keep-alive connection may turn out to be closed, what
+ * passes is held, up to a limit, so that it can be sent again. Past the limit it goes straight
+ * through, and the request is sent once.
  */
 #include "core/error.h"
 #include "edge/fetch/fetch_priv.h"
 
+static bool is_too_large(const struct fetch *fetch)
+{
+	const struct http_head *request = fetch->request;
+
+	return request->has_length && request->body_length > fetch->pool->retry.max_body_bytes;
+}
+
 void fetch_body_begin(struct fetch *fetch, const struct fetch_setup *setup)
 {
-	const struct retry_rules *rules = &fetch->pool->retry;
-	const struct http_head *request = setup->request;
 	struct fetch_body *body = &fetch->body;
 
 	if (setup->body) {
 		*body = (struct fetch_body){ .held = setup->body,
 					     .whole = !setup->body_goes_on,
 					     .trailers = setup->trailers };
-		setup->body->keeps = rules->max_tries > 1 || fetch->world->havens;
+		setup->body->keeps = true; /* even `retries: 0` replaces a stale connection */
 		return;
 	}
-	if (rules->repeats &&
-	    !(request->has_length && request->body_length > rules->max_body_bytes))
+	if (fetch->pool->retry.repeats)
+		fetch_body_hold_if_small(fetch);
+}
+
+void fetch_body_hold_if_small(struct fetch *fetch)
+{
+	if (!fetch->body.held && !is_too_large(fetch))
 		fetch_body_hold(fetch);
+}
+
+bool fetch_body_may_be_lost(const struct fetch *fetch)
+{
+	const struct http_head *request = fetch->request;
+
+	return request->body != HTTP_BODY_NONE && !fetch->body.whole &&
+	       (!request->has_length || is_too_large(fetch));
 }
 
 void fetch_body_hold(struct fetch *fetch)

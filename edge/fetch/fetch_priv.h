@@ -42,6 +42,7 @@ struct fetch_try {
 	struct origin_wait wait;     /* CONNECT: for another's */
 	struct requester *requester; /* HEAD, BODY: until it has failed or is done */
 	mono_t sent_at;              /* the request */
+	mono_t reusable_until;       /* BODY: the connection, by the origin's Keep-Alive header */
 	bool on_kept;                /* on a connection that has served before */
 	bool leads;                  /* others wait for the connection that we make */
 	bool connecting, retrying;   /* counted as such, for the pool's breaker */
@@ -176,6 +177,10 @@ bool fetch_is_choosy(const struct fetch *fetch);
 void fetch_body_begin(struct fetch *fetch, const struct fetch_setup *setup);
 /* What comes from now on is held, as far as the pool allows, if nothing has passed yet. */
 void fetch_body_hold(struct fetch *fetch);
+/* The same, unless its Content-Length already exceeds the limit. */
+void fetch_body_hold_if_small(struct fetch *fetch);
+/* Is there a body that may be too large to send a second time? */
+bool fetch_body_may_be_lost(const struct fetch *fetch);
 void fetch_body_end(struct fetch *fetch);
 /* Another origin is to get it from the start. */
 void fetch_body_again(struct fetch *fetch);

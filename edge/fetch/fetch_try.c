@@ -74,7 +74,9 @@ bool fetch_try_has_room(const struct fetch_try *try, bool is_retry)
 /* try->origin may have become a private copy since the request was sent. */
 static void on_reusable(struct conn *conn, void *arg)
 {
-	origin_keep(conn, OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND)->origin);
+	const struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
+
+	origin_keep_until(conn, try->origin, try->reusable_until);
 }
 
 static struct requester_setup requester_setup(struct fetch_try *try, struct conn *conn, bool kept)
@@ -114,6 +116,8 @@ static enum close_reason request_begun(struct fetch_try *try, int r, bool kept)
 		/* An origin of HTTP/2 that has not said that it takes RFC 8441. */
 		return r == -ENOTSUP ? REASON_UPGRADE_REFUSED : REASON_MEMORY;
 	}
+	if (has_body && kept && http_method_is_idempotent(fetch->request->method))
+		fetch_body_hold_if_small(fetch); /* the origin may just have closed it */
 	if (has_body)
 		loop_defer_soon(fetch->env->loop, &fetch->task); /* on_ready */
 	return REASON_DONE;
@@ -132,6 +136,9 @@ static enum close_reason request_send_http2(struct fetch_try *try, struct h2_cli
 {
 	const struct requester_setup setup = requester_setup(try, NULL, kept);
 
+	/* A stream that crosses a GOAWAY may be repeated whatever its method (RFC 9113 8.7). */
+	if (kept && try->fetch->request->has_length)
+		fetch_body_hold_if_small(try->fetch);
 	return request_begun(try, h2_client_begin(client, &setup, &try->requester), kept);
 }
 
@@ -288,11 +295,23 @@ enum close_reason fetch_try_repeat(struct fetch_try *try)
 /* ---- the door ----------------------------------------------------------------------------------
  */
 
+/* A request that could be retried, except for the size of its body, avoids the race with the
+ * origin's idle timeout by using a new connection. */
+static struct conn *idle_connection_take(struct fetch_try *try)
+{
+	const struct fetch *fetch = try->fetch;
+
+	if (fetch_body_may_be_lost(fetch) && http_method_is_idempotent(fetch->request->method) &&
+	    !fetch_is_private(fetch) && origin_replace_kept(try->origin))
+		return NULL;
+	return origin_take_kept(try->origin);
+}
+
 /* A connection that is there, or will be. */
 static enum close_reason connection_find(struct fetch_try *try)
 {
 	struct h2_client *client = origin_http2(try->origin);
-	struct conn *kept = client ? NULL : origin_take_kept(try->origin);
+	struct conn *kept = client ? NULL : idle_connection_take(try);
 
 	if (client)
 		return request_send_http2(try, client, true);

@@ -26,6 +26,7 @@ struct check_target {
 	struct tls_context *tls; /* NULL: plain */
 	const char *ca_file, *certificate_file, *key_file;
 	bool insecure;
+	int tls_version; /* as in struct fetch_request */
 };
 
 enum { CHECK_REASON_BYTES = 96 };

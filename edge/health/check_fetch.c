@@ -12,8 +12,8 @@
 
 enum {
 	MAX_BODY_BYTES = 64 * 1024,
-	URL_BYTES = 2048,
-	HEADERS_BYTES = 16 * 1024,
+	URL_BYTES = CHECK_MAX_PATH_BYTES + 512,
+	HEADERS_BYTES = CHECK_MAX_HEADER_BYTES + 1024,
 	MAX_HEADERS = CHECK_MAX_HEADERS + 2
 };
 
@@ -68,17 +68,33 @@ static void url_write(const struct check_target *target, const char *path, char 
 		snprintf(url, len, "http://%s%s", target->server, path);
 }
 
+/* Without the final dot of an absolute name, which virtual hosts often fail to match. */
+static void host_write(struct buf *text, const char *host)
+{
+	const char *dot = strrchr(host, '.');
+
+	if (dot && (dot[1] == ':' || dot[1] == '\0'))
+		buf_printf(text, "Host: %.*s%s%c", (int)(dot - host), host, dot + 1, '\0');
+	else
+		buf_printf(text, "Host: %s%c", host, '\0');
+}
+
 /* "Name: value", each with its NUL, in `text`; `headers` ends with NULL. False: too much. */
 static bool headers_write(const struct check_target *target, const struct check_question *question,
 			  struct buf *text, const char **headers)
 {
-	size_t n = MIN(question->n_headers, MAX_HEADERS - 2), n_text = n + 2;
+	size_t n = MIN(question->n_headers, MAX_HEADERS - 2);
+	bool has_agent = false;
 
-	buf_printf(text, "Host: %s%c", question->host ? question->host : target->server, '\0');
-	buf_printf(text, "User-Agent: meridian-probe%c", '\0');
-	for (size_t i = 0; i < n; i++)
-		buf_printf(text, "%s: %s%c", question->headers[i].name, question->headers[i].value,
-			   '\0');
+	host_write(text, question->host ? question->host : target->server);
+	for (size_t i = 0; i < n; i++) {
+		const struct check_header_conf *header = &question->headers[i];
+		has_agent |= span_ieq(span_str(header->name), SPAN_LIT("User-Agent"));
+		buf_printf(text, "%s: %s%c", header->name, header->value, '\0');
+	}
+	if (!has_agent)
+		buf_printf(text, "User-Agent: meridian-probe%c", '\0');
+	size_t n_text = n + 1 + !has_agent;
 	if (text->failed)
 		return false;
 	const char *at = (const char *)text->at;
@@ -104,6 +120,7 @@ static int request_start(struct check_fetch *check, const struct check_question 
 		.insecure = target->insecure,
 		.certificate_file = target->certificate_file,
 		.key_file = target->key_file,
+		.tls_version = target->tls_version,
 		.timeout_ms = target->conf->timeout_ms,
 		.max_body_bytes = MAX_BODY_BYTES,
 		.cut_body = true,

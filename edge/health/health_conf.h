@@ -13,7 +13,8 @@ struct check_header_conf {
 	const char *name, *value;
 };
 
-enum { CHECK_MAX_HEADERS = 64 }; /* that a health check sends */
+/* Of what a health check sends. */
+enum { CHECK_MAX_HEADERS = 64, CHECK_MAX_HEADER_BYTES = 16384, CHECK_MAX_PATH_BYTES = 8192 };
 
 struct http_check_conf {
 	bool set;

@@ -54,7 +54,7 @@ static void change_log(const struct origin_probe *probe)
 /* Once for each certificate, and again for the next one. */
 static void certificate_look(struct origin_probe *probe, int64_t until_s)
 {
-	int64_t warn_s = conf_of(probe)->certificate_warn_ms / MS_PER_S;
+	int64_t warn_s = (conf_of(probe)->certificate_warn_ms + MS_PER_S - 1) / MS_PER_S;
 	int64_t left_s = until_s - loop_wall_s(probe->setup.target.loop);
 
 	if (until_s == 0)

@@ -31,6 +31,8 @@ enum {
 	FAR_MS = 3600 * 1000,
 	/* Until a try to get a block that was not to be had. */
 	SCARCE_MS = 20,
+	/* Between checks whether a client whose input is not being read has disconnected. */
+	CLOSE_CHECK_MS = 500,
 	/* Who takes less than this in limits.pressure_ms holds what others need. */
 	PRESSED_BYTES = 4096,
 };
@@ -71,6 +73,14 @@ static void state_set(struct h1_server *server, enum h1_server_state next)
 	server->state = (uint8_t)next;
 }
 
+static bool reads_now(const struct h1_server *server);
+
+/* EXCHANGE: a FIN would go unnoticed behind unread input, such as the body of a queued request. */
+static bool may_miss_close(const struct h1_server *server)
+{
+	return !server->eof && !server->request->tunnel && !reads_now(server);
+}
+
 static void deadline_set(struct h1_server *server)
 {
 	const struct h1_server_limits *limits = &server->servers->limits;
@@ -92,6 +102,8 @@ static void deadline_set(struct h1_server *server)
 			at = mono_min(at, request->read.until);
 		if (!h1_out_empty(&request->out))
 			at = mono_min(at, mono_min(request->write.until, request->look_at));
+		if (may_miss_close(server))
+			at = mono_min(at, in_ms(server, CLOSE_CHECK_MS));
 		break;
 	case H1_SERVER_DRAIN:
 		at = request->read.until;
@@ -655,6 +667,12 @@ static void read_later(struct h1_server *server)
 	deadline_set(server);
 }
 
+/* The client has closed or half-closed. Does its exchange go on? */
+static bool outlives_close(const struct h1_request *request)
+{
+	return !request->events->on_finished || request->events->on_finished(request->exchange);
+}
+
 /* Reading has ended, or failed. */
 static void on_input_end(struct h1_server *server, int r)
 {
@@ -672,12 +690,7 @@ static void on_input_end(struct h1_server *server, int r)
 	}
 	server->eof = true;
 	interest_update(server, false);
-	if (r == CONN_EOF && request->exchange) {
-		bool (*on_finished)(void *) = request->events->on_finished;
-		if (on_finished && !on_finished(request->exchange)) {
-			exchange_break(server, REASON_CLIENT_GONE);
-			return;
-		}
+	if (r == CONN_EOF && request->exchange && outlives_close(request)) {
 		/* It may have said all and wait for the response (RFC 9112 9.6): what has come
 		 * before the end counts first. */
 		body_deliver(server);
@@ -730,6 +743,7 @@ static void on_readable(struct conn *conn, void *arg)
 	for (int i = 0; i < MAX_READS && more && server->request; i++) {
 		if (!reads_now(server)) {
 			interest_update(server, false);
+			deadline_set(server);
 			return;
 		}
 		bool head = server->state == H1_SERVER_HEAD;
@@ -776,6 +790,9 @@ static void on_exchange_deadline(struct h1_server *server)
 		exchange_break(server, REASON_CLIENT_WRITE_TIMEOUT);
 	else if (!h1_out_empty(&request->out) && !mono_before(now, request->look_at))
 		on_look(server);
+	else if (may_miss_close(server) && conn_peer_has_closed(server->conn) &&
+		 !outlives_close(request))
+		exchange_break(server, REASON_CLIENT_GONE);
 	else
 		deadline_set(server);
 }

@@ -49,6 +49,7 @@ static void origin_free(struct origin *origin)
 {
 	tls_resume_unref(origin->resume);
 	origin_stats_unref(origin->stats);
+	free(origin->host);
 	free(origin->server_name);
 	OBJ_FREE(origin);
 }
@@ -69,15 +70,11 @@ void origin_unref(struct origin *origin)
 	}
 }
 
-/* The name to ask for and to verify: the pool's, else the host of the server as configured. */
-static char *server_name_new(const struct origin_shared *shared, const char *server)
+static char *host_name_new(const char *server, const char *instead)
 {
-	struct span host = span_str(shared->setup.server_name);
-	uint16_t port;
+	struct span host = resolve_host_name(server, instead);
 
-	if (!host.at && !resolve_split(span_str(server), &host, &port))
-		return NULL;
-	return strndup((const char *)host.at, host.len);
+	return host.len ? strndup((const char *)host.at, host.len) : strdup("");
 }
 
 static void origin_init(struct origin *origin, uint64_t id, const struct addr *addr)
@@ -99,9 +96,10 @@ static struct origin *origin_new(struct origin_shared *shared, const struct orig
 	origin_init(origin, fact->id, &fact->addr);
 	origin->http2_known = shared->setup.protocol == POOL_HTTP2;
 	origin->stats = fact->stats ? origin_stats_ref(fact->stats) : origin_stats_new(fact->id);
-	bool made = origin->stats;
+	origin->host = host_name_new(fact->server, NULL);
+	bool made = origin->stats && origin->host;
 	if (made && shared->setup.tls) {
-		origin->server_name = server_name_new(shared, fact->server);
+		origin->server_name = host_name_new(fact->server, shared->setup.server_name);
 		made = origin->server_name && tls_resume_new(&origin->resume) == 0;
 	}
 	if (!made) {
@@ -253,6 +251,22 @@ struct origin *origin_set_at(const struct origin_set *set, size_t i)
 {
 	MUST(i < set->n_origins);
 	return set->origins[i];
+}
+
+bool origin_set_has(const struct origin_set *set, struct span host, uint16_t port)
+{
+	struct addr ip;
+	bool is_ip = addr_parse_ip(host, &ip);
+
+	for (size_t i = 0; i < set->n_origins; i++) {
+		const struct origin *origin = set->origins[i];
+		if (addr_port(&origin->addr) != port)
+			continue;
+		if (is_ip ? span_eq(addr_ip(&ip), addr_ip(&origin->addr))
+			  : !host.len || span_ieq(host, span_str(origin->host)))
+			return true;
+	}
+	return false;
 }
 
 const struct requester_limits *origin_limits(const struct origin *origin)

@@ -40,6 +40,9 @@ void origin_set_free(struct origin_set *set);
 int origin_set_update(struct origin_set *set, const struct origin_fact *facts, size_t n_facts);
 size_t origin_set_count(const struct origin_set *set);
 struct origin *origin_set_at(const struct origin_set *set, size_t i); /* borrowed */
+/* Is one of them at this port and, unless `host` is empty, at this IP address or configured name?
+ * `host` is without brackets and final dot. */
+bool origin_set_has(const struct origin_set *set, struct span host, uint16_t port);
 const struct requester_limits *origin_limits(const struct origin *origin);
 
 struct origin *origin_ref(struct origin *origin);
@@ -72,6 +75,16 @@ int origin_connect(struct origin *origin, struct span preamble, const struct con
 /* For requester_setup.keep, with the origin as its argument: keeps the connection for the next
  * request, or closes it when there are enough. Moved. */
 void origin_keep(struct conn *conn, void *origin);
+/* The same, but it is closed at `until` if that comes before the pool's idle timeout. */
+void origin_keep_until(struct conn *conn, struct origin *origin, mono_t until);
+/* Until when the connection on which this response is arriving may be reused: a margin before the
+ * timeout in its Keep-Alive header. MONO_NEVER: it has none. */
+mono_t origin_reusable_until(const struct origin *origin, const struct http_head *response);
+/* Closes one idle connection, so that the caller can open a new one in its place. False: there is
+ * none, or ORIGIN_MAX_REPLACED_PER_S were replaced in this second. At that rate of requests the
+ * most recently used connection is far from any idle timeout. */
+enum { ORIGIN_MAX_REPLACED_PER_S = 8 };
+bool origin_replace_kept(struct origin *origin);
 
 /* ---- connections of HTTP/2, which many requests share: origin_http2.c --------------------------
  */

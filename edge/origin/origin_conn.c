@@ -13,6 +13,8 @@
 /* A login needs its connection, so a private copy keeps some even if the pool keeps none. More than
  * one is for the concurrent streams of an HTTP/2 client. */
 enum { MAX_PRIVATE_IDLE = 8 };
+/* Before the origin's own idle timeout; at most half of that timeout. */
+enum { IDLE_MARGIN_MS = 1000 };
 
 /* Takes it off its origin; the conn is the caller's. */
 static struct conn *kept_remove(struct kept *kept)
@@ -52,12 +54,29 @@ static struct kept *kept_new(struct origin_shared *shared)
 	return kept;
 }
 
+/* The time counts from the header: the origin's timer starts when it has written the body, which
+ * may be long before a slow client has read it. A private connection holds a login, and is kept. */
+mono_t origin_reusable_until(const struct origin *origin, const struct http_head *response)
+{
+	int64_t timeout_ms = (int64_t)response->idle_timeout_s * MS_PER_S;
+
+	if (!response->has_idle_timeout || origin->parent)
+		return MONO_NEVER;
+	return mono_add_ms(loop_now(origin->shared->setup.loop),
+			   timeout_ms - MIN((int64_t)IDLE_MARGIN_MS, timeout_ms / 2));
+}
+
 void origin_keep(struct conn *conn, void *arg)
 {
-	struct origin *origin = OBJ_CAST(struct origin, arg, ORIGIN_KIND);
+	origin_keep_until(conn, OBJ_CAST(struct origin, arg, ORIGIN_KIND), MONO_NEVER);
+}
+
+void origin_keep_until(struct conn *conn, struct origin *origin, mono_t until)
+{
 	struct origin_shared *shared = origin->shared;
+	mono_t now = loop_now(shared->setup.loop);
 	uint32_t max_idle = origin->parent ? MAX_PRIVATE_IDLE : shared->setup.max_idle;
-	bool has_room = !origin->retired && origin->n_kept < max_idle;
+	bool has_room = !origin->retired && origin->n_kept < max_idle && mono_before(now, until);
 	struct kept *kept = has_room ? kept_new(shared) : NULL;
 
 	if (!kept) {
@@ -69,8 +88,7 @@ void origin_keep(struct conn *conn, void *arg)
 	origin->n_kept++;
 	metric_move(shared->setup.metrics, EDGE_METRIC_ORIGIN_KEPT, 1);
 	conn_set_events(conn, &idle_events, kept);
-	conn_set_deadline(conn,
-			  mono_add_ms(loop_now(shared->setup.loop), shared->setup.idle_timeout_ms));
+	conn_set_deadline(conn, mono_min(until, mono_add_ms(now, shared->setup.idle_timeout_ms)));
 	conn_want(conn, true, false);
 }
 
@@ -83,6 +101,21 @@ struct conn *origin_take_kept(struct origin *origin)
 		return NULL;
 	metric_add(origin->shared->setup.metrics, EDGE_METRIC_ORIGIN_REUSES, 1);
 	return kept_remove(kept);
+}
+
+bool origin_replace_kept(struct origin *origin)
+{
+	mono_t now = loop_now(origin->shared->setup.loop);
+
+	if (!mono_before(now, origin->replaced_until)) {
+		origin->replaced_until = mono_add_ms(now, MS_PER_S);
+		origin->n_replaced = 0;
+	}
+	if (LIST_EMPTY(&origin->kept) || origin->n_replaced == ORIGIN_MAX_REPLACED_PER_S)
+		return false;
+	origin->n_replaced++;
+	conn_close(kept_remove(LIST_FIRST(&origin->kept)));
+	return true;
 }
 
 void origin_private_inherit(struct origin *copy, struct origin *older)

@@ -41,11 +41,14 @@ struct origin {
 	uint64_t id;
 	struct addr addr;
 	struct origin_stats *stats; /* a reference */
+	char *host;                 /* owned; as configured; NULL in a private copy */
 	char *server_name;          /* owned; NULL with plain */
 	struct tls_resume *resume;  /* a reference; NULL with plain */
 	uint32_t round;             /* of its set in which it was listed last */
 	bool retired;               /* no set has it: nothing is kept any more */
 	uint32_t n_kept;
+	uint32_t n_replaced; /* by origin_replace_kept(), in the second that ends at: */
+	mono_t replaced_until;
 	struct kept_list kept; /* hottest first */
 	struct origin_client_list clients;
 	struct origin_wait_queue waiting;

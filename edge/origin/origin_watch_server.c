@@ -80,8 +80,11 @@ static int endpoint_check(const struct server *server, struct endpoint *endpoint
 			    .ca_file = pool->tls.ca,
 			    .certificate_file = pool->tls.certificate,
 			    .key_file = pool->tls.key,
+			    .tls_version = pool->tls.min_version == pool->tls.max_version
+						   ? pool->tls.min_version
+						   : 0,
 			    .insecure = !pool->tls.verify },
-		.server_name = span_str(pool->tls.server_name),
+		.server_name = resolve_host_name(server->conf.address, pool->tls.server_name),
 		.pool = pool->name,
 		.rng = &watch->rng,
 		.health = health_before(server, endpoint->id),
@@ -90,13 +93,9 @@ static int endpoint_check(const struct server *server, struct endpoint *endpoint
 		.id = endpoint->id,
 		.arg = watch,
 	};
-	uint16_t port;
 
 	if (!pool->health_check.set)
 		return 0;
-	if (!setup.server_name.len &&
-	    !resolve_split(span_str(server->conf.address), &setup.server_name, &port))
-		return err_new(-EINVAL);
 	return err_pass(origin_probe_start(&setup, &endpoint->probe));
 }
 
@@ -181,6 +180,32 @@ static void on_resolve_change(void *arg)
 	watch_change(server->pool->watch);
 }
 
+/* Has its latest health check failed, or its latest request? */
+static bool endpoint_fails(const struct server *server, const struct endpoint *endpoint)
+{
+	const struct origin_watch_setup *setup = &server->pool->watch->setup;
+	const struct origin_probe_report report = endpoint_report(endpoint);
+
+	if (report.checked_s && !report.passed)
+		return true;
+	struct origin_stats *stats =
+		origin_stats_get(setup->stats, endpoint->id, loop_now(setup->loop));
+	bool fails = stats && atomic_load_explicit(&stats->n_failed_in_a_row, memory_order_relaxed);
+	origin_stats_unref(stats);
+	return fails;
+}
+
+static bool all_endpoints_fail(void *arg)
+{
+	const struct server *server = OBJ_CAST(struct server, arg, SERVER_KIND);
+
+	for (size_t i = 0; i < server->n_endpoints; i++) {
+		if (!endpoint_fails(server, &server->endpoints[i]))
+			return false;
+	}
+	return true;
+}
+
 /* ---- the server --------------------------------------------------------------------------------
  */
 
@@ -199,6 +224,7 @@ static int resolve_begin(struct server *server)
 		.known = (const void *)known.at,
 		.n_known = known.len / sizeof(struct addr),
 		.on_change = on_resolve_change,
+		.all_fail = all_endpoints_fail,
 		.arg = server,
 	};
 

@@ -19,6 +19,7 @@ struct resolve {
 	uint32_t kind;
 	struct resolve_setup setup;
 	struct loop_timer timer;
+	mono_t due_at; /* of the next query, if the addresses work until then */
 	char host[HOST_BYTES];
 	uint16_t port;
 	bool answered, failing;
@@ -44,6 +45,16 @@ bool resolve_split(struct span server, struct span *ret_host, uint16_t *ret_port
 	*ret_host = host;
 	*ret_port = (uint16_t)port;
 	return true;
+}
+
+struct span resolve_host_name(const char *server, const char *instead)
+{
+	struct span host = span_str(instead);
+	uint16_t port;
+
+	if (!instead && !resolve_split(span_str(server), &host, &port))
+		return SPAN_NONE;
+	return span_ends(host, SPAN_LIT(".")) ? span_first(host, host.len - 1) : host;
 }
 
 /* Returns 1 if the set differs from the previous one, else 0. Errors: -ENOMEM. */
@@ -75,9 +86,17 @@ static int addrs_take(struct resolve *resolve, const struct addr *from, size_t n
 	return 1;
 }
 
+static void timer_set(struct resolve *resolve)
+{
+	mono_t soon = mono_add_ms(loop_now(resolve->setup.loop), AGAIN_MS);
+
+	loop_timer_set(&resolve->timer, mono_min(resolve->due_at, soon));
+}
+
 static void ask_again(struct resolve *resolve, int64_t delay_ms)
 {
-	loop_timer_set(&resolve->timer, mono_add_ms(loop_now(resolve->setup.loop), delay_ms));
+	resolve->due_at = mono_add_ms(loop_now(resolve->setup.loop), delay_ms);
+	timer_set(resolve);
 }
 
 static void failure_log(struct resolve *resolve, int r)
@@ -126,8 +145,14 @@ static void on_resolved(const struct resolved *resolved, void *arg)
 static void on_timer(void *arg)
 {
 	struct resolve *resolve = OBJ_CAST(struct resolve, arg, RESOLVE_KIND);
-	int r = resolver_ask(resolve->setup.resolver, resolve->host, on_resolved, resolve);
+	const struct resolve_setup *setup = &resolve->setup;
 
+	if (mono_before(loop_now(setup->loop), resolve->due_at) &&
+	    !(setup->all_fail && setup->all_fail(setup->arg))) {
+		timer_set(resolve);
+		return;
+	}
+	int r = resolver_ask(setup->resolver, resolve->host, on_resolved, resolve);
 	if (r < 0) {
 		failure_log(resolve, r);
 		ask_again(resolve, AGAIN_MS);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * resolve: the addresses of one name, asked for again when their time to live is over. A failure
- * leaves what was known. The control thread's.
+ * resolve: the addresses of one name, asked for again when their time to live is over, and every
+ * two seconds while none of them works. A failure leaves what was known. The control thread's.
  */
 #pragma once
 
@@ -18,6 +18,8 @@ struct resolve_setup {
 	size_t n_known;
 	/* The first answer or failure has come, or the addresses have changed. In a later turn. */
 	void (*on_change)(void *arg);
+	/* Do all of the present addresses fail? NULL: never. */
+	bool (*all_fail)(void *arg);
 	void *arg;
 };
 
@@ -31,3 +33,7 @@ bool resolve_answered(const struct resolve *resolve); /* once at least, be it wi
 
 /* "host:port" or "[v6]:port" in its parts. False when it is neither. */
 bool resolve_split(struct span server, struct span *ret_host, uint16_t *ret_port);
+/* The name for SNI and certificate verification: `instead`, or if that is NULL the host of
+ * `server`. Borrowed from them, without a final dot (RFC 6066 3). Empty: `server` is no host:port.
+ */
+struct span resolve_host_name(const char *server, const char *instead);

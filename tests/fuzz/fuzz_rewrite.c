@@ -97,6 +97,7 @@ static void turned_check(struct span location, struct arena *arena)
 		MUST(span_starts(location, SPAN_LIT("//")) == span_starts(read, SPAN_LIT("//")));
 		MUST(http_value_is_valid(read));
 	}
+	MUST(turn_back_refresh_url(location) <= location.len);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

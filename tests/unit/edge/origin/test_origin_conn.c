@@ -141,6 +141,55 @@ static void idle_one_is_dropped_in_time(void **state)
 	stage_close(&stage);
 }
 
+static void keep_alive_timeout_is_heeded_with_a_margin(void **state)
+{
+	static const int rows[][2] = { { 5, 4000 }, { 2, 1000 }, { 1, 500 }, { 0, 0 } }; /* s, ms */
+	struct http_head head = { .status = 200 };
+	struct stage stage;
+	int peer;
+
+	(void)state;
+	stage_open(&stage, 60000);
+	struct conn *conn = connect_one(&stage, &peer);
+	mono_t until = origin_reusable_until(stage.origin, &head);
+	assert_int_equal(until.ns, MONO_NEVER.ns);
+	head.has_idle_timeout = true;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		head.idle_timeout_s = (uint32_t)rows[i][0];
+		mono_t earliest = mono_add_ms(loop_now(stage.loop), rows[i][1]);
+		until = origin_reusable_until(stage.origin, &head);
+		assert_in_range(until.ns, earliest.ns,
+				mono_add_ms(loop_now(stage.loop), rows[i][1]).ns);
+	}
+	origin_keep_until(conn, stage.origin, until);
+	assert_int_equal(n_kept(), 0);
+	close(peer);
+	stage_close(&stage);
+}
+
+static void replacing_idle_connections_is_rate_limited(void **state)
+{
+	struct conn *conns[ORIGIN_MAX_REPLACED_PER_S + 1];
+	int peers[ARRAY_LEN(conns)];
+	struct stage stage;
+
+	(void)state;
+	stage_open(&stage, 60000);
+	for (size_t i = 0; i < ARRAY_LEN(conns); i++)
+		conns[i] = connect_one(&stage, &peers[i]);
+	mono_t next_second = mono_add_ms(loop_now(stage.loop), MS_PER_S);
+	assert_false(origin_replace_kept(stage.origin));
+	for (size_t i = 0; i < ARRAY_LEN(conns); i++) {
+		origin_keep(conns[i], stage.origin);
+		bool replaced = origin_replace_kept(stage.origin);
+		assert_int_equal(n_kept(), !replaced);
+		if (mono_before(loop_now(stage.loop), next_second))
+			assert_int_equal(replaced, i < ORIGIN_MAX_REPLACED_PER_S);
+		close(peers[i]);
+	}
+	stage_close(&stage);
+}
+
 static void nothing_is_kept_for_an_origin_that_has_gone(void **state)
 {
 	struct stage stage;
@@ -166,6 +215,8 @@ int main(void)
 		cmocka_unit_test(kept_one_that_the_origin_closes_is_dropped),
 		cmocka_unit_test(kept_one_that_speaks_unasked_is_dropped),
 		cmocka_unit_test(idle_one_is_dropped_in_time),
+		cmocka_unit_test(keep_alive_timeout_is_heeded_with_a_margin),
+		cmocka_unit_test(replacing_idle_connections_is_rate_limited),
 		cmocka_unit_test(nothing_is_kept_for_an_origin_that_has_gone),
 	};
 
