@@ -3,6 +3,7 @@ add_library(gtm-lib STATIC)
 target_sources(gtm-lib PRIVATE
 	address_health.c
 	arrival.c
+	conf_warnings.c
 	control.c
 	control_acme.c
 	control_book.c
@@ -58,8 +59,10 @@ target_sources(gtm-lib PRIVATE
 	server/transfer.c
 	server/tsig.c
 	server/udp.c
+	signed_zones.c
 	worker.c
 	zone_changes.c
+	zone_checks.c
 	zone/image.c
 	zone/image_make.c
 	zone/image_read.c

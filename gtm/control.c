@@ -297,6 +297,7 @@ int control_new(const struct control_setup *setup, struct control **ret_control,
 	control->first = gtm_plan_ref(setup->plan);
 	control->plan = gtm_plan_ref(setup->plan);
 	control->mailbox.fd = -1;
+	buf_init(&control->refused_included, SIZE_MAX);
 	int r = make(control);
 	if (r < 0) {
 		if (r == -EADDRINUSE)
@@ -336,6 +337,7 @@ void control_free(struct control *control)
 		worker_free(control->workers[i]);
 	free(control->workers);
 	reload_free(control->reload);
+	buf_fini(&control->refused_included);
 	watchdog_fini(&control->watchdog);
 	control_close_probes(control);
 	control_close_challenges(control);

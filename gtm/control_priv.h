@@ -57,6 +57,7 @@ struct control {
 	struct keyring_pages keyring_pages;
 	struct gtm_plan *first; /* what cannot change without a restart is read from it */
 	struct gtm_plan *plan;
+	struct buf refused_included; /* as plan->included, of the last reload if it was refused */
 	struct gtm_world *world;
 	struct view *view;             /* the last; NULL: none yet */
 	struct pilot *pilot;           /* owned; of `plan` */

@@ -22,6 +22,7 @@ struct control_reload {
 	int r;
 	struct gtm_plan *plan; /* a reference, with GTM_PLAN_MADE */
 	struct buf errors;
+	struct buf included; /* with GTM_PLAN_WRONG */
 };
 
 /* ---- on the other thread -------------------------------------------------------------------- */
@@ -30,8 +31,13 @@ static void run_reload(struct errand *errand)
 {
 	struct control_reload *reload = CONTAINER_OF(errand, struct control_reload, errand);
 	const struct gtm_plan *before = reload->before;
-	const struct gtm_plan_served served = { reload->zones_before, &reload->control->ending,
-						before->steering.geo != NULL };
+	const struct gtm_plan_served served = {
+		.zones = reload->zones_before,
+		.ending = &reload->control->ending,
+		.has_geography = before->steering.geo != NULL,
+		.secondaries = &before->transfers.out,
+		.ret_included = &reload->included,
+	};
 
 	reload->r = gtm_plan_make(TAKE(reload->conf), &served, &reload->errors, &reload->plan);
 	if (reload->r != GTM_PLAN_MADE)
@@ -99,6 +105,10 @@ static void finish(struct control *control, struct control_reload *reload)
 		r = sock_offer_has_heir(control->offer) ? -EBUSY : take_with_sockets(control, plan);
 	if (plan && conf_n_errors(plan->conf))
 		conf_print_errors(plan->conf, &reload->errors);
+	if (!reload->is_trial) {
+		buf_empty(&control->refused_included);
+		buf_add(&control->refused_included, buf_span(&reload->included));
+	}
 	reload_end(control->reload, r, buf_span(&reload->errors));
 }
 
@@ -110,6 +120,7 @@ static void free_reload(struct control_reload *reload)
 	snapshot_unref(zone_set_snapshot(reload->zones_before));
 	view_unref(reload->view);
 	buf_fini(&reload->errors);
+	buf_fini(&reload->included);
 	free(reload);
 }
 
@@ -143,6 +154,7 @@ static void begin(struct conf *conf, bool is_trial, void *arg)
 		.view = control->view ? view_ref(control->view) : NULL,
 	};
 	buf_init(&reload->errors, MAX_ERRORS_BYTES);
+	buf_init(&reload->included, SIZE_MAX);
 	int r = errands_send(control->toil, &reload->errand);
 	if (r < 0) {
 		free_reload(reload);
@@ -150,14 +162,26 @@ static void begin(struct conf *conf, bool is_trial, void *arg)
 	}
 }
 
-/* The file of a zone that has primaries is written by us. */
-static void see_zones(const void *root, struct quiet *quiet)
+static void see_paths(struct quiet *quiet, struct span paths)
 {
-	const struct gtm_conf *gtm = root;
+	struct span path;
+
+	while (span_cut(&paths, '\0', &path) && paths.at)
+		quiet_see(quiet, (const char *)path.at);
+}
+
+/* The file of a zone that has primaries is written by us. The files that a refused zone includes
+ * are watched too, so that correcting or creating one of them triggers the next reload. */
+static void see_zones(struct quiet *quiet, void *arg)
+{
+	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	const struct gtm_conf *gtm = control->plan->gtm;
 
 	for (size_t i = 0; i < gtm->dns.n_zones; i++)
 		if (gtm->dns.zones[i].n_primaries == 0)
 			quiet_see(quiet, gtm->dns.zones[i].file);
+	see_paths(quiet, buf_span(&control->plan->included));
+	see_paths(quiet, buf_span(&control->refused_included));
 }
 
 int control_reload_new(struct control *control)

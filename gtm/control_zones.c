@@ -5,6 +5,8 @@
  */
 #include "gtm/control_priv.h"
 
+#include "gtm/signed_zones.h"
+
 int control_renew_world(struct control *control)
 {
 	struct gtm_world *world;
@@ -107,6 +109,7 @@ void control_watch_zones(struct control *control)
 		parents_watch(control->parents, control->plan),
 	};
 
+	signed_zones_save(control->first->gtm, control->plan);
 	control_review_probes(control);
 	refresher_watch(control->refresher, control->plan);
 	for (size_t i = 0; i < ARRAY_LEN(results); i++) {

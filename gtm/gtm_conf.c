@@ -10,11 +10,15 @@
 #include "core/rights.h"
 #include "gtm/sign/dnskey.h"
 #include "gtm/steer/table.h"
+#include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
 
 /* clang-format off */
 #define S      INT64_C(1000)
 #define DAY_MS (86400 * S)
+/* As CONF_DURATION, and sets has_NAME if the key is in the file. */
+#define DURATION_GIVEN(type_, name_, field_, min_ms_, max_ms_, initial_, help_) \
+	{ .name = #name_, .type = CONF_TYPE_DURATION, CONF_AT(type_, field_), .set_offset = offsetof(type_, has_##name_), .has_range = true, .min = (min_ms_), .max = (max_ms_), .initial = (initial_), .help = (help_) }
 
 static const struct conf_choice policies[] = {
 	{ "nearest", STEER_NEAREST }, { "latency", STEER_LATENCY }, { "failover", STEER_FAILOVER }, { "weighted", STEER_WEIGHTED }, { "all", STEER_ALL }, { NULL, 0 }
@@ -57,13 +61,14 @@ static const struct conf_key steer_keys[] = {
 	CONF_STRING  (struct gtm_steer_conf, name,    CONF_REQUIRED, CONF_NO_INITIAL, "the name, in the zone, that is steered; it has A and AAAA by steering alone"),
 	CONF_STRING  (struct gtm_steer_conf, service, CONF_REQUIRED, CONF_NO_INITIAL, "the service whose health decides, as edges call it"),
 	CONF_CHOICE (struct gtm_steer_conf, policy, policies, "nearest", "how a region is chosen: the nearest that is up, by measured latency or else by geography; the same without geography (latency); the first of `regions` that is up (failover); by `weights`; or all that are up at once"),
-	CONF_BOOL   (struct gtm_steer_conf, explore, "true", "its clients may be sent to a region that could be nearer, for a while, so that this is measured (`steering.latency`)"),
+	{ .name = "explore", .type = CONF_TYPE_BOOL, CONF_AT(struct gtm_steer_conf, explore), .set_offset = offsetof(struct gtm_steer_conf, has_explore), .initial = "true",
+	  .help = "its clients may be sent to a region that could be nearer, for a while, so that this is measured (`steering.latency`)" },
 	CONF_LIST_OF(struct gtm_steer_conf, needs, n_needs, CONF_TYPE_STRING, CONF_OPTIONAL, "other services: where one of them does not work, this one is down, under all its names"),
 	CONF_LIST_OF(struct gtm_steer_conf, regions, n_regions, CONF_TYPE_STRING, CONF_OPTIONAL, "the regions that the name may be answered with, in the order of a failover; without them, all"),
 	CONF_MAP    (struct gtm_steer_conf, weights, n_weights, &weight_section, "with `policy: weighted`: which part of the clients each region gets: `{eu-west: 3, us-east: 1}`"),
 	CONF_LIST   (struct gtm_steer_conf, overrides, n_overrides, &override_section, CONF_OPTIONAL, "clients that go elsewhere"),
 	CONF_DURATION(struct gtm_steer_conf, "ttl", ttl_ms, 1 * S, DAY_MS, "30s", "how long resolvers may keep the answer"),
-	CONF_DURATION(struct gtm_steer_conf, "failover_ttl", failover_ttl_ms, 1 * S, DAY_MS, "10s", "the same while one of the name's regions is down, if that is less: so clients are back soon when it is"),
+	DURATION_GIVEN(struct gtm_steer_conf, failover_ttl, failover_ttl_ms, 1 * S, DAY_MS, "10s", "the same while one of the name's regions is down, if that is less: so clients are back soon when it is"),
 	CONF_SECTION_OPTIONAL(struct gtm_steer_conf, https, &https_section, "an HTTPS record"),
 	CONF_SECTION_OPTIONAL(struct gtm_steer_conf, probe, &probe_section, "its regions are looked at from outside"),
 	CONF_COUNT   (struct gtm_steer_conf, answers, 1, STEER_MAX_ANSWERS, "1", "addresses in an answer, all of the chosen region (with `policy: all`, of all)"),
@@ -88,13 +93,14 @@ static const struct conf_key dnssec_keys[] = {
 	CONF_CHOICE  (struct gtm_dnssec_conf, denial, denials, "nsec", "how names that are not there are denied: by records that were signed with the zone, where nsec3 makes it harder to list it, and answers longer; or by such as are signed when somebody asks, so that nobody can list it (minimal: RFC 4470; compact: RFC 9824, shorter, and NOERROR to most who ask for DNSSEC)"),
 	CONF_DURATION(struct gtm_dnssec_conf, "validity", validity_ms, 10 * S, 90 * DAY_MS, "14d", "how long a signature is valid; when half of that is over it is made anew"),
 	CONF_CHOICE  (struct gtm_dnssec_conf, policy, key_policies, "files", "who makes keys: you, by files in the folder, whose times are followed; or we, and their successors in time: one that does all (csk), or one that signs the keys and one for the data"),
-	CONF_CHOICE  (struct gtm_dnssec_conf, algorithm, key_algorithms, "ecdsap256sha256", "of keys that we make; when it is changed, they are followed by such ones"),
-	CONF_DURATION(struct gtm_dnssec_conf, "ksk_lifetime", ksk_lifetime_ms, 0, 3650 * DAY_MS, "0s", "when a key that signs the keys, or does all, is followed by a new one, which the parent zone has to hear of; 0s: never"),
-	CONF_DURATION(struct gtm_dnssec_conf, "zsk_lifetime", zsk_lifetime_ms, 0, 3650 * DAY_MS, "90d", "when a key for the data is; 0s: never"),
+	{ .name = "algorithm", .type = CONF_TYPE_CHOICE, CONF_AT(struct gtm_dnssec_conf, algorithm), .set_offset = offsetof(struct gtm_dnssec_conf, has_algorithm), .choices = key_algorithms, .initial = "ecdsap256sha256",
+	  .help = "of keys that we make; when it is changed, they are followed by such ones" },
+	DURATION_GIVEN(struct gtm_dnssec_conf, ksk_lifetime, ksk_lifetime_ms, 0, 3650 * DAY_MS, "0s", "when a key that signs the keys, or does all, is followed by a new one, which the parent zone has to hear of; 0s: never"),
+	DURATION_GIVEN(struct gtm_dnssec_conf, zsk_lifetime, zsk_lifetime_ms, 0, 3650 * DAY_MS, "90d", "when a key for the data is; 0s: never"),
 	CONF_DURATION(struct gtm_dnssec_conf, "dnskey_ttl", dnskey_ttl_ms, 1 * S, 7 * DAY_MS, "1h", "how long resolvers keep the zone's keys: no new one signs before"),
 	CONF_DURATION(struct gtm_dnssec_conf, "propagation_delay", propagation_ms, 0, 7 * DAY_MS, "1h", "how long it takes at most until all servers of the zone have what has changed; it is added to each TTL"),
-	CONF_DURATION(struct gtm_dnssec_conf, "max_zone_ttl", max_zone_ttl_ms, 1 * S, 30 * DAY_MS, "1d", "with a policy: no record of the zone has a longer TTL; a key is there for so long after its last signature"),
-	CONF_DURATION(struct gtm_dnssec_conf, "parent_ds_ttl", parent_ds_ttl_ms, 1 * S, 30 * DAY_MS, "1d", "with a policy: the TTL of the DS in the parent zone"),
+	DURATION_GIVEN(struct gtm_dnssec_conf, max_zone_ttl, max_zone_ttl_ms, 1 * S, 30 * DAY_MS, "1d", "with a policy: no record of the zone has a longer TTL; a key is there for so long after its last signature"),
+	DURATION_GIVEN(struct gtm_dnssec_conf, parent_ds_ttl, parent_ds_ttl_ms, 1 * S, 30 * DAY_MS, "1d", "with a policy: the TTL of the DS in the parent zone"),
 	CONF_END
 };
 static const struct conf_section dnssec_section = {
@@ -150,6 +156,7 @@ static const struct conf_key zone_keys[] = {
 	CONF_STRING(struct gtm_zone_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "the zone's name"),
 	CONF_PATH  (struct gtm_zone_conf, file, CONF_REQUIRED, CONF_NO_INITIAL, "an ordinary zone file: SOA, NS and all static names"),
 	CONF_SECTION_OPTIONAL(struct gtm_zone_conf, dnssec, &dnssec_section, "signs the zone; without it, it is served as it is, also when others have signed it"),
+	CONF_BOOL  (struct gtm_zone_conf, allow_unsigned, "false", "serve the zone unsigned although it was signed until now; otherwise such a reload, restart or upgrade is refused. Set it only after the parent's DS record is removed and its TTL has passed"),
 	CONF_LIST  (struct gtm_zone_conf, primaries, n_primaries, &primary_section, CONF_OPTIONAL, "name servers that we have the zone from: `file` is then written by us, and need not be there"),
 	CONF_LIST  (struct gtm_zone_conf, secondaries, n_secondaries, &secondary_section, CONF_OPTIONAL, "name servers that have the zone from us"),
 	CONF_LIST  (struct gtm_zone_conf, steer, n_steer, &steer_section, CONF_OPTIONAL, "names that are steered"),
@@ -221,7 +228,7 @@ static const struct conf_key dns_keys[] = {
 	  .help = "connections of one worker and address; for more, idle ones have to go" },
 	{ .name = "tcp_client_connections", .type = CONF_TYPE_COUNT, .offset = offsetof(struct gtm_dns_conf, tcp.max_client_conns), .has_range = true, .min = 0, .max = 1000000, .initial = "100",
 	  .help = "connections of one client, which is an IPv4 address or a /64 of IPv6; more are closed at once; 0: any" },
-	{ .name = "signed_denials", .type = CONF_TYPE_RATE, .offset = offsetof(struct gtm_dns_conf, signed_denials_per_s), .has_range = true, .min = 10, .max = 1e6, .initial = "5000/s",
+	{ .name = "signed_denials", .type = CONF_TYPE_RATE, .offset = offsetof(struct gtm_dns_conf, signed_denials_per_s), .set_offset = offsetof(struct gtm_dns_conf, has_signed_denials), .has_range = true, .min = 10, .max = 1e6, .initial = "5000/s",
 	  .help = "how many denials a worker signs for those who ask, in zones with `denial: minimal` or `compact`, some 30 us each. Who asks for more over UDP is told to come over TCP, where there are as many again, and then SERVFAIL" },
 	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, response_limit, &response_limit_section, "how many answers alike one network gets; without it, all"),
 	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, dnstap, &dnstap_section, "who listens to queries and answers"),
@@ -232,6 +239,7 @@ static const struct conf_key dns_keys[] = {
 	CONF_PATH    (struct gtm_dns_conf, cookie_secrets, CONF_OPTIONAL, CONF_NO_INITIAL, "a file, the same on all servers of a name, with up to 4 secrets for DNS cookies (RFC 9018): 32 hexadecimal digits a line, the first in use; without it, the GTMs of the cluster share secrets by themselves, and change them once a day"),
 	CONF_LIST    (struct gtm_dns_conf, keys, n_keys, &key_section, CONF_OPTIONAL, "secrets shared with other name servers"),
 	CONF_LIST_OF (struct gtm_dns_conf, ds_resolvers, n_ds_resolvers, CONF_TYPE_NAME_SERVER, CONF_OPTIONAL, "resolvers, port 53, that are asked whether a parent zone has the DS that a new key of `dnssec.policy` waits for; the change goes on when all say so. Without them, `meridianctl dnssec ds-seen` does"),
+	CONF_LIST_OF (struct gtm_dns_conf, notify_source, n_notify_source, CONF_TYPE_IP, CONF_OPTIONAL, "the source address of NOTIFY messages, for IPv4 and for IPv6; default: an address of `listen`. `0.0.0.0` and `::` leave the choice to the kernel"),
 	CONF_LIST    (struct gtm_dns_conf, zones, n_zones, &zone_section, CONF_REQUIRED, "what we answer for"),
 	CONF_END
 };
@@ -307,6 +315,46 @@ static struct span check_name(struct conf *conf, const char *const *name, uint8_
 	return span_of(wire, len);
 }
 
+/* An invalid name stays as it is, for the message. */
+static void normalize_name(struct conf *conf, const char **name)
+{
+	uint8_t wire[ZONE_MAX_NAME];
+	size_t len = *name ? zone_name_from_text(*name, wire) : 0;
+	char *text = len > 1 ? conf_alloc(conf, len) : NULL;
+
+	if (!text)
+		return;
+	zone_name_to_text(span_of(wire, len), text, len);
+	text[len - 2] = '\0';
+	*name = text;
+}
+
+static void normalize_zone(struct conf *conf, const struct gtm_zone_conf *zone)
+{
+	for (size_t i = 0; i < zone->n_steer; i++) {
+		normalize_name(conf, &zone->steer[i].name);
+		normalize_name(conf, &zone->steer[i].probe.host);
+	}
+	for (size_t i = 0; i < zone->n_secondaries; i++)
+		normalize_name(conf, &zone->secondaries[i].key);
+	for (size_t i = 0; i < zone->n_primaries; i++)
+		normalize_name(conf, &zone->primaries[i].key);
+	for (size_t i = 0; i < zone->n_acme; i++) {
+		for (size_t k = 0; k < zone->acme[i].n_hosts; k++)
+			normalize_name(conf, &zone->acme[i].hosts[k]);
+	}
+}
+
+static void normalize_names(struct conf *conf, const struct gtm_conf *gtm)
+{
+	for (size_t i = 0; i < gtm->dns.n_zones; i++)
+		normalize_zone(conf, &gtm->dns.zones[i]);
+	for (size_t i = 0; i < gtm->dns.n_keys; i++)
+		normalize_name(conf, &gtm->dns.keys[i].name);
+	for (size_t i = 0; i < gtm->n_fallback; i++)
+		normalize_name(conf, &gtm->fallback[i].name);
+}
+
 const struct gtm_fallback_conf *gtm_fallback_of(const struct gtm_conf *gtm, const char *name)
 {
 	for (size_t i = 0; i < gtm->n_fallback; i++) {
@@ -351,28 +399,43 @@ static void check_key_folder(struct conf *conf, const struct gtm_conf *gtm,
 			  dnssec->keys, gtm->process.user ? gtm->process.user : "our user");
 }
 
-static void check_zone(struct conf *conf, const struct gtm_conf *gtm, size_t i)
+/* False: the name is missing, invalid or outside the zone. */
+static bool check_steered_name(struct conf *conf, const struct gtm_conf *gtm,
+			       const struct gtm_zone_conf *zone, struct span apex,
+			       const char *const *text)
+{
+	uint8_t wire[ZONE_MAX_NAME];
+	struct span name = check_name(conf, text, wire);
+
+	if (!name.len)
+		return false;
+	if (apex.len && !wire_is_below(name, apex)) {
+		conf_fault(conf, text,
+			   "\"%s\" is not in the zone \"%s\": write the full name, such as "
+			   "\"%.*s.%s\"",
+			   *text, zone->name, (int)strcspn(*text, "."), *text, zone->name);
+		return false;
+	}
+	if (zone->n_secondaries && !gtm_fallback_of(gtm, *text))
+		conf_warn(conf, text,
+			  "\"%s\" has no address at the zone's secondaries: there it has "
+			  "that of `fallback`, which does not name it",
+			  *text);
+	return true;
+}
+
+/* False: one of its steered names is invalid. */
+static bool check_zone(struct conf *conf, const struct gtm_conf *gtm, size_t i)
 {
 	const struct gtm_zone_conf *zone = &gtm->dns.zones[i];
-	uint8_t apex_wire[ZONE_MAX_NAME], wire[ZONE_MAX_NAME];
+	uint8_t apex_wire[ZONE_MAX_NAME];
+	bool has_valid_names = true;
 	struct span apex = check_name(conf, &zone->name, apex_wire);
 
 	check_lifetimes(conf, &zone->dnssec);
 	check_key_folder(conf, gtm, &zone->dnssec);
-	for (size_t k = 0; k < zone->n_steer; k++) {
-		struct span name = check_name(conf, &zone->steer[k].name, wire);
-		if (name.len && apex.len && !span_ends(name, apex))
-			conf_fault(conf, &zone->steer[k].name, "\"%s\" is not in the zone \"%s\"",
-				   zone->steer[k].name, zone->name);
-	}
-	for (size_t k = 0; zone->n_secondaries && k < zone->n_steer; k++) {
-		const char *const *name = &zone->steer[k].name;
-		if (*name && !gtm_fallback_of(gtm, *name))
-			conf_warn(conf, name,
-				  "\"%s\" has no address at the zone's secondaries: there it has "
-				  "that of `fallback`, which does not name it",
-				  *name);
-	}
+	for (size_t k = 0; k < zone->n_steer; k++)
+		has_valid_names &= check_steered_name(conf, gtm, zone, apex, &zone->steer[k].name);
 	if (zone->dnssec.denial >= GTM_DENIAL_MINIMAL && zone->n_secondaries)
 		conf_fault(
 			conf, &zone->dnssec.denial,
@@ -384,6 +447,7 @@ static void check_zone(struct conf *conf, const struct gtm_conf *gtm, size_t i)
 			"a zone from `primaries` is served as it is: not signed, nothing steered");
 	if (zone->n_steer > 0 && gtm->n_regions == 0)
 		conf_fault(conf, &zone->name, "names are steered, but there are no `regions`");
+	return has_valid_names;
 }
 
 static void check_regions(struct conf *conf, const struct gtm_conf *gtm)
@@ -405,12 +469,15 @@ static void check_regions(struct conf *conf, const struct gtm_conf *gtm)
 	}
 }
 
-static bool is_steered(const struct gtm_conf *gtm, const char *name)
+/* `by_first_label`: a steered name was reported as invalid, and `name` may be what it should be. */
+static bool is_steered(const struct gtm_conf *gtm, const char *name, bool by_first_label)
 {
+	size_t len = by_first_label ? strcspn(name, ".") : SIZE_MAX;
+
 	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
 		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++) {
 			const char *steered = gtm->dns.zones[i].steer[k].name;
-			if (steered && strcasecmp(steered, name) == 0)
+			if (steered && strncasecmp(steered, name, len) == 0)
 				return true;
 		}
 	}
@@ -433,6 +500,9 @@ static void check_address_count(struct conf *conf, struct addr *const *place, si
 
 void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 {
+	bool has_valid_names = true;
+
+	normalize_names(conf, gtm);
 	node_section_check(conf, &gtm->node);
 	if (gtm->cluster.set) {
 		cluster_section_check(conf, &gtm->cluster.conf);
@@ -447,7 +517,7 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 		conf_fault(conf, &gtm->dns.query_log,
 			   "the log has no queries while `log.level` is not info");
 	for (size_t i = 0; i < gtm->dns.n_zones; i++)
-		check_zone(conf, gtm, i);
+		has_valid_names &= check_zone(conf, gtm, i);
 	check_regions(conf, gtm);
 	steer_rules_check(conf, &gtm->steering);
 	probe_conf_check(conf, gtm);
@@ -457,7 +527,8 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 	for (size_t i = 0; i < gtm->n_fallback; i++) {
 		check_address_count(conf, &gtm->fallback[i].addresses, gtm->fallback[i].n_addresses,
 				    STEER_MAX_ANSWERS);
-		if (gtm->fallback[i].name && !is_steered(gtm, gtm->fallback[i].name))
+		if (gtm->fallback[i].name &&
+		    !is_steered(gtm, gtm->fallback[i].name, !has_valid_names))
 			conf_fault(conf, &gtm->fallback[i].addresses,
 				   "\"%s\" is not a steered name", gtm->fallback[i].name);
 	}

@@ -47,6 +47,7 @@ struct gtm_steer_conf {
 		uint32_t port;
 	} https;
 	struct probe_conf probe;
+	bool has_explore, has_failover_ttl; /* the key is in the file */
 };
 
 enum gtm_policy {
@@ -66,6 +67,8 @@ struct gtm_dnssec_conf {
 	int algorithm;                            /* of new keys */
 	int64_t ksk_lifetime_ms, zsk_lifetime_ms; /* 0: for ever */
 	int64_t dnskey_ttl_ms, max_zone_ttl_ms, parent_ds_ttl_ms, propagation_ms;
+	/* The key is in the file: */
+	bool has_algorithm, has_ksk_lifetime, has_zsk_lifetime, has_max_zone_ttl, has_parent_ds_ttl;
 };
 
 /* Another name server that has the zone from us. */
@@ -90,6 +93,7 @@ struct gtm_zone_conf {
 	struct gtm_secondary_conf *secondaries, *primaries;
 	size_t n_secondaries, n_primaries;
 	struct gtm_dnssec_conf dnssec;
+	bool allow_unsigned;
 	struct gtm_steer_conf *steer;
 	size_t n_steer;
 	struct gtm_acme_conf *acme;
@@ -109,6 +113,7 @@ struct gtm_dns_conf {
 	} tls;
 	struct tcp_limits tcp;
 	double signed_denials_per_s;
+	bool has_signed_denials; /* the key is in the file */
 	struct response_limit_conf response_limit;
 	struct dnstap_conf dnstap;
 	struct query_log_conf query_log;
@@ -117,6 +122,8 @@ struct gtm_dns_conf {
 	size_t n_keys;
 	struct addr *ds_resolvers;
 	size_t n_ds_resolvers;
+	struct addr *notify_source;
+	size_t n_notify_source;
 	struct gtm_zone_conf *zones;
 	size_t n_zones;
 };
@@ -159,5 +166,6 @@ struct gtm_conf {
 extern const struct conf_section gtm_section;
 /* Of a steered name; NULL: it has none. */
 const struct gtm_fallback_conf *gtm_fallback_of(const struct gtm_conf *gtm, const char *name);
-/* What tables cannot say; adds to conf's errors. */
+/* What tables cannot say; adds to conf's errors. It first rewrites the domain names that are
+ * compared as text to lower case without a final dot. */
 void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm);

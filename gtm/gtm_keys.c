@@ -121,10 +121,12 @@ int gtm_keys_read(const struct gtm_zone_conf *zone, const struct gtm_keys *befor
 	if (r < 0)
 		return err_pass(r);
 	if (!assign(zone, now_s, ret_keys)) {
+		char prefix[DNSKEY_PREFIX_MAX];
+
 		buf_printf(errors,
-			   "%s: expected a key that can sign now: K%s.+013+*.key and .private; or "
+			   "%s: expected a key that can sign now: %s013+*.key and .private; or "
 			   "a `policy` that makes it\n",
-			   zone->dnssec.keys, zone->name);
+			   zone->dnssec.keys, dnskey_file_prefix(name_of(zone, wire), prefix));
 		return err_new(-EINVAL);
 	}
 	log_waits(zone, &ret_keys->keys, now_s, policy.key_spread_s);

@@ -10,12 +10,16 @@
 #include "core/log.h"
 #include "core/net/tls.h"
 #include "core/obj.h"
+#include "gtm/conf_warnings.h"
 #include "gtm/gtm_acme.h"
 #include "gtm/gtm_plain.h"
 #include "gtm/gtm_seal.h"
 #include "gtm/gtm_self.h"
 #include "gtm/sign/ledger.h"
+#include "gtm/signed_zones.h"
+#include "gtm/zone/wire.h"
 #include "gtm/zone/zone_load.h"
+#include "gtm/zone_checks.h"
 
 enum { MAX_ERROR_BYTES = 256 * 1024 };
 
@@ -33,6 +37,7 @@ static void plan_free(struct snapshot *snapshot)
 	dnstap_free(plan->audience.tap);
 	query_log_free(plan->audience.log);
 	tls_unref(plan->tls);
+	buf_fini(&plan->included);
 	conf_free(plan->conf);
 	free(plan);
 }
@@ -182,6 +187,16 @@ static void forget_signatures(struct gtm_signing *signing)
 	signing->signer.ret_n_made = NULL;
 }
 
+static void report_warnings(struct conf *conf, const struct gtm_zone_conf *zone, struct span lines)
+{
+	struct span line;
+
+	while (span_cut(&lines, '\n', &line)) {
+		if (line.len)
+			conf_warn(conf, &zone->file, "%.*s", SPAN_FMT(line));
+	}
+}
+
 /* Errors: as zone_load(). */
 static int sign_and_load(struct gtm_plan *plan, size_t i, const struct gtm_plan_served *served,
 			 struct gtm_signing *signing, struct buf *zone_errors,
@@ -189,6 +204,7 @@ static int sign_and_load(struct gtm_plan *plan, size_t i, const struct gtm_plan_
 {
 	const struct gtm_zone_conf *zone = &plan->gtm->dns.zones[i];
 	CLEANUP(free_drop) struct zone_steer_name *steer = gtm_signing_steered(plan->gtm, i);
+	CLEANUP(buf_fini) struct buf warnings;
 	const struct zone_source source = {
 		.path = zone->file,
 		.origin = zone->name,
@@ -197,9 +213,12 @@ static int sign_and_load(struct gtm_plan *plan, size_t i, const struct gtm_plan_
 		.sign = signing ? zone_sign : NULL,
 		.signer = signing ? &signing->signer : NULL,
 		.stop = served->ending,
+		.included = zone->n_primaries ? NULL : &plan->included,
+		.warnings = &warnings,
 	};
 	struct zone *loaded;
 
+	buf_init(&warnings, MAX_ERROR_BYTES);
 	if (!steer)
 		return err_new(-ENOMEM);
 	if (signing) {
@@ -209,6 +228,7 @@ static int sign_and_load(struct gtm_plan *plan, size_t i, const struct gtm_plan_
 	int r = zone_load(&source, zone_errors, &loaded);
 	if (signing)
 		forget_signatures(signing);
+	report_warnings(plan->conf, zone, buf_span(&warnings));
 	if (r < 0)
 		return err_pass(r);
 	r = finish_zone(plan, zone, signing, zone_errors, &loaded);
@@ -250,15 +270,19 @@ static int load_zone(struct gtm_plan *plan, size_t i, const struct gtm_plan_serv
 	return 0;
 }
 
+/* gtm_conf_check() has reported why a zone is not. */
 static bool is_loadable(const struct gtm_zone_conf *zone)
 {
-	uint8_t wire[ZONE_MAX_NAME];
-	bool right = zone->name && zone->file && zone_name_from_text(zone->name, wire) &&
-		     (!zone->dnssec.set || zone->dnssec.keys);
+	uint8_t apex[ZONE_MAX_NAME], wire[ZONE_MAX_NAME];
+	size_t apex_len = zone->name ? zone_name_from_text(zone->name, apex) : 0;
+	bool right = apex_len && zone->file && (!zone->dnssec.set || zone->dnssec.keys);
 
-	for (size_t i = 0; i < zone->n_steer; i++)
-		right = right && zone->steer[i].name &&
-			zone_name_from_text(zone->steer[i].name, wire);
+	for (size_t i = 0; right && i < zone->n_steer; i++) {
+		const char *name = zone->steer[i].name;
+		size_t len = name ? zone_name_from_text(name, wire) : 0;
+
+		right = len && wire_is_below(span_of(wire, len), span_of(apex, apex_len));
+	}
 	return right;
 }
 
@@ -274,7 +298,7 @@ static int load_zones(struct gtm_plan *plan, const struct gtm_plan_served *serve
 		if (r == -EEXIST)
 			conf_fault(plan->conf, &zone->name, "zone \"%s\" is there twice",
 				   zone->name);
-		if (r == -EEXIST || r == -ERANGE) /* the latter gtm_conf_check() has said */
+		if (r == -EEXIST)
 			r = 0;
 	}
 	return err_pass(r);
@@ -318,6 +342,8 @@ static int fill(struct gtm_plan *plan, const struct gtm_plan_served *served,
 	if (r < 0 || conf_n_errors(plan->conf) || zone_errors->len)
 		return err_pass(r);
 	gtm_acme_check(plan->conf, &plan->gtm->dns, plan->zones);
+	zone_checks_run(plan, served);
+	signed_zones_check(plan, served->zones);
 	r = gtm_steering_read(plan->conf, plan->gtm, &plan->steering);
 	if (r == 0 && served->has_geography && plan->gtm->geography.database &&
 	    plan->gtm->n_regions && !plan->steering.geo)
@@ -325,6 +351,8 @@ static int fill(struct gtm_plan *plan, const struct gtm_plan_served *served,
 			   "%s cannot be used, and clients would lose their places: put a sound "
 			   "database there",
 			   plan->gtm->geography.database);
+	if (r == 0 && conf_n_errors(plan->conf) == 0)
+		r = conf_warnings_add(plan->conf, plan->gtm, &plan->steering);
 	if (r == 0)
 		r = open_book(plan);
 	if (r == 0 && plan->gtm->dns.response_limit.set)
@@ -355,6 +383,7 @@ int gtm_plan_make(struct conf *conf, const struct gtm_plan_served *served, struc
 	}
 	snapshot_init(&plan->snapshot, plan_free);
 	buf_init(&zone_errors, MAX_ERROR_BYTES);
+	buf_init(&plan->included, SIZE_MAX);
 	plan->conf = conf;
 	plan->gtm = conf_root(conf);
 	int r = fill(plan, served ? served : &nothing, &zone_errors);
@@ -364,6 +393,8 @@ int gtm_plan_make(struct conf *conf, const struct gtm_plan_served *served, struc
 		buf_add(errors, buf_span(&zone_errors));
 		if (conf_n_errors(plan->conf))
 			conf_print_errors(plan->conf, errors);
+		if (served && served->ret_included)
+			buf_add(served->ret_included, buf_span(&plan->included));
 		r = GTM_PLAN_WRONG;
 	}
 	buf_fini(&zone_errors);

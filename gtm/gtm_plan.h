@@ -28,6 +28,7 @@ struct gtm_plan {
 	struct response_limit *limit;   /* owned; NULL: none */
 	struct audience audience;       /* owned */
 	struct tls_context *tls;        /* a reference; NULL: none */
+	struct buf included;            /* the paths of $INCLUDE files, each NUL-terminated */
 };
 
 enum gtm_plan_outcome {
@@ -40,6 +41,8 @@ struct gtm_plan_served {
 	const struct zone_set *zones; /* whose signatures may be good still */
 	const _Atomic bool *ending;   /* he ends, and nobody needs another plan */
 	bool has_geography;
+	const struct transfer_rules *secondaries; /* of `zones`; may be NULL */
+	struct buf *ret_included; /* gets `included` of a plan that is wrong; may be NULL */
 };
 /* Reads the file and all that it names. Blocks. `served` may be NULL. Errors: -ENOMEM, -ECANCELED.
  */

@@ -63,15 +63,23 @@ static int set_regions(struct conf *conf, const struct gtm_conf *gtm,
 		       const struct gtm_steer_conf *steer, struct steer_name_conf *name)
 {
 	size_t n = steer->n_weights ? steer->n_weights : gtm->n_regions;
-	uint8_t *regions = conf_alloc(conf, n + 1);
+	uint8_t *regions = conf_alloc(conf, MAX(n, gtm->n_regions) + 1);
 	uint32_t *weights = conf_alloc(conf, (n + 1) * sizeof(*weights));
 
 	if (!regions || !weights)
 		return err_new(-ENOMEM);
 	if (steer->n_regions) {
-		name->n_regions = steer->n_regions;
-		return err_pass(
-			index_regions(conf, gtm, steer->regions, steer->n_regions, &name->regions));
+		region_set seen = 0;
+
+		name->regions = regions;
+		for (size_t i = 0; i < steer->n_regions; i++) {
+			uint8_t region = region_index(conf, gtm, &steer->regions[i]);
+			if (!(seen &
+			      region_bit(region))) /* or its addresses would be answered twice */
+				regions[name->n_regions++] = region;
+			seen |= region_bit(region);
+		}
+		return 0;
 	}
 	for (size_t i = 0; i < n; i++) {
 		regions[i] = (uint8_t)i;
@@ -95,12 +103,6 @@ static const struct {
 #undef CONTINENT
 };
 
-static bool is_code(const char *text)
-{
-	return strlen(text) == 2 && text[0] >= 'A' && text[0] <= 'Z' && text[1] >= 'A' &&
-	       text[1] <= 'Z';
-}
-
 /* Room for all countries that there are; how many were added. */
 static size_t add_continent(struct conf *conf, const char *const *code, country_code *countries)
 {
@@ -111,6 +113,7 @@ static size_t add_continent(struct conf *conf, const char *const *code, country_
 			continue;
 		for (const char *at = continents[i].countries; at[0]; at += at[2] ? 3 : 2)
 			countries[n++] = country_code_of(at);
+		countries[n++] = country_code_of_continent(*code);
 		return n;
 	}
 	conf_fault(conf, code, "expected AF, AN, AS, EU, NA, OC or SA, found \"%s\"", *code);
@@ -127,12 +130,15 @@ static int make_override(struct conf *conf, const struct gtm_conf *gtm,
 	if (!countries)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < from->n_countries; i++) {
-		if (!is_code(from->countries[i]))
-			conf_fault(conf, &from->countries[i],
-				   "expected two capitals of ISO 3166, found \"%s\"",
-				   from->countries[i]);
+		const char *code = from->countries[i], *problem = country_code_problem(code);
+
+		if (problem)
+			conf_fault(conf, &from->countries[i], "\"%s\" %s%s", code, problem,
+				   strcmp(code, "EU") == 0
+					   ? "; use `continents: [EU]`, or list the countries"
+					   : "");
 		else
-			countries[to->n_countries++] = country_code_of(from->countries[i]);
+			countries[to->n_countries++] = country_code_of(code);
 	}
 	for (size_t i = 0; i < from->n_continents; i++)
 		to->n_countries +=
@@ -141,9 +147,31 @@ static int make_override(struct conf *conf, const struct gtm_conf *gtm,
 	to->clients = from->clients;
 	to->n_clients = from->n_clients;
 	to->n_regions = from->n_regions;
-	if (!from->n_clients && !to->n_countries)
+	if (!from->n_clients && !from->n_countries && !from->n_continents)
 		conf_fault(conf, from, "expected `clients`, `countries` or `continents`");
 	return err_pass(index_regions(conf, gtm, from->regions, from->n_regions, &to->regions));
+}
+
+/* A name is answered only with its own regions. An override without any of them is an error. */
+static void check_override_regions(struct conf *conf, const struct gtm_override_conf *from,
+				   const struct steer_override *override,
+				   const struct steer_name_conf *name)
+{
+	region_set usable = steer_name_regions(name);
+	bool any_is_usable = false;
+
+	for (size_t i = 0; i < override->n_regions; i++)
+		any_is_usable |= (usable & region_bit(override->regions[i])) != 0;
+	for (size_t i = 0; i < override->n_regions; i++) {
+		if (!(usable & region_bit(override->regions[i])))
+			(any_is_usable ? conf_warn : conf_fault)(
+				conf, &from->regions[i],
+				"the override never sends a client to \"%s\", which is not a "
+				"region of %s: "
+				"add it to the name's `%s`",
+				from->regions[i], name->name,
+				name->policy == STEER_WEIGHTED ? "weights" : "regions");
+	}
 }
 
 static int read_countries(const struct geography_conf *geography, struct gtm_steering *steering)
@@ -158,9 +186,10 @@ static int read_countries(const struct geography_conf *geography, struct gtm_ste
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
+/* `n_errors`: before the name was read. After an error, region indexes may be placeholders. */
 static int set_overrides(struct conf *conf, const struct gtm_conf *gtm,
 			 const struct gtm_steer_conf *steer, struct gtm_steering *steering,
-			 struct steer_name_conf *name)
+			 size_t n_errors, struct steer_name_conf *name)
 {
 	struct steer_override *list = conf_alloc(conf, (steer->n_overrides + 1) * sizeof(*list));
 	struct steer_overrides *overrides;
@@ -171,6 +200,8 @@ static int set_overrides(struct conf *conf, const struct gtm_conf *gtm,
 		return 0;
 	for (size_t i = 0; r == 0 && i < steer->n_overrides; i++) {
 		r = make_override(conf, gtm, &steer->overrides[i], &list[i]);
+		if (r == 0 && conf_n_errors(conf) == n_errors)
+			check_override_regions(conf, &steer->overrides[i], &list[i], name);
 		n_countries += list[i].n_countries;
 	}
 	if (r == 0 && n_countries && !steering->countries)
@@ -227,6 +258,8 @@ static int make_name(struct conf *conf, const struct gtm_conf *gtm,
 		     const struct gtm_steer_conf *steer, struct gtm_steering *steering,
 		     struct steer_name_conf *name)
 {
+	size_t n_errors = conf_n_errors(conf);
+
 	*name = (struct steer_name_conf){
 		.name = steer->name,
 		.service = steer->service,
@@ -246,7 +279,9 @@ static int make_name(struct conf *conf, const struct gtm_conf *gtm,
 	int r = set_regions(conf, gtm, steer, name);
 	if (r == 0)
 		r = set_https(conf, &steer->https, name);
-	return r == 0 ? err_pass(set_overrides(conf, gtm, steer, steering, name)) : err_pass(r);
+	if (r == 0)
+		r = set_overrides(conf, gtm, steer, steering, n_errors, name);
+	return err_pass(r);
 }
 
 /* In the order of the file: a name's index is what its zone's node says. */

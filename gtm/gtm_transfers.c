@@ -12,17 +12,14 @@
 
 enum { MAX_SECRET_TEXT = 1024, MAX_HISTORY_BYTES = 16 << 20 /* of a zone */ };
 
-/* Into conf's memory; SPAN_NONE with -ENOMEM. */
-static int read_name(struct conf *conf, const char *const *text, struct span *ret_name)
+/* In wire form, into conf's memory; empty if the name is invalid. */
+static int copy_name(struct conf *conf, const char *text, struct span *ret_name)
 {
 	uint8_t *name = conf_alloc(conf, ZONE_MAX_NAME);
 
 	if (!name)
 		return err_new(-ENOMEM);
-	size_t len = *text ? zone_name_from_text(*text, name) : 0;
-	if (*text && len == 0)
-		conf_fault(conf, text, "expected a domain name, found \"%s\"", *text);
-	*ret_name = span_of(name, len);
+	*ret_name = span_of(name, text ? zone_name_from_text(text, name) : 0);
 	return 0;
 }
 
@@ -73,7 +70,10 @@ static int read_keys(struct conf *conf, const struct gtm_dns_conf *dns, struct t
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < dns->n_keys; i++) {
 		const struct gtm_key_conf *key = &dns->keys[i];
-		int r = read_name(conf, &key->name, &keys[i].name);
+		int r = copy_name(conf, key->name, &keys[i].name);
+		if (r == 0 && key->name && !keys[i].name.len)
+			conf_fault(conf, &key->name, "expected a domain name, found \"%s\"",
+				   key->name);
 		if (r == 0 && key->secret)
 			r = read_secret(conf, &key->secret, &keys[i].secret);
 		if (r < 0)
@@ -123,7 +123,7 @@ static int make_rule(struct conf *conf, const struct gtm_dns_conf *dns, size_t z
 		peers[i].address = others->list[i].address;
 		peers[i].key = key_of(conf, dns, keys, &others->list[i].key);
 	}
-	return err_pass(read_name(conf, &dns->zones[zone].name, &ret_rule->zone));
+	return err_pass(copy_name(conf, dns->zones[zone].name, &ret_rule->zone));
 }
 
 int gtm_transfers_read(struct conf *conf, const struct gtm_dns_conf *dns,

@@ -8,6 +8,7 @@
 
 #include "core/error.h"
 #include "core/log.h"
+#include "core/net/sock.h"
 #include "core/obj.h"
 #include "core/rng.h"
 #include "gtm/zone/wire.h"
@@ -24,6 +25,7 @@ enum {
 struct notice {
 	struct span zone;
 	const struct transfer_peer *peer;
+	struct addr source; /* of the last try; none: the kernel's choice */
 	uint16_t id;
 	uint8_t n_tries;
 	mono_t at; /* of the next try */
@@ -52,11 +54,34 @@ static void drop(struct notifier *notifier, size_t i)
 
 /* ---- answers ------------------------------------------------------------------------------- */
 
-static void heard(struct notifier *notifier, const struct addr *from, uint16_t id)
+static void log_refusal(const struct notice *notice, unsigned rcode)
 {
+	static const char *const names[16] = { [1] = "FORMERR", [2] = "SERVFAIL", [3] = "NXDOMAIN",
+					       [4] = "NOTIMP",  [5] = "REFUSED",  [9] = "NOTAUTH" };
+	char zone[ZONE_MAX_NAME * 4], address[ADDR_TEXT_MAX], source[IP_TEXT_MAX];
+
+	LOG_WARN("notify.refused",
+		 kv_str("zone", zone_name_to_text(notice->zone, zone, sizeof(zone))),
+		 kv_str("secondary", addr_text(&notice->peer->address, address)),
+		 kv_str("source",
+			notice->source.len ? addr_ip_text(&notice->source, source) : "unknown"),
+		 kv_uint("rcode", rcode), kv_str("answer", names[rcode] ? names[rcode] : "other"),
+		 kv_str("msg",
+			"the secondary rejected NOTIFY and keeps its data until the SOA refresh "
+			"time; check that it has the zone and accepts this source address and "
+			"key, or set dns.notify_source"));
+}
+
+static void heard(struct notifier *notifier, const struct addr *from, const uint8_t *header)
+{
+	uint16_t id = wire_get_u16(header);
+	unsigned rcode = header[3] & 15;
+
 	for (size_t i = 0; i < notifier->n; i++) {
 		const struct notice *notice = &notifier->notices[i];
 		if (notice->id == id && notice->n_tries && addr_eq(&notice->peer->address, from)) {
+			if (rcode)
+				log_refusal(notice, rcode);
 			drop(notifier, i);
 			return;
 		}
@@ -77,7 +102,7 @@ static void read_answers(struct notifier *notifier, int fd)
 	while ((n = recvfrom(fd, message, sizeof(message), 0, &sa.any, &len)) >= 0) {
 		const struct addr from = addr_from_sockaddr(&sa.any, len);
 		if (n >= IMAGE_QUESTION_AT && message[2] & RESPONSE)
-			heard(notifier, &from, wire_get_u16(message));
+			heard(notifier, &from, message);
 		len = sizeof(sa);
 	}
 }
@@ -127,16 +152,94 @@ static size_t compose(const struct notifier *notifier, const struct notice *noti
 				 : len;
 }
 
+/* The source address that the routing table selects. None if there is no route. */
+static struct addr routed_source(const struct addr *to)
+{
+	CLEANUP(fd_drop) int fd = socket(to->any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	struct addr source = { 0 };
+
+	if (fd >= 0 && connect(fd, &to->any, to->len) == 0)
+		(void)sock_bound_read(fd, &source);
+	return source;
+}
+
+/* Of the addresses that can reach `to`: `routed` if it is one of them, else the first, or NULL. */
+static const struct addr *pick_source(const struct addr *list, size_t n, const struct addr *to,
+				      const struct addr *routed)
+{
+	const struct addr *first = NULL;
+
+	for (const struct addr *addr = list; n > 0; n--, addr++) {
+		if (addr->any.sa_family != to->any.sa_family ||
+		    (addr_is_loopback(addr) && !addr_is_loopback(to)))
+			continue;
+		if (addr_is_any(addr) || addr_ip_eq(addr, routed))
+			return routed;
+		first = first ? first : addr;
+	}
+	return first;
+}
+
+/* A secondary accepts NOTIFY from the address that it transfers the zone from (RFC 1996 3.10). */
+static struct addr choose_source(const struct gtm_dns_conf *dns, const struct addr *to)
+{
+	const struct addr routed = routed_source(to);
+	const struct addr *source =
+		pick_source(dns->notify_source, dns->n_notify_source, to, &routed);
+
+	if (!source)
+		source = pick_source(dns->listen, dns->n_listen, to, &routed);
+	return source ? *source : routed;
+}
+
+static int send_from(int fd, struct iovec message, const struct addr *source, struct addr to)
+{
+	union {
+		struct cmsghdr head;
+		uint8_t room[CMSG_SPACE(sizeof(struct in6_pktinfo))];
+	} control = { .room = { 0 } };
+	const struct in_pktinfo v4 = { .ipi_spec_dst = source->v4.sin_addr };
+	const struct in6_pktinfo v6 = { .ipi6_addr = source->v6.sin6_addr };
+	bool is_v4 = to.any.sa_family == AF_INET;
+	size_t len = is_v4 ? sizeof(v4) : sizeof(v6);
+	const struct msghdr header = { .msg_name = &to.any,
+				       .msg_namelen = to.len,
+				       .msg_iov = &message,
+				       .msg_iovlen = 1,
+				       .msg_control = &control,
+				       .msg_controllen = source->len ? CMSG_SPACE(len) : 0 };
+
+	control.head.cmsg_len = CMSG_LEN(len);
+	control.head.cmsg_level = is_v4 ? IPPROTO_IP : IPPROTO_IPV6;
+	control.head.cmsg_type = is_v4 ? IP_PKTINFO : IPV6_PKTINFO;
+	memcpy(control.room + CMSG_LEN(0), is_v4 ? (const void *)&v4 : (const void *)&v6, len);
+	return sendmsg(fd, &header, MSG_DONTWAIT) < 0 ? -errno : 0;
+}
+
+static void log_unsent(const struct notice *notice, int r)
+{
+	char address[ADDR_TEXT_MAX], source[IP_TEXT_MAX];
+
+	LOG_WARN("notify.unsent", kv_str("secondary", addr_text(&notice->peer->address, address)),
+		 kv_str("source",
+			notice->source.len ? addr_ip_text(&notice->source, source) : "unknown"),
+		 kv_err(r),
+		 kv_str("msg", "cannot send NOTIFY; check the route to the secondary, and that "
+			       "dns.notify_source is an address of this host"));
+}
+
 /* What the network does not take now it may take at the next try. */
 static void send_notice(struct notifier *notifier, struct notice *notice)
 {
 	const struct addr *to = &notice->peer->address;
 	uint8_t message[MAX_MESSAGE];
 	int fd = socket_for(notifier, to);
+	const struct iovec bytes = { message, compose(notifier, notice, message) };
 
-	if (fd >= 0)
-		(void)sendto(fd, message, compose(notifier, notice, message), MSG_DONTWAIT,
-			     &to->any, to->len);
+	notice->source = choose_source(&notifier->plan->gtm->dns, to);
+	int r = fd < 0 ? 0 : send_from(fd, bytes, &notice->source, *to);
+	if (r < 0 && r != -EAGAIN && notice->n_tries == 0)
+		log_unsent(notice, r);
 	notice->at = mono_add_ms(loop_now(notifier->loop), FIRST_WAIT_MS << notice->n_tries);
 	notice->n_tries++;
 }

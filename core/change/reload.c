@@ -123,7 +123,7 @@ static bool look(struct reload *reload)
 	quiet_begin(&reload->quiet);
 	quiet_see(&reload->quiet, reload->path);
 	if (reload->program->see_files)
-		reload->program->see_files(conf_root(reload->running), &reload->quiet);
+		reload->program->see_files(&reload->quiet, reload->arg);
 	loop_timer_set(&reload->look, mono_add_ms(loop_now(reload->loop), QUIET_LOOK_MS));
 	return true;
 }

@@ -30,7 +30,7 @@ struct reload_program {
 	/* One more, that no pattern finds, if it differs in these two roots. NULL is fine. */
 	const char *(*fixed_key)(const void *first, const void *next);
 	/* quiet_see() for the files that process.watch means besides. NULL is fine. */
-	void (*see_files)(const void *root, struct quiet *quiet);
+	void (*see_files)(struct quiet *quiet, void *arg);
 	/* Makes a plan of `conf`, which is moved and may have errors, and serves from it unless it
 	 * `is_trial`. Then, or later, reload_end(). */
 	void (*begin)(struct conf *conf, bool is_trial, void *arg);

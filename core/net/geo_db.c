@@ -7,8 +7,11 @@
  */
 #include "core/net/geo_db.h"
 
+#include <ctype.h>
 #include <fcntl.h>
+#include <math.h>
 #include <maxminddb.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 
 #include "core/error.h"
@@ -74,36 +77,102 @@ int64_t geo_db_made_s(const struct geo_db *db)
 	return (int64_t)MIN(db->mmdb.metadata.build_epoch, (uint64_t)INT64_MAX);
 }
 
-static bool read_value(MMDB_entry_s *entry, const char *const *path, uint32_t type,
-		       MMDB_entry_data_s *ret_data)
+/* ---- records ------------------------------------------------------------------------------- */
+
+typedef const char *const field_path[3];
+
+/* MaxMind and DB-IP nest their fields. IPinfo and ip-location-db keep them at the top level. */
+static field_path country_paths[] = { { "country", "iso_code" },
+				      { "country_code" },
+				      { "country" } };
+static field_path continent_paths[] = { { "continent", "code" },
+					{ "continent_code" },
+					{ "continent" } };
+static field_path coordinate_paths[][2] = {
+	{ { "location", "latitude" }, { "location", "longitude" } },
+	{ { "latitude" }, { "longitude" } },
+	{ { "lat" }, { "lng" } },
+	{ { "lat" }, { "lon" } },
+};
+
+static bool read_value(MMDB_entry_s *entry, const char *const *path, MMDB_entry_data_s *ret_data)
 {
-	return MMDB_aget_value(entry, ret_data, path) == MMDB_SUCCESS && ret_data->has_data &&
-	       ret_data->type == type;
+	return MMDB_aget_value(entry, ret_data, path) == MMDB_SUCCESS && ret_data->has_data;
+}
+
+static bool read_code(MMDB_entry_s *entry, const char *const *path, char ret_code[3])
+{
+	MMDB_entry_data_s data;
+
+	if (!read_value(entry, path, &data) || data.type != MMDB_DATA_TYPE_UTF8_STRING ||
+	    data.data_size != 2)
+		return false;
+	for (size_t i = 0; i < 2; i++)
+		ret_code[i] = (char)toupper((uint8_t)data.utf8_string[i]);
+	return true;
+}
+
+static double parse_degrees(const char *at, size_t len)
+{
+	char text[32] = "", *end;
+
+	if (len == 0 || len >= sizeof(text))
+		return NAN;
+	memcpy(text, at, len);
+	double degrees = strtod(text, &end);
+	return end == text + len ? degrees : NAN;
+}
+
+/* NAN: the field is missing, or is not a number. */
+static double read_degrees(MMDB_entry_s *entry, const char *const *path)
+{
+	MMDB_entry_data_s data;
+
+	if (!read_value(entry, path, &data))
+		return NAN;
+	switch (data.type) {
+	case MMDB_DATA_TYPE_DOUBLE:
+		return data.double_value;
+	case MMDB_DATA_TYPE_FLOAT:
+		return data.float_value;
+	case MMDB_DATA_TYPE_INT32:
+		return data.int32;
+	case MMDB_DATA_TYPE_UINT16:
+		return data.uint16;
+	case MMDB_DATA_TYPE_UINT32:
+		return data.uint32;
+	case MMDB_DATA_TYPE_UTF8_STRING:
+		return parse_degrees(data.utf8_string, data.data_size);
+	default:
+		return NAN;
+	}
+}
+
+/* 0, 0 is in the Atlantic: it is a placeholder for an unknown location. */
+static bool read_coordinates(MMDB_entry_s *entry, field_path paths[2], struct geo_record *record)
+{
+	double latitude = read_degrees(entry, paths[0]);
+	double longitude = isnan(latitude) ? NAN : read_degrees(entry, paths[1]);
+
+	if (!(fabs(latitude) <= 90 && fabs(longitude) <= 180) || (latitude == 0 && longitude == 0))
+		return false;
+	record->latitude = latitude;
+	record->longitude = longitude;
+	return true;
 }
 
 static void read_record(const struct geo_db *db, MMDB_entry_s entry, struct geo_record *record)
 {
-	static const char *const latitude[] = { "location", "latitude", NULL };
-	static const char *const longitude[] = { "location", "longitude", NULL };
-	static const char *const nested[] = { "country", "iso_code", NULL };
-	static const char *const flat[] = { "country_code", NULL };
-	MMDB_entry_data_s data;
-
 	*record = (struct geo_record){ 0 };
-	bool has_country =
-		db->country_path
-			? read_value(&entry, db->country_path, MMDB_DATA_TYPE_UTF8_STRING, &data)
-			: read_value(&entry, nested, MMDB_DATA_TYPE_UTF8_STRING, &data) ||
-				  read_value(&entry, flat, MMDB_DATA_TYPE_UTF8_STRING, &data);
-	if (has_country && data.data_size == 2)
-		memcpy(record->country, data.utf8_string, 2);
-	MMDB_entry_data_s lat, lon;
-	if (read_value(&entry, latitude, MMDB_DATA_TYPE_DOUBLE, &lat) &&
-	    read_value(&entry, longitude, MMDB_DATA_TYPE_DOUBLE, &lon)) {
-		record->located = true;
-		record->latitude = lat.double_value;
-		record->longitude = lon.double_value;
-	}
+	if (db->country_path)
+		read_code(&entry, db->country_path, record->country);
+	for (size_t i = 0; !db->country_path && !record->country[0] && i < ARRAY_LEN(country_paths);
+	     i++)
+		read_code(&entry, country_paths[i], record->country);
+	for (size_t i = 0; !record->continent[0] && i < ARRAY_LEN(continent_paths); i++)
+		read_code(&entry, continent_paths[i], record->continent);
+	for (size_t i = 0; !record->located && i < ARRAY_LEN(coordinate_paths); i++)
+		record->located = read_coordinates(&entry, coordinate_paths[i], record);
 }
 
 /* ---- folding ------------------------------------------------------------------------------- */

@@ -11,7 +11,7 @@
 struct geo_db;
 
 /* `country_path`: where a record keeps its country's code: NULL-terminated, as libmaxminddb takes
- * it, borrowed for the database's life. NULL: country/iso_code, then country_code. Errors: -ENOENT,
+ * it, borrowed for the database's life. NULL: the common layouts. Errors: -ENOENT,
  * -EINVAL, -ENOMEM; *ret_why then says it for people (static). */
 int geo_db_open(const char *path, const char *const *country_path, struct geo_db **ret_db,
 		const char **ret_why);
@@ -20,7 +20,8 @@ void geo_db_close(struct geo_db *db); /* NULL is fine */
 int64_t geo_db_made_s(const struct geo_db *db);
 
 struct geo_record {
-	char country[3];            /* ISO 3166-1, as the database has it; "": none */
+	char country[3];            /* ISO 3166-1, in capitals; "": none */
+	char continent[3];          /* "EU"; "": none */
 	bool located;               /* these two are known: */
 	double latitude, longitude; /* degrees */
 };

@@ -17,6 +17,8 @@
 
 enum { DAY_S = 86400, STALE_DAYS = 365 };
 
+enum precision { BY_CITY, BY_COUNTRY, BY_CONTINENT, N_PRECISIONS };
+
 struct order { /* one ranking, while the trees are made */
 	UT_hash_handle hh;
 	uint32_t index;
@@ -33,6 +35,7 @@ struct geo_ranking {
 	uint8_t *orders;             /* owned; n_places bytes each */
 	size_t n_orders, cap_orders;
 	struct order *by_bytes; /* empty once built */
+	size_t n_records[N_PRECISIONS];
 };
 
 #define RANKING_KIND OBJ_KIND('g', 'e', 'o', 'r')
@@ -72,12 +75,15 @@ static int add_order(struct geo_ranking *ranking, const uint8_t *regions, uint32
 	return 0;
 }
 
-/* As the record says it, or where the people of its country are. */
-static struct geo_place place_of(const struct geo_record *record)
+/* The most precise location that the record gives. */
+static struct geo_place place_of(const struct geo_record *record, enum precision *ret_precision)
 {
+	struct geo_place country = place_of_country(span_str(record->country));
+
+	*ret_precision = record->located ? BY_CITY : country.known ? BY_COUNTRY : BY_CONTINENT;
 	if (record->located)
 		return (struct geo_place){ record->latitude, record->longitude, true };
-	return place_of_country(span_str(record->country));
+	return country.known ? country : place_of_continent(record->continent);
 }
 
 /* What the tree says for a record: the number of its ranking. */
@@ -85,13 +91,15 @@ static int on_record(const struct geo_record *record, void *arg, uint32_t *ret_v
 {
 	struct geo_ranking *ranking = OBJ_CAST(struct geo_ranking, arg, RANKING_KIND);
 	uint8_t regions[GEO_MAX_REGIONS] = { 0 };
-	const struct geo_place place = place_of(record);
+	enum precision precision;
+	const struct geo_place place = place_of(record, &precision);
 	struct order *found = NULL;
 
 	if (!place.known) {
 		*ret_value = PREFIX_TREE_NONE;
 		return 0;
 	}
+	ranking->n_records[precision]++;
 	double km[GEO_MAX_REGIONS];
 	place_distances_km(place, ranking->places, ranking->n_places, km);
 	place_order(km, ranking->n_places, regions);
@@ -142,7 +150,13 @@ static int build(struct geo_ranking *ranking, const struct geo_conf *conf)
 		LOG_WARN("geo.stale", kv_str("file", conf->database),
 			 kv_uint("age_days", (uint64_t)age_days),
 			 kv_str("do", "get a newer one, and reload: networks move"));
+	const size_t *n = ranking->n_records;
 	LOG_INFO("geo.loaded", kv_str("file", conf->database),
+		 kv_str("precision", n[BY_CITY]      ? "city"
+				     : n[BY_COUNTRY] ? "country"
+						     : "continent"),
+		 kv_uint("city_records", n[BY_CITY]), kv_uint("country_records", n[BY_COUNTRY]),
+		 kv_uint("continent_records", n[BY_CONTINENT]),
 		 kv_uint("rankings", ranking->n_orders),
 		 kv_uint("nodes_v4", prefix_tree_n_nodes(ranking->v4)),
 		 kv_uint("nodes_v6", prefix_tree_n_nodes(ranking->v6)));
@@ -190,9 +204,11 @@ void geo_locate(const struct geo_ranking *ranking, const struct client_net *clie
 {
 	const struct addr addr = addr_from_ip(client_net_ip(client), 0);
 	struct geo_record record = { 0 };
+	enum precision precision;
 
 	(void)geo_db_find(ranking->db, &addr, &record);
-	*ret_origin = (struct geo_origin){ .place = place_of(&record) };
+	*ret_origin = (struct geo_origin){ .place = place_of(&record, &precision) };
+	memcpy(ret_origin->continent, record.continent, sizeof(record.continent));
 	memcpy(ret_origin->country, record.country, sizeof(record.country));
 	place_distances_km(ret_origin->place, ranking->places, ranking->n_places, ret_origin->km);
 }

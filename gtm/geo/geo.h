@@ -17,8 +17,7 @@ enum { GEO_MAX_PATH = 8, GEO_MAX_REGIONS = 64 };
 struct geo_conf {
 	const char *database;
 	/* Where a record keeps its country's code: NULL-terminated, as libmaxminddb takes it. NULL:
-	 * country/ iso_code, then country_code. A record's location/latitude and /longitude go
-	 * first. */
+	 * the common layouts. A record's coordinates take precedence. */
 	const char *const *country_path;
 };
 
@@ -43,7 +42,7 @@ struct geo_folded geo_folded(const struct geo_ranking *ranking);
 /* What the database says of this client, and how far each region is. Opens the
  * database. */
 struct geo_origin {
-	char country[3]; /* "" when the record has none */
+	char country[3], continent[3]; /* "" when the record has none */
 	struct geo_place place;
 	double km[GEO_MAX_REGIONS]; /* < 0: unknown */
 };

@@ -37,6 +37,20 @@ struct geo_place place_of_country(struct span code)
 	return found ? found->place : (struct geo_place){ 0 };
 }
 
+struct geo_place place_of_continent(const char code[3])
+{
+	static const struct country continents[] = {
+		{ "AF", { 5, 18, true } },    { "AN", { -78, 167, true } },
+		{ "AS", { 25, 98, true } },   { "EU", { 50, 10, true } },
+		{ "NA", { 35, -93, true } },  { "OC", { -32, 150, true } },
+		{ "SA", { -15, -58, true } },
+	};
+	const struct country *found =
+		bsearch(code, continents, ARRAY_LEN(continents), sizeof(*continents), by_code);
+
+	return found ? found->place : (struct geo_place){ 0 };
+}
+
 static double radians(double degrees)
 {
 	return degrees * M_PI / 180.0;

@@ -13,6 +13,8 @@ struct geo_place {
 
 /* Where the people of a country are, by its ISO 3166-1 code in capitals. */
 struct geo_place place_of_country(struct span code);
+/* The same for a continent, by its code in MMDBs. */
+struct geo_place place_of_continent(const char code[3]);
 /* Along the surface; both must be known. */
 double place_distance_km(struct geo_place a, struct geo_place b);
 /* To each of n places; < 0 where one of the two is not known. */

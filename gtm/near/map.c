@@ -43,6 +43,7 @@ struct near_draft {
 	const uint8_t *orders;
 	uint16_t pin;
 	uint8_t trial;
+	bool is_reserved;
 };
 
 static const struct near_leaf *leaf_at(const struct near_map *map, uint32_t number)
@@ -212,6 +213,7 @@ static uint32_t as_measured(uint32_t number, void *arg)
 	memcpy(room.bytes, leaf_at(draft->map, number), draft->map->leaf_bytes);
 	memcpy(room.leaf.orders, draft->orders, N_NEAR_WAYS * draft->map->n_regions);
 	room.leaf.trial = draft->trial;
+	room.leaf.is_known |= draft->is_reserved;
 	return number_of(draft, &room.leaf);
 }
 
@@ -220,6 +222,7 @@ void near_draft_paint(struct near_draft *draft, const struct prefix *where, cons
 {
 	draft->orders = orders;
 	draft->trial = trial;
+	draft->is_reserved = client_ip_is_reserved(span_of(where->ip, where->len));
 	paint(draft, where, as_measured);
 }
 
@@ -248,6 +251,7 @@ static void add_place(struct near_draft *draft, const uint8_t *order)
 
 	room.leaf.base = n_leaves(draft->map);
 	room.leaf.trial = NO_REGION;
+	room.leaf.is_known = order != NULL;
 	for (size_t i = 0; i < n; i++) {
 		room.leaf.orders[NEAR_BY_ALL * n + i] = order ? order[i] : (uint8_t)i;
 		room.leaf.orders[NEAR_BY_LATENCY * n + i] = (uint8_t)i;

@@ -32,6 +32,7 @@ struct near_leaf {
 	uint32_t base;    /* the number of the leaf that would be here without measurements */
 	uint16_t pin;     /* 1 + the index of the first that holds; 0: none does */
 	uint8_t trial;    /* where its clients are sent for now, to learn; or NO_REGION */
+	bool is_known;    /* the database locates it, or it is a measured private network */
 	uint8_t orders[]; /* all regions, the best first, once for each enum near_way */
 };
 

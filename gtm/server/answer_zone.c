@@ -17,7 +17,7 @@ struct step {
 	uint8_t target[ZONE_MAX_NAME];
 	const struct zone_node *node; /* as zone_lookup() found it */
 	bool by_wildcard;
-	const struct zone_node *aliases[MAX_ALIASES]; /* CNAMEs that were followed */
+	const struct zone_node *aliases[MAX_ALIASES]; /* CNAMEs and DNAMEs that were followed */
 	unsigned n_aliases;
 	const struct zone_node *denier; /* of a steered name's addresses; NULL: the zone's own */
 	struct proofs proofs;
@@ -131,6 +131,15 @@ static struct client_net client_of(const struct answer *a)
 		       : client_net_of_addr(a->from);
 }
 
+/* Lowers the TTL of the records from `at` on, whose owners are compression pointers. */
+static void cap_ttls(struct answer *a, size_t at, uint32_t ttl_s)
+{
+	enum { TTL_AT = 6, RDLENGTH_AT = 10 };
+
+	for (; at < a->len; at += IMAGE_RECORD_HEAD + wire_get_u16(a->out + at + RDLENGTH_AT))
+		wire_put_u32(a->out + at + TTL_AT, MIN(wire_get_u32(a->out + at + TTL_AT), ttl_s));
+}
+
 static void answer_steered(struct answer *a, struct step *step, uint16_t type)
 {
 	struct client_net client = client_of(a);
@@ -152,8 +161,12 @@ static void answer_steered(struct answer *a, struct step *step, uint16_t type)
 	if (chosen.signatures && query_of(a)->wants_dnssec)
 		answer_add(a, SECTION_ANSWER, chosen.signatures, step->at);
 	step->denier = chosen.denier;
-	if (chosen.n_images == 0)
-		deny(a, step, false);
+	if (chosen.n_images > 0)
+		return;
+	size_t soa_at = a->len;
+	deny(a, step, false);
+	if (chosen.region >= 0) /* this NODATA ends with a failover, like an address */
+		cap_ttls(a, soa_at, chosen.ttl_s);
 }
 
 /* ---- aliases ------------------------------------------------------------------------------- */
@@ -172,16 +185,23 @@ static bool go_to(struct answer *a, struct step *step, size_t at)
 	return true;
 }
 
+/* False: the node's alias is in the answer already. A loop is written once. */
+static bool visit_alias(struct step *step)
+{
+	for (unsigned i = 0; i < step->n_aliases; i++) {
+		if (step->aliases[i] == step->node)
+			return false;
+	}
+	step->aliases[step->n_aliases++] = step->node;
+	return true;
+}
+
 static bool follow_cname(struct answer *a, struct step *step, const struct rr_image *cname)
 {
 	size_t target_at = a->len + IMAGE_RECORD_HEAD;
 
-	for (unsigned i = 0; i < step->n_aliases; i++) {
-		if (step->aliases[i] == step->node)
-			return false; /* a loop, which is told once */
-	}
-	step->aliases[step->n_aliases++] = step->node;
-	return add_set(a, SECTION_ANSWER, step->node, cname, step->at) && go_to(a, step, target_at);
+	return visit_alias(step) && add_set(a, SECTION_ANSWER, step->node, cname, step->at) &&
+	       go_to(a, step, target_at);
 }
 
 /* RFC 6672 2.2: what stands below the owner goes before the target, in a CNAME of that kind. */
@@ -196,7 +216,8 @@ static bool follow_dname(struct answer *a, struct step *step)
 		uint8_t room[sizeof(struct rr_image) + IMAGE_RECORD_HEAD + ZONE_MAX_NAME + 1];
 	} cname;
 
-	if (!add_set(a, SECTION_ANSWER, step->node, dname, owner_above(a, step)))
+	if (!visit_alias(step) ||
+	    !add_set(a, SECTION_ANSWER, step->node, dname, owner_above(a, step)))
 		return false;
 	if (before + target.len > ZONE_MAX_NAME) {
 		a->rcode = RCODE_YXDOMAIN;

@@ -187,15 +187,24 @@ static int read_pair(struct reader *reader, const char *name, struct dnskey *key
 	return err_pass(r);
 }
 
+const char *dnskey_file_prefix(struct span zone, char text[DNSKEY_PREFIX_MAX])
+{
+	char name[ZONE_MAX_NAME + 1], *end = stpcpy(text, "K");
+
+	for (const char *at = zone_name_to_text(zone, name, sizeof(name)); *at; at++)
+		end = *at == '/' ? stpcpy(end, "%2F") : mempcpy(end, at, 1);
+	memcpy(end, "+", 2);
+	return text;
+}
+
 /* After a fault others are looked at, too. */
 static int read_all(struct reader *reader, DIR *folder)
 {
-	char text[1024], prefix[1100];
+	char prefix[DNSKEY_PREFIX_MAX];
 	struct dnskeys *keys = reader->keys;
 	int r = 0;
 
-	zone_name_to_text(reader->zone, text, sizeof(text));
-	snprintf(prefix, sizeof(prefix), "K%s+", text);
+	dnskey_file_prefix(reader->zone, prefix);
 	for (struct dirent *entry = readdir(folder); entry; entry = readdir(folder)) {
 		struct span name = span_str(entry->d_name);
 		if (!span_ieq(span_first(name, strlen(prefix)), span_str(prefix)) ||

@@ -61,3 +61,8 @@ int dnskey_sign(const struct dnskey *key, struct span bytes,
 		uint8_t ret_signature[DNSKEY_SIGNATURE]);
 
 extern const struct format dnskey_format; /* of both files of a key: core/format.h */
+
+/* "Kexample.com.+", with which the names of a zone's key files begin. As in BIND, a '/' in the
+ * zone's name is written %2F. Returns `text`. */
+enum { DNSKEY_PREFIX_MAX = 1024 };
+const char *dnskey_file_prefix(struct span zone, char text[DNSKEY_PREFIX_MAX]);

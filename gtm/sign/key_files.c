@@ -54,7 +54,7 @@ static const char *const endings[] = { ".key", ".private" };
 
 struct place {
 	const char *folder;
-	char zone[1024]; /* as text */
+	char prefix[DNSKEY_PREFIX_MAX];
 };
 
 static int path_of(const struct place *place, const struct dnskey *key, const char *ending,
@@ -62,7 +62,7 @@ static int path_of(const struct place *place, const struct dnskey *key, const ch
 {
 	char name[1100];
 
-	snprintf(name, sizeof(name), "K%s+%03u+%05u%s", place->zone, key->algorithm, key->tag,
+	snprintf(name, sizeof(name), "%s%03u+%05u%s", place->prefix, key->algorithm, key->tag,
 		 ending);
 	return err_pass(small_file_path(place->folder, name, path));
 }
@@ -217,7 +217,7 @@ int key_files_save(const char *folder, struct span zone, struct dnskeys *keys)
 	size_t kept = 0;
 	int first = 0;
 
-	zone_name_to_text(zone, place.zone, sizeof(place.zone));
+	dnskey_file_prefix(zone, place.prefix);
 	for (size_t i = 0; i < keys->n; i++) {
 		struct dnskey *key = &keys->keys[i];
 		int r = save_one(&place, key);
@@ -278,7 +278,7 @@ void key_files_leave(const char *folder, struct span zone, const struct dnskeys 
 
 	if (geteuid() != 0 || key_files_lock(folder, &lock) < 0)
 		return;
-	zone_name_to_text(zone, place.zone, sizeof(place.zone));
+	dnskey_file_prefix(zone, place.prefix);
 	for (size_t i = 0; i < keys->n; i++)
 		leave_one(&place, &keys->keys[i]);
 	key_files_unlock(lock);

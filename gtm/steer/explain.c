@@ -26,12 +26,19 @@ static void explain_client(json_t *steps, const struct client_net *client,
 	char text[ADDR_TEXT_MAX];
 
 	addr_ip_text(&addr, text);
-	if (origin->place.known)
-		add_step(steps, "client", "%s/%u is in %s, at %.2f, %.2f", text, bits,
-			 origin->country[0] ? origin->country : "an unnamed country",
+	const char *country = origin->country[0] ? origin->country : "an unnamed country";
+	if (origin->place.known && !origin->country[0] && origin->continent[0])
+		add_step(steps, "client", "%s/%u is on the continent %s, at %.2f, %.2f", text, bits,
+			 origin->continent, origin->place.latitude, origin->place.longitude);
+	else if (origin->place.known)
+		add_step(steps, "client", "%s/%u is in %s, at %.2f, %.2f", text, bits, country,
 			 origin->place.latitude, origin->place.longitude);
 	else
 		add_step(steps, "client", "%s/%u: nothing is known of where it is", text, bits);
+	if (client->reserved_bits && !origin->place.known)
+		add_step(steps, "client",
+			 "the subnet is not routable: unless an override, a pin or a measurement "
+			 "covers it, the resolver's address decides; run explain for that address");
 }
 
 /* What one of steer_table's sites is called. */
@@ -198,7 +205,17 @@ static json_t *explain_answer(json_t *steps, const struct steer_table *table, si
 		int region = steer_route(table, name, family, client).region;
 		const struct steer_site_family *site =
 			region < 0 ? NULL : &table->rows[name].sites[region].families[family];
+		const char *type = family == STEER_A ? "A" : "AAAA";
 
+		if (site && !site->n_edges && steer_has_family(table, &table->rows[name], family))
+			add_step(steps, "family",
+				 "%s: NODATA, because %s has no working IPv%d address", type,
+				 site_name(table, region), family == STEER_A ? 4 : 6);
+		else if (site && region != route->region)
+			add_step(steps, "family",
+				 "%s: from %s, because the two families are not "
+				 "available in the same regions",
+				 type, site_name(table, region));
 		for (size_t i = 0; site && i < site->n_picks; i++) {
 			const struct steer_edge *edge =
 				&site->edges[site->buckets[steer_bucket(client) * site->n_picks +
@@ -207,8 +224,8 @@ static json_t *explain_answer(json_t *steps, const struct steer_table *table, si
 			json_array_append_new(addresses,
 					      json_string(addr_ip_text(&edge->addr, text)));
 			add_step(steps, "edge",
-				 "%s %s: %s, by hash of the prefix, weighted by capacity",
-				 family == STEER_A ? "A" : "AAAA", text, edge->name);
+				 "%s %s: %s, by hash of the prefix, weighted by capacity", type,
+				 text, edge->name);
 		}
 	}
 	return json_pack("{s:s?, s:o, s:i, s:i}", "region", site_name(table, route->region),

@@ -143,7 +143,7 @@ int steer_hints_make(const struct steer_table *table, size_t name)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i <= table->conf->n_regions; i++) {
 		struct steer_site *site = &row->sites[i];
-		if (site->families[STEER_A].n_edges + site->families[STEER_AAAA].n_edges)
+		if (steer_site_n_edges(site))
 			r = make_site(site, conf->https, row->ttl_s);
 	}
 	return err_pass(r);

@@ -122,6 +122,11 @@ void steer_overrides_free(struct steer_overrides *overrides)
 	free(overrides);
 }
 
+const struct steer_override *steer_overrides_list(const struct steer_overrides *overrides)
+{
+	return overrides->list;
+}
+
 /* ---- asking --------------------------------------------------------------------------------- */
 
 static size_t first_of_country(const struct steer_overrides *overrides, country_code country)

@@ -24,6 +24,7 @@ int steer_overrides_new(const struct steer_override *list, size_t n,
 			const struct country_map *countries,
 			struct steer_overrides **ret_overrides);
 void steer_overrides_free(struct steer_overrides *overrides); /* NULL is fine */
+const struct steer_override *steer_overrides_list(const struct steer_overrides *overrides);
 
 /* The first of the list that holds for the client; NULL: none. `ret_depth`: the shortest prefix
  * around it in which that is so for all, in the family's own counting. */

@@ -3,6 +3,9 @@
  * route: which region a client gets: by the name's overrides, a pin, a trial, or else the first in
  * the policy's order that admits it. A region that is down has no edges in the table, nor has one
  * that is not for the name.
+ *
+ * A and AAAA get the same region, because dual-stack clients prefer IPv6 and would all follow an
+ * AAAA record of the standby. Only the ranking of `nearest` skips regions that lack the family.
  */
 #include "core/hash.h"
 #include "core/obj.h"
@@ -41,9 +44,17 @@ static uint64_t hash_client(const struct asking *asking, struct steer_route *rou
 	return steer_hash(asking->client);
 }
 
-static bool can_answer(const struct asking *asking, uint8_t region)
+/* A region that has lost IPv4 passes A queries on: IPv4-only clients have no other way in. */
+static bool can_answer(const struct asking *asking, enum steer_by by, uint8_t region)
 {
-	return asking->row->sites[region].families[asking->family].n_edges > 0;
+	const struct steer_site *site = &asking->row->sites[region];
+
+	if (site->families[asking->family].n_edges > 0)
+		return true;
+	if (asking->name->policy == STEER_NEAREST &&
+	    (by == STEER_BY_POLICY || by == STEER_BY_TRIAL))
+		return false;
+	return steer_site_n_edges(site) > 0 && !site->has_lost_ipv4;
 }
 
 static bool take_first(const struct asking *asking, enum steer_by by, struct span order,
@@ -52,7 +63,7 @@ static bool take_first(const struct asking *asking, enum steer_by by, struct spa
 	route->by = by;
 	route->order = order;
 	for (size_t i = 0; i < order.len; i++) {
-		if (can_answer(asking, order.at[i])) {
+		if (can_answer(asking, by, order.at[i])) {
 			route->region = order.at[i];
 			return true;
 		}
@@ -76,7 +87,7 @@ static void take_admitting(const struct asking *asking, struct span order,
 		unsigned permille = is_guest ? admits->guests_permille : admits->own_permille;
 
 		is_guest |= (asking->row->known & region_bit(region)) != 0;
-		if (!can_answer(asking, region))
+		if (!can_answer(asking, STEER_BY_POLICY, region))
 			continue;
 		bool is_admitted =
 			steer_lot(hash, &asking->table->conf->regions[region]) < permille;
@@ -87,17 +98,45 @@ static void take_admitting(const struct asking *asking, struct span order,
 	}
 }
 
+static struct near_match match_near(const struct asking *asking, const struct client_net *client)
+{
+	return near_map_match(asking->table->course->map, client_net_ip(client));
+}
+
+static bool take_pin(const struct asking *asking, const struct near_leaf *leaf,
+		     struct steer_route *route)
+{
+	const struct near_pin *pin =
+		leaf->pin ? &asking->table->conf->ground->pins[leaf->pin - 1] : NULL;
+
+	return pin &&
+	       take_first(asking, STEER_BY_PIN, span_of(pin->regions, pin->n_regions), route);
+}
+
+/* An answer for the resolver's address must not be cached for routable subnets. */
+static void limit_to_reserved(const struct asking *asking, struct steer_route *route)
+{
+	route->scope_bits = MAX(route->scope_bits, asking->client->reserved_bits);
+}
+
 static void take_nearest(const struct asking *asking, enum near_way way, struct steer_route *route)
 {
 	const struct steer_conf *conf = asking->table->conf;
-	const struct near_match match =
-		near_map_match(asking->table->course->map, client_net_ip(asking->client));
+	const struct near_match match = match_near(asking, asking->client);
 	const struct near_leaf *leaf = match.leaf;
-	const struct near_pin *pin = leaf->pin ? &conf->ground->pins[leaf->pin - 1] : NULL;
 
 	route->scope_bits = MAX(route->scope_bits, match.scope_bits);
-	if (pin && take_first(asking, STEER_BY_PIN, span_of(pin->regions, pin->n_regions), route))
+	if (take_pin(asking, leaf, route))
 		return;
+	if (asking->client->reserved_bits && !leaf->is_known) {
+		const struct client_net resolver = client_net_resolver(asking->client);
+
+		leaf = match_near(asking, &resolver).leaf;
+		if (leaf != match.leaf)
+			limit_to_reserved(asking, route);
+		if (take_pin(asking, leaf, route))
+			return;
+	}
 	if (leaf->trial != NO_REGION && asking->name->explores &&
 	    asking->row->standings[leaf->trial].is_roomy &&
 	    take_first(asking, STEER_BY_TRIAL, span_of(&leaf->trial, 1), route))
@@ -106,11 +145,32 @@ static void take_nearest(const struct asking *asking, enum near_way way, struct 
 		       route);
 }
 
+/* For an unroutable subnet that no override names. A pin that names it takes precedence. */
+static const struct steer_override *override_of_resolver(const struct asking *asking,
+							 struct steer_route *route)
+{
+	const struct client_net resolver = client_net_resolver(asking->client);
+	uint8_t depth;
+	const struct steer_override *override =
+		steer_overrides_find(asking->name->overrides, &resolver, &depth);
+
+	if (!override)
+		return NULL;
+	limit_to_reserved(asking, route);
+	if (!steer_is_by_distance(asking->name))
+		return override;
+	const struct near_match match = match_near(asking, asking->client);
+	route->scope_bits = MAX(route->scope_bits, match.scope_bits);
+	return match.leaf->pin ? NULL : override;
+}
+
 static bool take_override(const struct asking *asking, struct steer_route *route)
 {
 	const struct steer_override *override =
 		steer_overrides_find(asking->name->overrides, asking->client, &route->scope_bits);
 
+	if (!override && asking->client->reserved_bits)
+		override = override_of_resolver(asking, route);
 	return override && take_first(asking, STEER_BY_OVERRIDE,
 				      span_of(override->regions, override->n_regions), route);
 }

@@ -62,6 +62,17 @@ static bool has_family(const struct steer_table *table, const struct steer_row *
 	return row->known ? steer_has_family(table, row, family) : row->n_fallback[family] > 0;
 }
 
+/* May some client get NODATA for that family? */
+static bool is_denied(const struct steer_table *table, const struct steer_row *row,
+		      enum steer_family family)
+{
+	for (size_t i = 0; row->known && i <= table->conf->n_regions; i++) {
+		if (steer_site_n_edges(&row->sites[i]) && !row->sites[i].families[family].n_edges)
+			return true;
+	}
+	return !has_family(table, row, family);
+}
+
 static int sign_one(const struct steer_signer *signer, size_t name, struct steer_signed *record)
 {
 	const struct rr_image *image = record->image;
@@ -99,8 +110,10 @@ static int sign_row(struct steer_table *table, const struct steer_signer *signer
 		r = family->n_picks > 1 ? sign_buckets(signer, name, family)
 					: sign_edges(signer, name, family);
 	}
-	if (r == 0 && !(has_a && has_aaaa))
-		r = signer->deny(signer->arg, name, !has_a, !has_aaaa, &row->denier);
+	if (r == 0 && is_denied(table, row, STEER_A))
+		r = signer->deny(signer->arg, name, true, !has_aaaa, &row->deniers[STEER_A]);
+	if (r == 0 && is_denied(table, row, STEER_AAAA))
+		r = signer->deny(signer->arg, name, !has_a, true, &row->deniers[STEER_AAAA]);
 	return err_pass(r);
 }
 

@@ -64,7 +64,7 @@ int steer_choose(const struct steer_table *table, size_t name, uint16_t type,
 
 	answer->n_images = 0;
 	answer->signatures = NULL;
-	answer->denier = row->denier;
+	answer->denier = row->deniers[family];
 	answer->ttl_s = row->ttl_s;
 	answer->scope_bits = 0;
 	answer->region = -1;
@@ -81,6 +81,10 @@ int steer_choose(const struct steer_table *table, size_t name, uint16_t type,
 		return STEER_CHOSEN; /* nobody has an address of this family: NODATA */
 
 	const struct steer_site_family *site = &row->sites[region].families[family];
+	if (site->n_edges == 0) { /* NODATA; it depends on the region if another has the family */
+		answer->region = steer_has_family(table, row, family) ? region : -1;
+		return STEER_CHOSEN;
+	}
 	unsigned bucket = site->n_edges > 1 ? steer_bucket(client) : 0; /* one is in all */
 	const uint16_t *picks = site->buckets + bucket * site->n_picks;
 	for (size_t i = 0; i < site->n_picks; i++)

@@ -24,14 +24,18 @@ int steer_table_first(const struct steer_conf *conf, struct view *view,
 		      struct steer_table **ret_table);
 struct snapshot *steer_table_snapshot(struct steer_table *table);
 
+/* Is the i-th region of a weighted name the first choice of any client? */
+bool steer_weight_has_clients(const struct steer_conf *conf, const struct steer_name_conf *name,
+			      size_t i);
+
 /* Who signs what a table answers (DNSSEC). What is handed out lives as long as `keeper`. Errors of
  * both: -ENOMEM, -EIO. */
 struct steer_signer {
 	/* The signatures of a set that the name may answer with; NULL: its zone is not signed. */
 	int (*sign)(const void *arg, size_t name, const struct rr_image *const *records, size_t n,
 		    const struct rr_image **ret_signatures);
-	/* Who denies an address type that no region has today, where the zone says that the name
-	 * may have it; NULL: the zone's own denial is right. */
+	/* Who denies an address type that some region lacks today, where the zone says that the
+	 * name may have it; NULL: the zone's own denial is right. */
 	int (*deny)(const void *arg, size_t name, bool lacks_a, bool lacks_aaaa,
 		    const struct zone_node **ret_denier);
 	const void *arg;

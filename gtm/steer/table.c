@@ -67,6 +67,7 @@ struct filling {
 	enum muster muster;
 	const struct unreachable *unreachable; /* left out; NULL: probes are ignored */
 	bool is_ipv4_only;
+	bool is_pooled; /* into the site of all regions */
 	const char *service;
 	uint32_t ttl_s;
 };
@@ -138,8 +139,7 @@ static int fill(struct steer_table *table, size_t name, uint8_t region,
 	enum muster muster = filling->muster;
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	struct steer_row *row = &table->rows[name];
-	struct steer_site *site =
-		&row->sites[conf->policy == STEER_ALL ? table->everywhere : region];
+	struct steer_site *site = &row->sites[filling->is_pooled ? table->everywhere : region];
 	const struct standing *standing = &row->standings[region];
 	const struct course_crews *crews = &table->course->crews[region];
 	const struct crew *crew = standing->is_as_it_was ? crews->whole : crews->now;
@@ -149,9 +149,9 @@ static int fill(struct steer_table *table, size_t name, uint8_t region,
 	struct filling on_trial = *filling;
 	on_trial.ttl_s = MIN(filling->ttl_s, (uint32_t)ERROR_TRIAL_TTL_S);
 	/* The records of one answer must have the same TTL. */
-	if (standing->errors.is_on_trial && conf->policy != STEER_ALL)
+	if (standing->errors.is_on_trial && !filling->is_pooled)
 		filling = &on_trial;
-	site->n_refused = conf->policy == STEER_ALL ? site->n_refused : 0;
+	site->n_refused = filling->is_pooled ? site->n_refused : 0;
 	enum fitness least = muster == MUSTER_SERVING && !standing->is_forced
 				     ? FIT_SERVES
 				     : least_fitness(crew, conf->service, muster);
@@ -165,13 +165,8 @@ static int fill(struct steer_table *table, size_t name, uint8_t region,
 	return err_pass(add_static(site, &table->conf->regions[region], filling));
 }
 
-static size_t count_edges(const struct steer_site *site)
-{
-	return site->families[STEER_A].n_edges + site->families[STEER_AAAA].n_edges;
-}
-
 /* A region that an operator has forced up is answered even if all its addresses fail. */
-static int fill_regions(struct steer_table *table, size_t name, const struct filling *filling)
+static int fill_pass(struct steer_table *table, size_t name, const struct filling *filling)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	struct steer_row *row = &table->rows[name];
@@ -183,15 +178,26 @@ static int fill_regions(struct steer_table *table, size_t name, const struct fil
 	for (size_t i = 0; r == 0 && i < conf->n_regions; i++) {
 		uint8_t region = conf->regions[i];
 		const struct steer_site *site =
-			&row->sites[conf->policy == STEER_ALL ? table->everywhere : region];
-		size_t n_before = count_edges(site);
+			&row->sites[filling->is_pooled ? table->everywhere : region];
+		size_t n_before = steer_site_n_edges(site);
 
 		r = fill(table, name, region, filling);
 		if (r == 0 && filling->unreachable && row->standings[region].is_forced &&
-		    count_edges(site) == n_before)
+		    steer_site_n_edges(site) == n_before)
 			r = fill(table, name, region, &forced);
 	}
 	return err_pass(r);
+}
+
+/* With `policy: all`, only overrides need a site for each region. */
+static int fill_regions(struct steer_table *table, size_t name, const struct filling *filling)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	struct filling pooled = *filling;
+	int r = conf->policy != STEER_ALL || conf->overrides ? fill_pass(table, name, filling) : 0;
+
+	pooled.is_pooled = true;
+	return err_pass(r == 0 && conf->policy == STEER_ALL ? fill_pass(table, name, &pooled) : r);
 }
 
 /* Probes never leave a name without an address, nor without an IPv4 address if it has one. They may
@@ -297,6 +303,19 @@ static void fill_order(const struct steer_conf *conf, const struct steer_name_co
 	}
 }
 
+bool steer_weight_has_clients(const struct steer_conf *conf, const struct steer_name_conf *name,
+			      size_t i)
+{
+	uint8_t order[STEER_MAX_REGIONS] = { 0 };
+
+	for (unsigned bucket = 0; bucket < STEER_BUCKETS; bucket++) {
+		fill_order(conf, name, bucket, order);
+		if (order[0] == name->regions[i])
+			return true;
+	}
+	return false;
+}
+
 static int make_orders(const struct steer_conf *conf, const struct steer_name_conf *name,
 		       struct steer_row *row)
 {
@@ -341,6 +360,37 @@ static void count_excluded(struct steer_site *site, const struct crew *crew, con
 	}
 }
 
+static bool any_is_ipv4(const struct addr *addresses, size_t n,
+			const struct steer_region_conf *allowed_by)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (addr_ip(&addresses[i]).len == 4 &&
+		    (!allowed_by || is_allowed(allowed_by, &addresses[i])))
+			return true;
+	}
+	return false;
+}
+
+/* Tells a region whose IPv4 addresses have failed from one that was built without any. */
+static void note_lost_ipv4(const struct steer_table *table, size_t name, uint8_t index)
+{
+	struct steer_site *site = &table->rows[name].sites[index];
+	const struct steer_region_conf *region = &table->conf->regions[index];
+	const struct crew *crew = table->course->crews[index].now;
+
+	if (site->families[STEER_A].n_edges || !site->families[STEER_AAAA].n_edges)
+		return;
+	site->has_lost_ipv4 =
+		any_is_ipv4(region->static_addresses, region->n_static_addresses, NULL);
+	for (size_t i = 0; !site->has_lost_ipv4 && i < crew->n; i++) {
+		const struct view_member *edge = crew->edges[i];
+
+		site->has_lost_ipv4 =
+			view_service_by_name(edge, table->conf->names[name].service) &&
+			any_is_ipv4(edge->addresses, edge->n_addresses, region);
+	}
+}
+
 /* Each region has a site of its own, but where all answer together. */
 static int fill_sites(struct steer_table *table, size_t name, const struct steer_row *before)
 {
@@ -353,9 +403,11 @@ static int fill_sites(struct steer_table *table, size_t name, const struct steer
 		row->fail_open = muster > MUSTER_SERVING;
 		r = fill_muster(table, name, muster);
 	}
-	for (size_t i = 0; i < conf->n_regions; i++)
+	for (size_t i = 0; i < conf->n_regions; i++) {
 		count_excluded(&row->sites[conf->regions[i]],
 			       table->course->crews[conf->regions[i]].now, conf->service);
+		note_lost_ipv4(table, name, conf->regions[i]);
+	}
 	if (is_empty(table, row)) { /* resolvers would keep "it has no address" for long */
 		row->known = 0;
 		row->fail_open = false;

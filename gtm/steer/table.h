@@ -47,6 +47,7 @@ struct steer_site {
 	struct steer_site_family families[STEER_N_FAMILIES];
 	struct steer_hints hints; /* HTTPS records, where the name has them */
 	uint16_t n_refused;       /* addresses claimed that the configuration does not allow */
+	bool has_lost_ipv4;       /* it has IPv4 addresses, and all are out of service */
 };
 
 struct steer_row {                /* one steered name */
@@ -58,10 +59,10 @@ struct steer_row {                /* one steered name */
 	size_t n_fallback[STEER_N_FAMILIES];
 	const struct rr_image *fallback_signatures[STEER_N_FAMILIES];
 	struct steer_signed fallback_hints; /* of these; also when no region has an address */
-	const struct zone_node *denier;     /* the keeper's; NULL: the zone's own is right */
-	region_set known;                   /* those of its regions that have the service */
-	bool is_spilled;                    /* some region admits only a part of those who come */
-	bool fail_open;                     /* no region was up: all count as up */
+	const struct zone_node *deniers[STEER_N_FAMILIES]; /* the keeper's; NULL: the zone's own */
+	region_set known; /* those of its regions that have the service */
+	bool is_spilled;  /* some region admits only a part of those who come */
+	bool fail_open;   /* no region was up: all count as up */
 };
 
 struct steer_table {
@@ -75,6 +76,11 @@ struct steer_table {
 };
 
 #define STEER_TABLE_KIND OBJ_KIND('s', 't', 'e', 'r')
+
+static inline size_t steer_site_n_edges(const struct steer_site *site)
+{
+	return site->families[STEER_A].n_edges + site->families[STEER_AAAA].n_edges;
+}
 
 /* The HTTPS records of a row whose sites are filled. Errors: -ENOMEM. */
 int steer_hints_make(const struct steer_table *table, size_t name);
@@ -91,7 +97,7 @@ unsigned steer_lot(uint64_t client_hash, const struct steer_region_conf *region)
 
 /* How a client came to its region. */
 struct steer_route {
-	int region;         /* -1: none has edges of the family */
+	int region;         /* -1: none. It may have no address of the family: NODATA */
 	uint8_t scope_bits; /* inside which all come there, in the family's own counting */
 	enum steer_by { STEER_BY_OVERRIDE, STEER_BY_PIN, STEER_BY_TRIAL, STEER_BY_POLICY } by;
 	struct span order; /* the regions that were tried for that */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_name: names as people write them in a configuration: labels of letters, digits, '-', '_' and
- * '*', parted by dots.
+ * zone_name: names as people write them in a configuration: labels of letters, digits, '-', '_',
+ * '*' and '/' (RFC 2317), parted by dots. These characters may also be escaped as in a zone file.
  */
 #include <ctype.h>
 #include <stdio.h>
@@ -12,21 +12,40 @@ enum { MAX_LABEL = 63 };
 
 static bool is_label_byte(uint8_t byte)
 {
-	return isalnum(byte) || byte == '-' || byte == '_' || byte == '*';
+	return isalnum(byte) || byte == '-' || byte == '_' || byte == '*' || byte == '/';
+}
+
+/* Takes one character, \X or \DDD from a label that is not empty. 0: an invalid escape. */
+static uint8_t take_byte(struct span *label)
+{
+	size_t len = label->at[0] != '\\' ? 1 : label->len > 1 && isdigit(label->at[1]) ? 4 : 2;
+	uint64_t byte = 0;
+
+	if (len > label->len)
+		return 0;
+	if (len < 4)
+		byte = label->at[len - 1];
+	else if (!span_to_u64(span_of(label->at + 1, 3), UINT8_MAX, &byte))
+		return 0;
+	*label = span_from(*label, len);
+	return (uint8_t)byte;
 }
 
 /* 0: no label. */
 static size_t add_label(struct span label, uint8_t *at, size_t room)
 {
-	if (label.len == 0 || label.len > MAX_LABEL || label.len + 1 > room)
+	size_t len = 0;
+
+	if (label.len == 0)
 		return 0;
-	at[0] = (uint8_t)label.len;
-	for (size_t i = 0; i < label.len; i++) {
-		if (!is_label_byte(label.at[i]))
+	while (label.len) {
+		uint8_t byte = take_byte(&label);
+		if (!is_label_byte(byte) || ++len > MAX_LABEL || len + 1 > room)
 			return 0;
-		at[i + 1] = (uint8_t)tolower(label.at[i]);
+		at[len] = (uint8_t)tolower(byte);
 	}
-	return label.len + 1;
+	at[0] = (uint8_t)len;
+	return len + 1;
 }
 
 size_t zone_name_from_text(const char *text, uint8_t name[ZONE_MAX_NAME])

@@ -283,7 +283,19 @@ static void a_region_without_ipv6_loses_only_its_aaaa_records(void **state)
 	pass(stage, DECISION_S);
 	assert_int_equal(answered(stage, V4), ALL_EDGES);
 	assert_int_equal(answered(stage, V6), B | C);
-	assert_int_equal(steer_route(stage->table, 0, STEER_AAAA, &client).region, 1);
+	assert_int_equal(steer_route(stage->table, 0, STEER_AAAA, &client).region, 0); /* NODATA */
+}
+
+static void a_region_that_has_lost_ipv4_passes_a_queries_on(void **state)
+{
+	struct stage *stage = *state;
+	const struct client_net client = { .is_v4 = true };
+
+	pass(stage, 1);
+	block(stage, A, V4, ALL);
+	pass(stage, DECISION_S);
+	assert_int_equal(steer_route(stage->table, 0, STEER_A, &client).region, 1);
+	assert_int_equal(steer_route(stage->table, 0, STEER_AAAA, &client).region, 0);
 }
 
 static void the_only_ipv6_may_be_removed_but_not_the_only_ipv4(void **state)
@@ -474,6 +486,7 @@ int main(void)
 		STAGED(an_unreachable_edge_is_neither_answered_nor_capacity),
 		STAGED(two_of_three_regions_can_be_black_holed),
 		STAGED(a_region_without_ipv6_loses_only_its_aaaa_records),
+		STAGED(a_region_that_has_lost_ipv4_passes_a_queries_on),
 		STAGED(the_only_ipv6_may_be_removed_but_not_the_only_ipv4),
 		STAGED(ipv6_is_probed_by_the_members_that_have_it),
 		STAGED(vantage_points_that_lose_their_own_network_remove_nothing),

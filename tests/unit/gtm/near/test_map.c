@@ -119,11 +119,30 @@ static void scopes_are_wide_again_when_measurements_are_forgotten(void **state)
 	assert_int_equal(bridge_ask(b, WEB, SPAN_LIT("\xc1\x01\x00")).scope_bits, 0);
 }
 
+/* Also when its best region is the first one, which an unknown network gets too. */
+static void a_measured_private_network_is_not_located_by_its_resolver(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new(GEOGRAPHY "steering: {latency: {hold: 0s, trial_share: 0}}", "");
+	const struct addr resolver = addr_from_ip(SPAN_LIT("\xa5\x15\x00\x35"), 0);
+	const struct client_net client =
+		client_net_of_ecs(1, 24, SPAN_LIT("\x0a\x01\x02"), &resolver);
+	struct steer_answer answer;
+
+	assert_int_equal(steer_choose(b->table, 0, DNS_TYPE_A, &client, &answer), STEER_CHOSEN);
+	assert_int_equal(answer.region, SINGAPORE);
+	bridge_measure(b, 0x0a010200, DUBLIN, 1, 8);
+	bridge_pass(b, 10);
+	assert_int_equal(steer_choose(b->table, 0, DNS_TYPE_A, &client, &answer), STEER_CHOSEN);
+	assert_int_equal(answer.region, DUBLIN);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_resolver_that_keeps_to_scopes_never_differs_from_us),
 		cmocka_unit_test(scopes_are_wide_again_when_measurements_are_forgotten),
+		cmocka_unit_test(a_measured_private_network_is_not_located_by_its_resolver),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -47,6 +47,23 @@ static void what_is_no_name_is_none(void **state)
 	assert_int_equal(zone_name_from_text(text, name), 0);
 }
 
+static void a_classless_reverse_zone_has_a_slash(void **state)
+{
+	(void)state; /* RFC 2317 4 */
+	static const char *const right[] = { "0/26.arpa", "0\\/26.arpa", "0\\04726.\\065rpa." };
+	static const char *const wrong[] = {
+		"a\\", "a\\04", "a\\303", "a\\000", "a\\046b", "a\\0x1"
+	};
+	uint8_t name[ZONE_MAX_NAME];
+
+	for (size_t i = 0; i < sizeof(right) / sizeof(right[0]); i++) {
+		assert_int_equal(zone_name_from_text(right[i], name), 11);
+		assert_memory_equal(name, "\0040/26\4arpa", 11);
+	}
+	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
+		assert_int_equal(zone_name_from_text(wrong[i], name), 0);
+}
+
 static void odd_bytes_are_escaped(void **state)
 {
 	(void)state;
@@ -61,6 +78,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(text_becomes_lower_wire_form_and_back),
 		cmocka_unit_test(what_is_no_name_is_none),
+		cmocka_unit_test(a_classless_reverse_zone_has_a_slash),
 		cmocka_unit_test(odd_bytes_are_escaped),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Changes to a zone that is being served: losing signatures, serials, NOTIFY and included files."""
+import signal
+import socket
+import subprocess
+
+import dns.message
+import dns.rcode
+import pytest
+
+from clients import dig
+from ports import free_port
+from program import Program, run_tool
+from wait import until
+
+ZONE, CLASSLESS = "example.test", "0/26.2.0.192.in-addr.arpa"
+EXIT_CONFIG, DEADLINE_S = 78, 60
+
+
+def zone_text(serial: int = 1, more: str = "") -> str:
+    return f"$TTL 300\n@ SOA ns.example.net. h.example.net. {serial} 3600 600 86400 300\n@ NS ns.example.net.\n{more}"
+
+
+class Gtm(Program):
+    def __init__(self, folder, zone: dict, host: str = "127.0.0.1", **config):
+        self.server = f"{host}:{free_port()}"
+        super().__init__("gtm", "meridian-gtm", {
+            "node": {"name": "gtm", "region": "here"},
+            "dns": {"listen": [self.server], "workers": 1, "zones": [{"name": ZONE, "file": "zone", **zone}]}, **config}, folder)
+        self.zone, self.zone_file = self.config["dns"]["zones"][0], self.folder / "zone"
+        self.zone_file.write_text(zone_text())
+
+    def reload(self, outcome: str = "config.loaded") -> str:
+        """What the reload logs."""
+        self.write_config()
+        start = len(self.log())
+        self.signal(signal.SIGHUP)
+        until(lambda: outcome in self.log()[start:], outcome, DEADLINE_S)
+        return self.log()[start:]
+
+    def is_signed(self) -> bool:
+        return "RRSIG" in dig(self.server, self.zone["name"], "SOA", "+dnssec", "+time=15").text
+
+
+def make_key(gtm: Gtm) -> None:
+    subprocess.run(["dnssec-keygen", "-q", "-a", "13", "-f", "KSK", gtm.zone["name"]], cwd=gtm.folder, check=True,
+                   stdout=subprocess.DEVNULL)
+
+
+@pytest.mark.parametrize("config, list_file", [({"state_folder": "."}, "signed-zones"),
+                                               ({"process": {"takeover": "t"}}, "t.signed-zones")])
+def test_a_signed_zone_becomes_unsigned_only_with_allow_unsigned(tmp_path, config, list_file):
+    gtm = Gtm(tmp_path, {"name": CLASSLESS, "dnssec": {"keys": "."}}, **config)
+    make_key(gtm)
+    gtm.start()
+    del gtm.zone["dnssec"]
+    assert "would become unsigned" in gtm.reload("config.kept")
+    assert gtm.is_signed()
+    assert "allow_unsigned" in run_tool("meridian-gtm", gtm.path, status=EXIT_CONFIG), "a restart or a binary upgrade"
+
+    gtm.zone["allow_unsigned"] = True
+    gtm.reload()
+    until(lambda: not gtm.is_signed(), "the zone is unsigned", DEADLINE_S)
+    assert (gtm.folder / list_file).read_text() == ""
+    del gtm.zone["allow_unsigned"]
+    gtm.write_config()
+    assert "warning" not in run_tool("meridian-gtm", "--check", gtm.path)
+    gtm.shut_down()
+
+
+def test_a_presigned_zone_keeps_its_signatures_and_cannot_be_steered(tmp_path):
+    gtm = Gtm(tmp_path, {}, regions=[{"name": "here", "static_addresses": ["127.1.0.1"]}])
+    make_key(gtm)
+    subprocess.run(["dnssec-signzone", "-q", "-S", "-z", "-n", "1", "-o", ZONE, "zone"], cwd=gtm.folder, check=True,
+                   stdout=subprocess.DEVNULL)
+    (gtm.folder / "zone.signed").rename(gtm.zone_file)
+    gtm.start()
+    gtm.zone["steer"] = [{"name": f"www.{ZONE}", "service": "web"}]
+    assert "cannot be steered in a pre-signed zone" in gtm.reload("config.kept")
+    del gtm.zone["steer"]
+    gtm.zone_file.write_text(zone_text(2))
+    assert "would become unsigned" in gtm.reload("config.kept")
+    gtm.shut_down()
+
+
+def test_notify_source_refusals_and_serials(tmp_path):
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as secondary:
+        secondary.bind(("127.0.0.1", 0))
+        secondary.settimeout(DEADLINE_S)
+
+        def refuse_notify() -> str:
+            data, peer = secondary.recvfrom(4096)
+            response = dns.message.make_response(dns.message.from_wire(data))
+            response.set_rcode(dns.rcode.REFUSED)
+            secondary.sendto(response.to_wire(), peer)
+            return peer[0]
+
+        gtm = Gtm(tmp_path, {"secondaries": [{"address": "%s:%d" % secondary.getsockname()}],
+                             "steer": [{"name": f"www.{ZONE}", "service": "web"}]}, "127.0.0.53",
+                  regions=[{"name": "here", "static_addresses": ["127.1.0.1"]}], fallback={f"WWW.{ZONE}.": ["127.1.0.1"]})
+        gtm.zone_file.write_text(zone_text(5))
+        gtm.start()
+        assert refuse_notify() == "127.0.0.53"
+        until(lambda: "notify.refused" in gtm.log() and "REFUSED" in gtm.log(), "the refusal is logged", DEADLINE_S)
+
+        assert "serial" not in gtm.reload()
+        gtm.zone_file.write_text(zone_text(5, "new A 127.0.0.9\n"))
+        assert f"zone {ZONE} or its `fallback` has changed, but serial 5 is not higher than 5" in gtm.reload()
+        gtm.config["fallback"] = {f"www.{ZONE}": ["127.1.0.2"]}
+        assert "serial 5 is not higher than 5" in gtm.reload()
+        gtm.zone_file.write_text(zone_text(4))
+        assert "serial 4 is not higher than 5" in gtm.reload()
+
+        gtm.config["dns"]["notify_source"] = ["::1", "127.0.0.54"]
+        gtm.zone_file.write_text(zone_text(6))
+        assert "not higher" not in gtm.reload()
+        until(lambda: refuse_notify() == "127.0.0.54", "NOTIFY from notify_source", DEADLINE_S)
+        gtm.shut_down()
+
+
+def test_included_files_are_watched(tmp_path):
+    gtm = Gtm(tmp_path, {}, process={"watch": True})
+    gtm.zone_file.write_text(zone_text(1, "$INCLUDE hosts\n"))
+    (gtm.folder / "hosts").write_text("h A 127.0.0.1\n")
+    gtm.start()
+    (gtm.folder / "hosts").write_text("$INCLUDE later\n")
+    until(lambda: gtm.log().count("config.kept") >= 2, "the missing file is reported, and the watch has settled", DEADLINE_S)
+    (gtm.folder / "later").write_text("h A 127.0.0.2\n")
+    until(lambda: dig(gtm.server, f"h.{ZONE}").addresses == ["127.0.0.2"], "the new file is loaded", DEADLINE_S, 0.5)
+    gtm.shut_down()
