@@ -89,6 +89,14 @@ target_sources(edge-lib PRIVATE
 	conf/check_health.c
 	conf/check_listeners.c
 	conf/public_ports.c
+	conf/spelling.c
+	conf/warn_cache.c
+	conf/warn_headers.c
+	conf/warn_listeners.c
+	conf/warn_routes.c
+	conf/warn_services.c
+	conf/warn_unused.c
+	conf/warn_variables.c
 	conf/check_maps.c
 	conf/check_outliers.c
 	conf/check_polish.c
@@ -168,6 +176,7 @@ target_sources(edge-lib PRIVATE
 	edge_admin.c
 	edge_admin_pools.c
 	edge_certs.c
+	edge_certs_warn.c
 	edge_plan.c
 	edge_purge.c
 	purge_event.c
@@ -356,6 +365,7 @@ target_sources(edge-lib PRIVATE
 	tcp/tls_hello.c
 	tls/cert_digest.c
 	tls/certs.c
+	tls/cipher_names.c
 	tls/expiries.c
 	tls/ocsp.c
 	tls/stapler.c

@@ -35,5 +35,8 @@ static inline void edge_certs_unref(struct edge_certs *certs)
 	if (certs)
 		snapshot_unref(&certs->snapshot);
 }
+/* Warns of hosts that no certificate covers, and of certificates and ciphers that are never used.
+ * `certs` were made of this document, without faults. */
+void edge_certs_warn(struct conf *conf, const struct edge_certs *certs);
 /* Changes when one of the files does: inode, size, modification or status change time. */
 uint64_t edge_certs_stamp(const struct edge_conf *edge);

@@ -481,6 +481,8 @@ static int plan_fill(struct edge_plan *plan, const struct edge_plan *before,
 		r = services_make(plan);
 	if (r == 0 && plan->services)
 		r = services_warn(plan);
+	if (r == 0 && plan->services)
+		edge_certs_warn(plan->conf, plan->certs);
 	return err_pass(r);
 }
 

@@ -3,6 +3,7 @@
  * check_fields: what may be said of fields, and in templates.
  */
 #include "edge/conf/check_priv.h"
+#include "edge/conf/warn.h"
 #include "edge/http/field_rules.h"
 #include "edge/report/scrub.h"
 #include "edge/report/vars.h"
@@ -67,6 +68,8 @@ static void value_template_check(struct conf *conf, const struct field_conf *fie
 		 var_compile(edge_vars, span_str(field->value), &template, reterr) < 0)
 		conf_fault(conf, &field->value,
 			   "a \"$\" that begins no variable: a dollar sign is \"$$\"");
+	if (template)
+		variables_warn(conf, template, &field->value);
 	var_free(template);
 }
 

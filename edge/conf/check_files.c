@@ -42,7 +42,8 @@ static void types_check(struct conf *conf, const struct files_conf *files)
 				   type->extension + 1);
 		field_value_check(conf, &type->type);
 	}
-	field_value_check(conf, &files->default_type);
+	if (files->default_type && files->default_type[0])
+		field_value_check(conf, &files->default_type);
 	field_value_check(conf, &files->charset);
 	field_value_check(conf, &files->cache_control);
 }

@@ -5,6 +5,7 @@
 #include <ctype.h>
 
 #include "edge/conf/check_priv.h"
+#include "edge/conf/warn.h"
 #include "edge/http/field_rules.h"
 #include "edge/report/vars.h"
 
@@ -59,6 +60,7 @@ void map_names_check(struct conf *conf, const struct var_template *template, con
 			conf_fault(conf, place, "there is no map \"%.*s\"%s", SPAN_FMT(rest),
 				   n_known < edge->n_maps ? " before this one" : "");
 	}
+	variables_warn(conf, template, place);
 }
 
 static void from_check(struct conf *conf, const struct edge_conf *edge, size_t i)

@@ -3,6 +3,7 @@
  * check_polish: policies that browsers would not follow, or that open more than is meant.
  */
 #include "edge/conf/check_priv.h"
+#include "edge/conf/spelling.h"
 #include "edge/http/field_rules.h"
 
 static void tokens_check(struct conf *conf, const char *const *words, size_t n, const char *what)
@@ -31,6 +32,7 @@ static void cors_check(struct conf *conf, const struct cors_conf *cors)
 	}
 	if (cors->set && cors->n_origins == 0)
 		conf_fault(conf, &cors->origins, "expected at least one origin");
+	spelling_fix_methods(cors->methods, cors->n_methods);
 	tokens_check(conf, cors->methods, cors->n_methods, "method");
 	tokens_check(conf, cors->headers, cors->n_headers, "name of a field");
 	tokens_check(conf, cors->expose, cors->n_expose, "name of a field");

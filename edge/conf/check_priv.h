@@ -12,6 +12,7 @@
 /* Names seen: each may come once. */
 struct name;
 void names_free(struct name **names);
+bool name_known(struct name *names, struct span text);
 /* In the document's memory. False: it was there already. Without memory it passes. */
 bool name_add(struct conf *conf, struct name **names, struct span text);
 void name_check(struct conf *conf, struct name **names, const char *const *value, const char *what);

@@ -3,6 +3,7 @@
  * check_routes: a service's `routes`.
  */
 #include "edge/conf/check_priv.h"
+#include "edge/conf/spelling.h"
 #include "edge/http/field_rules.h"
 
 /* ---- which requests ----------------------------------------------------------------------------
@@ -111,7 +112,9 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 		  const struct service_conf *service)
 {
 	for (size_t i = 0; i < service->n_routes; i++) {
-		const struct route_conf *route = &service->routes[i];
+		struct route_conf *route = &service->routes[i];
+		spelling_fix_prefix(conf, &route->path.prefix);
+		spelling_fix_methods(route->match.methods, route->match.n_methods);
 		route_path_check(conf, &route->path);
 		match_check(conf, &route->match, service->trace);
 		action_check(conf, route);

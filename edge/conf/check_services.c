@@ -2,10 +2,9 @@
  *
  * check_services: `services`, and the pages of errors. Their routes: check_routes.c.
  */
-#include <ctype.h>
-
 #include "cluster/service_limits.h"
 #include "edge/conf/check_priv.h"
+#include "edge/conf/spelling.h"
 
 void error_pages_check(struct conf *conf, const struct error_page_conf *pages, size_t n)
 {
@@ -23,27 +22,19 @@ static bool host_ok(struct span host)
 	return span_eq(host, SPAN_LIT("*")) || is_host_pattern(host);
 }
 
-static struct span lower_case(struct conf *conf, struct span text)
-{
-	uint8_t *copy = conf_alloc(conf, text.len + 1);
-
-	for (size_t i = 0; copy && i < text.len; i++)
-		copy[i] = (uint8_t)tolower(text.at[i]);
-	return copy ? span_of(copy, text.len) : text;
-}
-
 static void hosts_check(struct conf *conf, const struct service_conf *service, struct name **hosts)
 {
 	for (size_t i = 0; i < service->n_hosts; i++) {
-		const char *const *host = &service->hosts[i];
+		const char **host = &service->hosts[i];
 		if (!*host)
 			continue;
+		spelling_fix_host(conf, host);
 		if (!host_ok(span_str(*host)))
-			conf_fault(conf, host,
-				   "\"%s\" is no host: expected a name without port, "
-				   "\"*.example.com\" or \"*\"",
-				   *host);
-		else if (!name_add(conf, hosts, lower_case(conf, span_str(*host))))
+			conf_fault(conf, host, "\"%s\" is no host: %s", *host,
+				   spelling_host_advice(*host)
+					   ?: "expected a name without port, \"*.example.com\" or "
+					      "\"*\"");
+		else if (!name_add(conf, hosts, span_str(*host)))
 			conf_fault(conf, host, "the host \"%s\" is served already", *host);
 	}
 	if (service->n_hosts == 0 && (service->n_routes || service->n_pools == 0))

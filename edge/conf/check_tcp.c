@@ -3,16 +3,32 @@
  * check_tcp: `listeners[].tcp`.
  */
 #include "edge/conf/check_priv.h"
+#include "edge/conf/spelling.h"
 #include "edge/tcp/tcp_routes.h"
 
 enum { PROTOCOL_MAX_BYTES = 255 };
+
+/* Whether every client that offers a protocol of `narrow` matches the `alpn` of `wide`. */
+static bool alpn_covers(const struct tcp_route_conf *wide, const struct tcp_route_conf *narrow)
+{
+	for (size_t i = 0; wide->n_alpn && i < narrow->n_alpn; i++) {
+		size_t k = 0;
+
+		while (k < wide->n_alpn &&
+		       !span_eq(span_str(wide->alpn[k]), span_str(narrow->alpn[i])))
+			k++;
+		if (k == wide->n_alpn)
+			return false;
+	}
+	return wide->n_alpn == 0 || narrow->n_alpn > 0;
+}
 
 /* One that takes all who ask for this name, before the last. NULL: there is none. */
 static const struct tcp_route_conf *earlier(const struct tcp_conf *tcp,
 					    const struct tcp_route_conf *last, struct span name)
 {
 	for (const struct tcp_route_conf *route = tcp->routes; route < last; route++) {
-		if (route->n_alpn == 0 && tcp_route_has_name(route, name))
+		if (alpn_covers(route, last) && tcp_route_has_name(route, name))
 			return route;
 	}
 	return NULL;
@@ -22,13 +38,15 @@ static void names_check(struct conf *conf, const struct tcp_conf *tcp,
 			const struct tcp_route_conf *route)
 {
 	for (size_t i = 0; i < route->n_server_names; i++) {
-		const char *const *name = &route->server_names[i];
+		const char **name = &route->server_names[i];
 		if (!*name)
 			continue;
+		spelling_fix_host(conf, name);
 		const struct tcp_route_conf *before = earlier(tcp, route, span_str(*name));
 		if (!is_host_pattern(span_str(*name)))
-			conf_fault(conf, name,
-				   "\"%s\" is no name: expected one, or \"*.example.com\"", *name);
+			conf_fault(conf, name, "\"%s\" is no name: %s", *name,
+				   spelling_host_advice(*name)
+					   ?: "expected one, or \"*.example.com\"");
 		else if (before)
 			conf_warn(conf, name,
 				  "nobody comes here by this name: the route on line %u takes them "
@@ -45,6 +63,13 @@ static void route_check(struct conf *conf, const struct tcp_conf *tcp,
 			   "a route for all: expected \"server_names\" or \"alpn\", or this pool "
 			   "as \"pool\" beside \"routes\"");
 	names_check(conf, tcp, route);
+	const struct tcp_route_conf *before =
+		route->n_alpn && !route->n_server_names ? earlier(tcp, route, SPAN_NONE) : NULL;
+	if (before)
+		conf_warn(conf, &route->alpn,
+			  "this route can never match: the route on line %u takes the same "
+			  "protocols; remove one",
+			  conf_line(conf, &before->pool));
 	for (size_t i = 0; i < route->n_alpn; i++) {
 		size_t len = route->alpn[i] ? strlen(route->alpn[i]) : 1;
 		if (len == 0 || len > PROTOCOL_MAX_BYTES)

@@ -23,7 +23,7 @@ void names_free(struct name **names)
 		TABLE_DELETE(*names, name);
 }
 
-static bool name_known(struct name *names, struct span text)
+bool name_known(struct name *names, struct span text)
 {
 	struct name *name;
 

@@ -6,6 +6,7 @@
 #include <ctype.h>
 
 #include "edge/conf/check_priv.h"
+#include "edge/conf/warn.h"
 #include "edge/http/field_rules.h"
 
 static void via_check(struct conf *conf, const struct forward_conf *forwarded)
@@ -87,4 +88,10 @@ void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 	tracing_check(conf, edge);
 	via_check(conf, &edge->forwarded);
 	request_id_check(conf, &edge->forwarded);
+	if (conf_n_errors(conf) > 0)
+		return;
+	listeners_warn(conf, edge);
+	services_warn_ignored(conf, edge);
+	maps_warn(conf, edge);
+	unused_warn(conf, edge);
 }

@@ -5,10 +5,13 @@
 #include "edge/conf/conf_priv.h"
 
 /* clang-format off */
+#define LEVEL_KEY(field_, coding_, initial_, help_) \
+	{ .name = #field_, .type = CONF_TYPE_COUNT, CONF_AT(struct compress_levels_conf, field_), .has_range = true, .min = 1, .max = coding_##_MAX_LEVEL, .initial = (initial_), \
+	  .set_offset = offsetof(struct compress_levels_conf, is_set[coding_]), .help = (help_) }
 static const struct conf_key compress_level_keys[] = {
-	CONF_COUNT(struct compress_levels_conf, zstd, 1, CODING_ZSTD_MAX_LEVEL, "3", ""),
-	CONF_COUNT(struct compress_levels_conf, br,   1, CODING_BR_MAX_LEVEL,   "3", ""),
-	CONF_COUNT(struct compress_levels_conf, gzip, 1, CODING_GZIP_MAX_LEVEL, "1", "up to 3 by another library than above: level 1 costs a fourth of others' and makes bodies as small"),
+	LEVEL_KEY(zstd, CODING_ZSTD, "3", ""),
+	LEVEL_KEY(br,   CODING_BR,   "3", ""),
+	LEVEL_KEY(gzip, CODING_GZIP, "1", "up to 3 by another library than above: level 1 costs a fourth of others' and makes bodies as small"),
 	CONF_END
 };
 static const struct conf_section compress_levels_section = {

@@ -6,7 +6,7 @@
 
 /* clang-format off */
 static const struct conf_key entry_keys[] = {
-	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct map_entry_conf, value), .help = "what the variable is then" },
+	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct map_entry_conf, value), .help = "the result, with variables; in `regex` also the groups, `$1` or `$NAME`" },
 	CONF_END
 };
 static const struct conf_section entry_section = {
@@ -24,7 +24,7 @@ static const struct conf_key map_keys[] = {
 	  .help = "then, for texts that begin so; the longest that fits" },
 	{ .name = "regex", .type = CONF_TYPE_MAP, .offset = offsetof(struct map_conf, regexes), .n_offset = offsetof(struct map_conf, n_regexes), .section = &entry_section,
 	  .help = "then, for texts that these expressions fit, as they stand in the file" },
-	{ .name = "default", .type = CONF_TYPE_STRING, .offset = offsetof(struct map_conf, otherwise), .help = "for all other texts; not given: the variable has no value" },
+	{ .name = "default", .type = CONF_TYPE_STRING, .offset = offsetof(struct map_conf, otherwise), .help = "for all other texts, with variables; not given: the variable has no value" },
 	CONF_END
 };
 const struct conf_section map_section = {

@@ -56,5 +56,6 @@ extern const struct conf_section redirect_section; /* conf_redirect.c */
 	{ .name = "cookies", .type = CONF_TYPE_SECTION, .offset = offsetof(type_, polish.cookies), .set_offset = offsetof(type_, polish.cookies.set), .section = &cookies_section, \
 	  .help = "what all cookies have. A route's holds in place of its service's" },                                                                                 \
 	{ .name = "hide_server", .type = CONF_TYPE_BOOL, .offset = offsetof(type_, polish.hide_server), .initial = "false",                                             \
-	  .help = "take `Server`, `X-Powered-By`, `X-AspNet-Version` and `X-AspNetMvc-Version` out of responses" }
+	  .set_offset = offsetof(type_, polish.hide_server_set),                                                                                                        \
+	  .help = "take `Server`, `X-Powered-By`, `X-AspNet-Version` and `X-AspNetMvc-Version` out of responses. A route that sets this key overrides its service" }
 /* clang-format on */

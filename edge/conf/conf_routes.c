@@ -7,8 +7,8 @@
 
 /* clang-format off */
 static const struct conf_key path_keys[] = {
-	CONF_STRING(struct route_path_conf, exact, CONF_OPTIONAL, CONF_NO_INITIAL, "the whole path, byte for byte"),
-	CONF_STRING(struct route_path_conf, prefix, CONF_OPTIONAL, CONF_NO_INITIAL, "what the path begins with, byte for byte"),
+	CONF_STRING(struct route_path_conf, exact, CONF_OPTIONAL, CONF_NO_INITIAL, "the whole path; `/über` also matches its percent-encoded form"),
+	CONF_STRING(struct route_path_conf, prefix, CONF_OPTIONAL, CONF_NO_INITIAL, "what the path begins with, likewise; `/api/*` is the same as `/api/`"),
 	CONF_STRING(struct route_path_conf, regex, CONF_OPTIONAL, CONF_NO_INITIAL, "an expression (PCRE2) that fits anywhere in the path as it came; `^` and `$` are its ends, `(?i)` before it ignores case. With `prefix`: only paths that begin so are asked. What its groups capture: `$capture_1`, `$capture_NAME`"),
 	CONF_BOOL  (struct route_path_conf, before_regex, "false", "with `prefix`: it comes before routes with expressions, as nginx's `^~` does"),
 	CONF_END
@@ -89,7 +89,8 @@ static const struct conf_key route_keys[] = {
 	CONF_SECTION_OPTIONAL(struct route_conf, respond, &respond_section, "answer by itself"),
 	CONF_SECTION_OPTIONAL(struct route_conf, files,   &files_section,   "answer with files of a folder"),
 	CONF_SECTION_OPTIONAL(struct route_conf, redirect, &redirect_section, "send clients elsewhere"),
-	CONF_LIST_OF(struct route_conf, guards, n_guards, CONF_TYPE_STRING, CONF_OPTIONAL, "names of `guards` that hold for it, behind the service's"),
+	{ .name = "guards", .type = CONF_TYPE_LIST, CONF_AT(struct route_conf, guards), .n_offset = offsetof(struct route_conf, n_guards), .item = CONF_TYPE_STRING,
+	  .set_offset = offsetof(struct route_conf, guards_set), .help = "names of `guards` that hold for it, behind the service's" },
 	CONF_SECTION(struct route_conf, rewrite, &rewrite_section, CONF_OPTIONAL, "another path and other parameters, for an origin, a file or in a redirect"),
 	CONF_SECTION(struct route_conf, request_headers,  &request_headers_section,  CONF_OPTIONAL, "what changes in a request's fields, after the service's"),
 	CONF_SECTION(struct route_conf, response_headers, &response_headers_section, CONF_OPTIONAL, "what changes in a response's fields, after the service's"),
@@ -98,7 +99,8 @@ static const struct conf_key route_keys[] = {
 	CONF_SECTION_OPTIONAL(struct route_conf, cache,   &cache_section,   "store what `proxy` brings"),
 	CONF_SECTION_OPTIONAL(struct route_conf, compress, &compress_section, "compress responses: `[zstd, br, gzip]`"),
 	CONF_CHOICE (struct route_conf, priority, priorities, "normal", "of its requests when more come than can be served (`limits.lag`): `low` ones are the first that are turned away, `high` ones the last"),
-	CONF_SIZE   (struct route_conf, "max_body", max_body_bytes, 0, 1ULL << 50, "0", "of a request; a larger one gets 413. 0: as the service says"),
+	{ .name = "max_body", .type = CONF_TYPE_SIZE, CONF_AT(struct route_conf, max_body_bytes), .has_range = true, .min = 0, .max = 1ULL << 50, .set_offset = offsetof(struct route_conf, max_body_set),
+	  .help = "the largest request body; a larger one gets 413. 0: no limit; not given: the service's `max_body`" },
 	{ .name = "access_log", .type = CONF_TYPE_BOOL, .offset = offsetof(struct route_conf, access_log), .set_offset = offsetof(struct route_conf, access_log_set),
 	  .help = "its requests get lines in access logs; not given: as the service says" },
 	CONF_END

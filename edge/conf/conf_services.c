@@ -41,7 +41,7 @@ const struct conf_section error_page_section = {
 
 static const struct conf_key service_keys[] = {
 	CONF_STRING (struct service_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "the name that GTMs steer by"),
-	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "`www.example.com`, `*.example.com` for all below it, `*` for what nobody else has"),
+	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "`www.example.com`, `*.example.com` for all below it, `.example.com` for both the domain and all below it, `*` or `_` for all other hosts. No port"),
 	CONF_LIST   (struct service_conf, routes, n_routes, &route_section, CONF_OPTIONAL, "at least one, but for a service of `pools`"),
 	CONF_LIST_OF(struct service_conf, pools, n_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "those that `listeners[].tcp` uses for it: GTMs steer by their health, and hosts and routes are not needed"),
 	CONF_SECTION(struct service_conf, capacity, &capacity_section, CONF_OPTIONAL, "what it can carry"),
@@ -56,11 +56,12 @@ static const struct conf_key service_keys[] = {
 	CONF_BOOL   (struct service_conf, access_log, "true", "its requests get lines in access logs, where their route does not say"),
 	CONF_BOOL   (struct service_conf, rescue, "true", "where a listener has `rescue`: what cannot be served here is taken to another region, and what others cannot is served here"),
 	CONF_BOOL   (struct service_conf, error_steering, "true", "report failed requests to the cluster, so that GTMs move clients away from a region that fails while others work; see docs/error-steering.md"),
-	CONF_DURATION(struct service_conf, "stall_timeout", stall_timeout_ms, 0, DAY_MS, "3s", "for `error_steering`: a request counts as failed when it has waited this long for a response, and twice as long as its path has recently taken. The request is not aborted. 0s: waiting never counts"),
+	{ .name = "stall_timeout", .type = CONF_TYPE_DURATION, CONF_AT(struct service_conf, stall_timeout_ms), .has_range = true, .min = 0, .max = DAY_MS, .initial = "3s",
+	  .set_offset = offsetof(struct service_conf, stall_timeout_set), .help = "for `error_steering`: a request counts as failed when it has waited this long for a response, and twice as long as its path has recently taken. The request is not aborted. 0s: waiting never counts" },
 	CONF_BOOL   (struct service_conf, allow_half_close, "false", "keep serving an HTTP/1 client that has closed its sending side. By default that cancels its origin request, because a disconnect looks the same. Like nginx's `proxy_ignore_client_abort on`"),
 	CONF_BOOL   (struct service_conf, trace, "false", "hand TRACE on to origins, which may reflect what it carries; else it gets 405"),
 	{ .name = "degraded_below", .type = CONF_TYPE_COUNT, .offset = offsetof(struct service_conf, degraded_below_pct), .has_range = true, .min = 0, .max = 100,
-	  .initial = "50", .help = "percent of its origins' weight that must be up, or the cluster hears that the service is degraded" },
+	  .initial = "50", .set_offset = offsetof(struct service_conf, degraded_below_set), .help = "percent of its origins' weight that must be up, or the cluster hears that the service is degraded" },
 	{ .name = "down_below", .type = CONF_TYPE_COUNT, .offset = offsetof(struct service_conf, down_below_pct), .has_range = true, .min = 1, .max = 100,
 	  .initial = "1", .help = "likewise, or the cluster hears that it is down, and clients are sent to another region; who comes all the same is served" },
 	CONF_END

@@ -167,8 +167,9 @@ static enum exchange_step route_act(struct exchange *x)
 static bool body_fits(struct exchange *x)
 {
 	uint64_t of_route = x->route->conf->max_body_bytes;
+	bool overrides = of_route || x->route->conf->max_body_set;
 
-	x->max_body_bytes = of_route ? of_route : x->service->conf->max_body_bytes;
+	x->max_body_bytes = overrides ? of_route : x->service->conf->max_body_bytes;
 	return !x->max_body_bytes || !x->request->has_length ||
 	       x->request->body_length <= x->max_body_bytes;
 }
@@ -222,6 +223,8 @@ static bool route_choose(struct exchange *x)
 	struct match_request request = exchange_match_request(x);
 
 	int r = route_find(&x->service->routes, &request, &x->route, &x->captures);
+	if (r == ROUTE_NONE && reply_with_slash(x))
+		return false;
 	if (r == ROUTE_FOUND && x->route->files) {
 		r = file_path_find(x);
 		/* %61 is an `a` there: the route is that of the file. */

@@ -7,6 +7,9 @@
 #include <ctype.h>
 
 #include "edge/acme/tokens.h"
+#include "edge/http/uri.h"
+
+enum { MOVED_PERMANENTLY = 301, PERMANENT_REDIRECT = 308 /* keeps method and body */ };
 
 void reply_text(struct exchange *x)
 {
@@ -78,11 +81,32 @@ static bool is_token_path(struct span path)
 
 bool reply_by_https(struct exchange *x)
 {
-	enum { PERMANENT_REDIRECT = 308 }; /* keeps method and body */
-
 	if (!x->service->conf->https_only || x->client.secure || is_token_path(x->request->path))
 		return false;
 	send_elsewhere(x, answer_https(), PERMANENT_REDIRECT);
+	return true;
+}
+
+bool reply_with_slash(struct exchange *x)
+{
+	struct match_request request = exchange_match_request(x);
+	struct span query = x->request->query;
+	struct facts_captures captures;
+	const struct route *route;
+
+	struct span target = span_str(arena_printf(x->arena, "%.*s/%s%.*s", SPAN_FMT(request.path),
+						   query.len ? "?" : "", SPAN_FMT(query)));
+	request.path = span_first(target, request.path.len + 1);
+	if (!target.at ||
+	    route_find(&x->service->routes, &request, &route, &captures) != ROUTE_FOUND ||
+	    route->kind == ROUTE_EXACT || route->answer || !span_eq(route->path, request.path))
+		return false;
+	target = uri_encode(uri_one_slash(target), URI_WHOLE, x->arena);
+	if (!target.at)
+		return false;
+	bool is_read =
+		x->request->method == HTTP_METHOD_GET || x->request->method == HTTP_METHOD_HEAD;
+	exchange_redirect(x, is_read ? MOVED_PERMANENTLY : PERMANENT_REDIRECT, target);
 	return true;
 }
 

@@ -18,6 +18,7 @@ struct compress_conf {
 	uint64_t min_bytes;
 	struct compress_levels_conf {
 		uint32_t zstd, br, gzip;
+		bool is_set[N_CODINGS];
 	} levels;
 };
 

@@ -54,7 +54,8 @@ int polish_new(const struct polish_conf *service, const struct polish_conf *rout
 	const struct polish said = {
 		.security_headers = (enum security_headers)security_headers,
 		.cookies = cookies->set ? cookies : NULL,
-		.hide_server = service->hide_server || (route && route->hide_server),
+		.hide_server =
+			route && route->hide_server_set ? route->hide_server : service->hide_server,
 	};
 	*ret_polish = NULL;
 	if (said.security_headers <= SECURITY_HEADERS_NONE && !said.cookies && !said.hide_server &&

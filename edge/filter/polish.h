@@ -20,7 +20,8 @@ struct polish_conf {
 	int security_headers; /* enum security_headers */
 	struct cors_conf cors;
 	struct cookies_conf cookies;
-	bool hide_server; /* Server, and its kin; a service's holds for its routes */
+	bool hide_server;     /* Server, and its kin */
+	bool hide_server_set; /* else a route follows its service */
 };
 
 struct polish;

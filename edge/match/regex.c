@@ -105,6 +105,21 @@ struct span regex_group_name(const struct regex *regex, uint32_t i)
 	return regex->names[i];
 }
 
+bool regex_has_group(const struct regex *regex, struct span name)
+{
+	uint64_t number;
+
+	if (!regex || name.len == 0)
+		return false;
+	if (span_to_u64(name, REGEX_MAX_GROUPS, &number))
+		return number <= regex_n_groups(regex);
+	for (uint32_t i = 1; i <= regex_n_groups(regex); i++) {
+		if (span_ieq(regex_group_name(regex, i), name))
+			return true;
+	}
+	return false;
+}
+
 int regex_scratch_new(uint32_t max_steps, struct regex_scratch **ret_scratch)
 {
 	struct regex_scratch *scratch = calloc(1, sizeof(*scratch));

@@ -23,6 +23,8 @@ void regex_free(struct regex *regex);               /* NULL is fine */
 uint32_t regex_n_groups(const struct regex *regex); /* besides the whole */
 /* Of group `i`, from 1; empty: it has none. */
 struct span regex_group_name(const struct regex *regex, uint32_t i);
+/* `name`: a group's number, or its name in any case. A NULL `regex` has no groups. */
+bool regex_has_group(const struct regex *regex, struct span name);
 
 /* Memory that matches need; one a thread. */
 struct regex_scratch;

@@ -5,6 +5,7 @@
  */
 #include "edge/route/map.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "core/error.h"
@@ -21,6 +22,8 @@ struct entry {
 	UT_hash_handle hh;
 	struct span key; /* of a wildcard what follows its star: ".example.com" */
 	struct span value;
+	struct var_template *template; /* owned; NULL: `value` is literal */
+	struct regex *regex;           /* owned; NULL: it is found by `key` */
 };
 
 struct map {
@@ -28,19 +31,115 @@ struct map {
 	struct var_template *from;                  /* owned */
 	struct entry *exact, *wildcards, *prefixes; /* in the set's arena */
 	size_t *lengths, n_lengths;                 /* that prefixes have; the longest first */
-	struct regex **regexes;                     /* owned, those that are not NULL */
+	struct entry *regexes, otherwise;           /* likewise; conf->n_regexes */
 };
 
 struct map_set {
 	uint32_t kind;
 	struct arena arena;
+	const struct map_conf *confs;
 	size_t n;
 	struct map maps[];
 };
 
 struct map_found {
-	struct span text, value; /* text.at NULL: nothing was looked for */
+	struct span text; /* .at NULL: nothing was looked for */
+	const struct entry *entry;
 };
+
+/* ---- values ---- */
+
+/* The name at the start of `text`, which follows a dollar sign. As in nginx, "$12" is group 1. */
+static struct span variable_name(struct span text)
+{
+	size_t len = 0;
+
+	if (span_starts(text, SPAN_LIT("{")) && span_find(text, '}') < text.len)
+		return span_from(span_first(text, span_find(text, '}')), 1);
+	if (text.len && isdigit(text.at[0]))
+		return span_first(text, 1);
+	while (len < text.len && (isalnum(text.at[len]) || text.at[len] == '_'))
+		len++;
+	return span_first(text, len);
+}
+
+/* Writes `$1` and `$NAME` as `${capture_1}` and `${capture_NAME}`. */
+static void groups_translate(const struct regex *regex, struct span text, struct buf *out)
+{
+	while (text.len) {
+		struct span rest = span_from(text, 1);
+		struct span name = text.at[0] == '$' ? variable_name(rest) : SPAN_NONE;
+		size_t len = span_starts(text, SPAN_LIT("$$")) ? 2 : 1;
+
+		if (regex_has_group(regex, name)) {
+			buf_printf(out, "${capture_%.*s}", SPAN_FMT(name));
+			len += name.len + (name.at == rest.at ? 0 : strlen("{}"));
+		} else {
+			buf_add(out, span_first(text, len));
+		}
+		text = span_from(text, len);
+	}
+}
+
+/* A value names only earlier maps, so that no lookup can loop. */
+static int variables_verify(const struct map_conf *confs, size_t at, const struct regex *regex,
+			    const struct var_template *template, char *reterr)
+{
+	const struct var_def *def;
+	struct span rest;
+
+	for (size_t i = 0; (def = var_at(template, i, &rest)); i++) {
+		size_t m = 0;
+
+		if (regex && strcmp(def->name, "capture_*") == 0 && !regex_has_group(regex, rest)) {
+			snprintf(reterr, REGEX_TEXT, "the regular expression has no group \"%.*s\"",
+				 SPAN_FMT(rest));
+			return err_new(-EINVAL);
+		}
+		if (strcmp(def->name, "map_*") != 0)
+			continue;
+		while (m < at && !span_eq(span_str(confs[m].name), rest))
+			m++;
+		if (m == at) {
+			snprintf(reterr, REGEX_TEXT, "there is no map \"%.*s\" before this one",
+				 SPAN_FMT(rest));
+			return err_new(-EINVAL);
+		}
+	}
+	return 0;
+}
+
+int map_value_compile(const struct map_conf *confs, size_t at, const struct regex *regex,
+		      const char *text, struct var_template **ret_template, char *reterr)
+{
+	CLEANUP(buf_fini) struct buf translated;
+	struct var_template *template = NULL;
+
+	buf_init(&translated, ENTRIES_MAX_BYTES);
+	if (!text || !strchr(text, '$'))
+		return 0;
+	groups_translate(regex, span_str(text), &translated);
+	if (translated.failed)
+		return err_new(-ENOMEM);
+	int r = var_compile(edge_vars, buf_span(&translated), &template, reterr);
+	if (r == 0)
+		r = variables_verify(confs, at, regex, template, reterr);
+	if (r == 0)
+		*ret_template = TAKE(template);
+	var_free(template);
+	return err_pass(r);
+}
+
+/* Of the map that is being made. */
+static int value_make(const struct map_set *set, struct entry *entry, const char *text)
+{
+	char reterr[REGEX_TEXT];
+	int r = map_value_compile(set->confs, set->n - 1, entry->regex, text, &entry->template,
+				  reterr);
+
+	entry->value = span_str(text);
+	return r == -EINVAL ? 0 : err_pass(r);
+}
 
 /* ---- made of the configuration -----------------------------------------------------------------
  */
@@ -53,9 +152,11 @@ static int entries_add(struct map_set *set, struct entry **table,
 		if (!entry)
 			return err_new(-ENOMEM);
 		entry->key = span_from(span_str(confs[i].key), skipped);
-		entry->value = span_str(confs[i].value);
 		if (!TABLE_ADD(*table, entry->key, entry))
 			return err_new(-ENOMEM);
+		int r = value_make(set, entry, confs[i].value);
+		if (r < 0)
+			return err_pass(r);
 	}
 	return 0;
 }
@@ -89,13 +190,15 @@ static int regexes_make(struct map_set *set, struct map *map, const void **ret_p
 	const struct map_conf *conf = map->conf;
 	int r = 0;
 
-	map->regexes = arena_take(&set->arena, (conf->n_regexes + 1) * sizeof(struct regex *));
+	map->regexes = arena_take(&set->arena, (conf->n_regexes + 1) * sizeof(struct entry));
 	if (!map->regexes)
 		return err_new(-ENOMEM);
-	memset(map->regexes, 0, (conf->n_regexes + 1) * sizeof(struct regex *));
+	memset(map->regexes, 0, (conf->n_regexes + 1) * sizeof(struct entry));
 	for (size_t i = 0; r == 0 && i < conf->n_regexes; i++) {
 		*ret_place = &conf->regexes[i].value;
-		r = regex_new(span_str(conf->regexes[i].key), &map->regexes[i], reterr);
+		r = regex_new(span_str(conf->regexes[i].key), &map->regexes[i].regex, reterr);
+		if (r == 0)
+			r = value_make(set, &map->regexes[i], conf->regexes[i].value);
 	}
 	return err_pass(r);
 }
@@ -111,6 +214,8 @@ static int map_make(struct map_set *set, struct map *map, const void **ret_place
 		r = entries_add(set, &map->prefixes, conf->prefixes, conf->n_prefixes, 0);
 	if (r == 0)
 		r = lengths_make(set, map);
+	if (r == 0)
+		r = value_make(set, &map->otherwise, conf->otherwise);
 	if (r == 0)
 		r = regexes_make(set, map, ret_place, reterr);
 	if (r < 0)
@@ -128,6 +233,7 @@ int map_set_new(const struct map_conf *confs, size_t n, struct map_set **ret_set
 	if (!set)
 		return err_new(-ENOMEM);
 	set->kind = SET_KIND;
+	set->confs = confs;
 	arena_init(&set->arena, ENTRIES_MAX_BYTES);
 	for (size_t i = 0; r == 0 && i < n; i++) {
 		set->maps[i].conf = &confs[i];
@@ -146,8 +252,10 @@ static void table_free(struct entry **table)
 {
 	struct entry *entry, *next;
 
-	TABLE_FOREACH (*table, entry, next)
+	TABLE_FOREACH (*table, entry, next) {
 		TABLE_DELETE(*table, entry);
+		var_free(entry->template);
+	}
 }
 
 void map_set_free(struct map_set *set)
@@ -159,8 +267,11 @@ void map_set_free(struct map_set *set)
 		table_free(&map->exact);
 		table_free(&map->wildcards);
 		table_free(&map->prefixes);
-		for (size_t e = 0; map->regexes && e < map->conf->n_regexes; e++)
-			regex_free(map->regexes[e]);
+		for (size_t e = 0; map->regexes && e < map->conf->n_regexes; e++) {
+			regex_free(map->regexes[e].regex);
+			var_free(map->regexes[e].template);
+		}
+		var_free(map->otherwise.template);
 		var_free(map->from);
 	}
 	arena_fini(&set->arena);
@@ -196,21 +307,23 @@ static const struct entry *prefix_find(const struct map *map, struct span text)
 	return found;
 }
 
-static struct span regex_find(const struct map_view *view, const struct map *map, struct span text)
+static const struct entry *regex_find(const struct map_view *view, const struct map *map,
+				      struct span text)
 {
 	for (size_t i = 0; i < map->conf->n_regexes; i++) {
 		enum regex_outcome outcome =
-			regex_match(map->regexes[i], view->scratch, text, NULL);
+			regex_match(map->regexes[i].regex, view->scratch, text, NULL);
 		if (outcome == REGEX_FITS)
-			return span_str(map->conf->regexes[i].value);
+			return &map->regexes[i];
 		if (outcome == REGEX_LIMIT)
 			metric_add(view->metrics, EDGE_METRIC_REGEX_LIMITS, 1);
 	}
-	return span_str(map->conf->otherwise);
+	return &map->otherwise;
 }
 
 /* Without memory it is looked for anew each time. */
-static struct span regex_find_once(struct map_view *view, const struct map *map, struct span text)
+static const struct entry *regex_find_once(struct map_view *view, const struct map *map,
+					   struct span text)
 {
 	size_t bytes = view->set->n * sizeof(struct map_found);
 
@@ -221,8 +334,8 @@ static struct span regex_find_once(struct map_view *view, const struct map *map,
 	struct map_found *found = &view->found[map - view->set->maps];
 	if (!found->text.at || !span_eq(found->text, text))
 		*found = (struct map_found){ .text = arena_copy(view->arena, text),
-					     .value = regex_find(view, map, text) };
-	return found->value;
+					     .entry = regex_find(view, map, text) };
+	return found->entry;
 }
 
 static const struct map *map_named(const struct map_set *set, struct span name)
@@ -232,6 +345,24 @@ static const struct map *map_named(const struct map_set *set, struct span name)
 			return &set->maps[i];
 	}
 	return NULL;
+}
+
+/* In a log, secrets stay hidden: the groups are then taken from the scrubbed text. */
+static struct span value_expand(const struct map_view *view, const struct map *map,
+				const struct entry *entry, struct facts facts, struct arena *arena)
+{
+	struct span names[REGEX_MAX_GROUPS + 1], groups[REGEX_MAX_GROUPS + 1];
+	struct facts_captures captures = { .names = names, .values = groups };
+
+	if (entry->regex) {
+		if (regex_match(entry->regex, view->scratch, var_expand(map->from, &facts, arena),
+				groups) == REGEX_FITS)
+			captures.n = captures.n_numbered = regex_n_groups(entry->regex) + 1;
+		for (uint32_t i = 0; i < captures.n; i++)
+			names[i] = regex_group_name(entry->regex, i);
+		facts.captures = &captures;
+	}
+	return var_expand(entry->template, &facts, arena);
 }
 
 static struct span find(struct facts_maps *maps, struct span name, const struct facts *facts,
@@ -252,10 +383,10 @@ static struct span find(struct facts_maps *maps, struct span name, const struct 
 	const struct entry *entry = exact ? exact : wildcard_find(map, text);
 	if (!entry)
 		entry = prefix_find(map, text);
-	if (entry)
-		return entry->value;
-	return map->conf->n_regexes ? regex_find_once(view, map, text)
-				    : span_str(map->conf->otherwise);
+	if (!entry)
+		entry = map->conf->n_regexes ? regex_find_once(view, map, text) : &map->otherwise;
+	bare.scrub = facts->scrub;
+	return entry->template ? value_expand(view, map, entry, bare, arena) : entry->value;
 }
 
 struct map_view map_view_of(const struct map_set *set, struct regex_scratch *scratch,

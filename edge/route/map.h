@@ -21,7 +21,14 @@ struct map_conf {
 	const char *otherwise; /* NULL: nothing */
 	struct map_entry_conf *exact, *wildcards, *prefixes, *regexes;
 	size_t n_exact, n_wildcards, n_prefixes, n_regexes;
+	bool is_used; /* by a template; set by the configuration check */
 };
+
+/* Compiles a value of map `at`. `regex`: the entry's, whose groups are `$1` and `$NAME`; NULL:
+ * none. *ret_template stays NULL without a dollar sign. -EINVAL: `reterr` (REGEX_TEXT) says why the
+ * value is no template; a set then uses it as literal text. Other errors: -ENOMEM. */
+int map_value_compile(const struct map_conf *confs, size_t at, const struct regex *regex,
+		      const char *text, struct var_template **ret_template, char *reterr);
 
 struct map_set;
 

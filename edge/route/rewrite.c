@@ -11,7 +11,7 @@
 
 struct rewrite {
 	const struct rewrite_conf *conf; /* borrowed */
-	size_t prefix_len;               /* of the request's path: what goes */
+	struct span prefix;              /* borrowed; the route's, without its last slash */
 	struct var_template *path;       /* owned; what takes its place; NULL: the path stays */
 	struct var_template **values;    /* owned, of the parameters that are set */
 };
@@ -65,7 +65,7 @@ int rewrite_new(const struct rewrite_conf *conf, struct span prefix, struct rewr
 	if (!rewrite)
 		return err_new(-ENOMEM);
 	rewrite->conf = conf;
-	rewrite->prefix_len = conf->path ? SIZE_MAX : without_slash(prefix);
+	rewrite->prefix = span_first(prefix, without_slash(prefix));
 	int r = templates_make(rewrite, ret_place, reterr);
 	if (r < 0) {
 		rewrite_free(rewrite);
@@ -99,10 +99,21 @@ void rewrite_choosing(const struct rewrite *rewrite, struct buf *out)
 /* ---- the path ----------------------------------------------------------------------------------
  */
 
+/* A route with `files` is chosen by the decoded path, so the request may encode its prefix. */
+static struct span after_prefix(struct span path, struct span prefix)
+{
+	if (span_starts(path, prefix))
+		return span_from(path, prefix.len);
+	for (size_t i = 0; i < prefix.len && path.len; i++)
+		path = span_from(path, path.at[0] == '%' ? strlen("%XX") : 1);
+	return path;
+}
+
 static int path_make(const struct rewrite *rewrite, const struct http_head *request,
 		     struct facts *facts, struct arena *arena, struct url_target *to)
 {
-	struct span rest = span_from(request->path, rewrite->prefix_len);
+	struct span rest =
+		rewrite->conf->path ? SPAN_LIT("") : after_prefix(request->path, rewrite->prefix);
 	struct span begin = uri_encode(var_expand(rewrite->path, facts, arena), URI_PATH, arena);
 
 	if (!begin.at)

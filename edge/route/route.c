@@ -5,13 +5,22 @@
  * it begins with, is the longest prefix of it; what else it begins with is reached from there. So
  * one binary search finds all that fit, however many routes there are. Expressions are asked one
  * after the other.
+ *
+ * Clients percent-encode a path such as /über in either case, or not at all. Such a route is added
+ * once for each spelling (an alias), so that requests are still compared byte for byte.
  */
 #include "edge/route/route.h"
+
+#include <ctype.h>
 
 #include "core/error.h"
 #include "core/obj.h"
 #include "edge/cache/store.h"
+#include "edge/http/path.h"
+#include "edge/http/uri.h"
 #include "edge/report/vars.h"
+
+enum { MAX_ALIASES = 3 };
 
 static int cache_init(struct route *route, const struct route_pools *pools)
 {
@@ -37,7 +46,7 @@ static int path_init(struct route *route)
 		      : path->regex        ? ROUTE_REGEX
 		      : path->before_regex ? ROUTE_PREFIX_FIRST
 					   : ROUTE_PREFIX;
-	route->path = span_str(path->exact ? path->exact : path->prefix);
+	route->path = span_str(route->alias ?: path->exact ?: path->prefix);
 	if (!path->regex)
 		return 0;
 	return err_pass(regex_new(span_str(path->regex), &route->regex, reterr));
@@ -61,8 +70,7 @@ static int files_init(struct route *route)
 	const void *place;
 
 	route->action = ROUTE_FILES;
-	return err_pass(files_new(&route->conf->files, span_str(route->conf->path.prefix),
-				  &route->files, &place, reterr));
+	return err_pass(files_new(&route->conf->files, route->path, &route->files, &place, reterr));
 }
 
 static int captures_init(struct route *route)
@@ -180,6 +188,70 @@ static int route_init(struct route *route, const struct route_pools *pools)
 	return r < 0 ? err_pass(r) : err_pass(action_init(route, pools));
 }
 
+/* ---- aliases ---- */
+
+/* With the hex digits of its escapes converted. .at is NULL without memory. */
+static struct span escapes_convert(struct span path, int (*convert)(int), struct arena *arena)
+{
+	uint8_t *out = path.at ? arena_take_bytes(arena, path.len) : NULL;
+
+	for (size_t i = 0; out && i < path.len; i++) {
+		bool is_digit =
+			(i > 0 && path.at[i - 1] == '%') || (i > 1 && path.at[i - 2] == '%');
+		out[i] = is_digit ? (uint8_t)convert(path.at[i]) : path.at[i];
+	}
+	return span_of(out, out ? path.len : 0);
+}
+
+/* The path itself if decoding would change its segments. */
+static struct span path_decoded(struct span path, struct arena *arena)
+{
+	struct span decoded = path;
+	size_t len = path.len;
+
+	for (size_t i = 0; i < path.len; i++)
+		len -= path.at[i] == '%' ? 2 : 0;
+	if (path_normalize(path, arena, &decoded) < 0)
+		return SPAN_NONE;
+	return decoded.len == len ? decoded : path;
+}
+
+static bool has_aliases(const struct route_conf *conf)
+{
+	for (const char *at = conf->path.exact ?: conf->path.prefix; at && *at; at++) {
+		if (!isalnum((unsigned char)*at) && !strchr("/-._~", *at))
+			return true;
+	}
+	return false;
+}
+
+/* Appends routes that have only `conf` and `alias` yet. */
+static int aliases_add(struct route_table *table, const struct route_conf *conf)
+{
+	CLEANUP(arena_fini) struct arena arena;
+	struct span path = span_str(conf->path.exact ?: conf->path.prefix);
+
+	arena_init(&arena, SIZE_MAX / 2); /* bounded by the configuration */
+	struct span encoded = uri_encode(path, URI_PATH, &arena);
+	const struct span spellings[1 + MAX_ALIASES] = {
+		path,
+		escapes_convert(encoded, toupper, &arena),
+		escapes_convert(encoded, tolower, &arena),
+		path_decoded(path, &arena),
+	};
+	for (size_t i = 1; i < ARRAY_LEN(spellings); i++) {
+		if (!spellings[i].at)
+			return err_new(-ENOMEM);
+		if (span_eq(spellings[i], path) || span_eq(spellings[i], spellings[i - 1]))
+			continue;
+		char *alias = strndup((const char *)spellings[i].at, spellings[i].len);
+		if (!alias)
+			return err_new(-ENOMEM);
+		table->routes[table->n_routes++] = (struct route){ .conf = conf, .alias = alias };
+	}
+	return 0;
+}
+
 /* ---- the order ---------------------------------------------------------------------------------
  */
 
@@ -191,7 +263,15 @@ static int compare_spans(struct span a, struct span b)
 	return r ? r : (a.len > b.len) - (a.len < b.len);
 }
 
-/* By path, those with expressions last; of one path by kind, conditions, place in the file. */
+/* Regular expressions keep the file's order. Of one path, a route that spells it so comes first. */
+static int compare_places(const struct route *a, const struct route *b)
+{
+	if (a->kind == ROUTE_REGEX && a->conf != b->conf)
+		return a->conf < b->conf ? -1 : 1;
+	return (a > b) - (a < b);
+}
+
+/* By path, those with expressions last; of one path by kind, conditions, place in the table. */
 static int compare_routes(const void *left, const void *right)
 {
 	const struct route *a = *(const struct route *const *)left;
@@ -208,7 +288,7 @@ static int compare_routes(const void *left, const void *right)
 		r = (int)a->kind - (int)b->kind;
 	if (r == 0)
 		r = (a_n < b_n) - (a_n > b_n);
-	return r ? r : (a->conf > b->conf) - (a->conf < b->conf);
+	return r ? r : compare_places(a, b);
 }
 
 static struct route_run *run_of(struct route_path *path, enum route_path_kind kind)
@@ -266,9 +346,14 @@ static void paths_make(struct route_table *table)
 static int routes_fill(struct route_table *table, const struct route_conf *confs,
 		       const struct route_pools *pools)
 {
+	for (size_t i = 0, n_confs = table->n_routes; i < n_confs; i++) {
+		table->routes[i].conf = &confs[i];
+		int r = has_aliases(&confs[i]) ? aliases_add(table, &confs[i]) : 0;
+		if (r < 0)
+			return err_pass(r);
+	}
 	for (size_t i = 0; i < table->n_routes; i++) {
 		struct route *route = &table->routes[i];
-		route->conf = &confs[i];
 		int r = route_init(route, pools);
 		if (r < 0)
 			return err_pass(r);
@@ -284,10 +369,14 @@ static int routes_fill(struct route_table *table, const struct route_conf *confs
 int route_table_init(struct route_table *table, const struct route_conf *confs, size_t n_confs,
 		     const struct route_pools *pools)
 {
+	size_t max = n_confs + 1;
+
+	for (size_t i = 0; i < n_confs; i++)
+		max += has_aliases(&confs[i]) ? MAX_ALIASES : 0;
 	*table = (struct route_table){ .n_routes = n_confs };
-	table->routes = calloc(n_confs + 1, sizeof(*table->routes));
-	table->order = calloc(n_confs + 1, sizeof(struct route *));
-	table->paths = calloc(n_confs + 1, sizeof(*table->paths));
+	table->routes = calloc(max, sizeof(*table->routes));
+	table->order = calloc(max, sizeof(struct route *));
+	table->paths = calloc(max, sizeof(*table->paths));
 	bool ok = table->routes && table->order && table->paths;
 	int r = ok ? routes_fill(table, confs, pools) : err_new(-ENOMEM);
 	if (r < 0)
@@ -313,6 +402,7 @@ void route_table_fini(struct route_table *table)
 		match_free(route->match);
 		regex_free(route->regex);
 		free(route->captures);
+		free(route->alias);
 	}
 	free(table->routes);
 	free(table->order);
@@ -439,7 +529,7 @@ bool route_is_before(const struct route *a, const struct route *b)
 		return a->kind < b->kind;
 	if (a->kind != ROUTE_REGEX && a->path.len != b->path.len)
 		return a->path.len > b->path.len;
-	return a_n != b_n ? a_n > b_n : a->conf < b->conf;
+	return a_n != b_n ? a_n > b_n : compare_places(a, b) < 0;
 }
 
 bool route_has_regex(const struct route *route)

@@ -50,13 +50,15 @@ struct route_conf {
 	struct route_redirect_conf redirect;
 	const char **guards; /* by name; behind the service's */
 	size_t n_guards;
+	bool guards_set;
 	struct fields_conf request_headers, response_headers;
 	struct polish_conf polish; /* before response_headers */
 	struct rewrite_conf rewrite;
 	struct mirror_conf mirror;     /* with `proxy` */
 	struct cache_rules_conf cache; /* with `proxy` */
 	struct compress_conf compress;
-	uint64_t max_body_bytes; /* of a request; 0: as the service says */
+	uint64_t max_body_bytes; /* of a request; 0: no limit */
+	bool max_body_set;       /* else the service's limit applies */
 	int priority;            /* enum overload_priority */
 	bool access_log;         /* its requests have lines there */
 	bool access_log_set;     /* else: as the service says */
@@ -71,6 +73,7 @@ struct route {
 	const struct route_conf *conf; /* borrowed */
 	enum route_path_kind kind;
 	struct span path;      /* the exact one, or what it begins with; empty: with anything */
+	char *alias;           /* owned; `path` in another percent-encoding; NULL: as configured */
 	struct regex *regex;   /* owned; ROUTE_REGEX */
 	struct match *match;   /* owned; NULL: it asks for nothing else */
 	struct span *captures; /* owned: their names: of the path's groups, then of the others */
@@ -106,7 +109,7 @@ struct route_path {
 };
 
 struct route_table {
-	struct route *routes; /* owned, n_routes of them, as in the file */
+	struct route *routes; /* owned, n_routes of them: as in the file, then their aliases */
 	size_t n_routes;
 	const struct route **order; /* owned: all, as they are asked */
 	struct route_path *paths;   /* owned, sorted by their text */

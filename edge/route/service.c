@@ -48,23 +48,36 @@ static int table_add(struct host **table, struct host *host)
 	return TABLE_ADD(*table, host->name, host) ? 0 : err_new(-ENOMEM);
 }
 
-static int host_add(struct service_map *map, struct span name, const struct service *service)
+/* A name that the table has already changes its service only if `replaces`. */
+static int name_add(struct service_map *map, struct host **table, struct span name,
+		    const struct service *service, bool replaces)
 {
-	bool is_wildcard = span_starts(name, SPAN_LIT("*."));
-	struct host *host = ARENA_NEW(&map->arena, struct host);
+	struct host *host = ARENA_NEW(&map->arena, struct host), *known;
 
-	if (span_eq(name, SPAN_LIT("*"))) {
-		map->rest = service;
-		return 0;
-	}
 	if (!host)
 		return err_new(-ENOMEM);
 	host->service = service;
-	host->name = host_copy(map, span_from(name, is_wildcard));
+	host->name = host_copy(map, name);
 	if (!host->name.at)
 		return err_new(-ENOMEM);
-	return err_pass(is_wildcard ? table_add(&map->wildcards, host)
-				    : table_add(&map->exact, host));
+	TABLE_FIND(*table, host->name, known);
+	if (known && replaces)
+		known->service = service;
+	return known ? 0 : err_pass(table_add(table, host));
+}
+
+static int host_add(struct service_map *map, struct span name, const struct service *service)
+{
+	if (span_eq(name, SPAN_LIT("*")) || (span_eq(name, SPAN_LIT("_")) && !map->rest)) {
+		map->rest = service;
+		return 0;
+	}
+	if (span_starts(name, SPAN_LIT("*.")))
+		return err_pass(name_add(map, &map->wildcards, span_from(name, 1), service, true));
+	if (!span_starts(name, SPAN_LIT(".")))
+		return err_pass(name_add(map, &map->exact, name, service, true));
+	int r = name_add(map, &map->wildcards, name, service, false);
+	return err_pass(r < 0 ? r : name_add(map, &map->exact, span_from(name, 1), service, false));
 }
 
 static int hsts_make(struct service_map *map, struct service *service)

@@ -2,7 +2,8 @@
  *
  * service: which service a host belongs to. An exact name wins over a wildcard, a longer wildcard
  * over a shorter, and "*" takes what is left. `*.example.com` fits every name below example.com, at
- * any depth, and not example.com itself. A map is built once and then only read: any thread.
+ * any depth, and not example.com itself. As in nginx, `.example.com` is both and `_` is "*"; these
+ * two yield to hosts that are spelled out. A map is built once and then only read: any thread.
  */
 #pragma once
 
@@ -38,6 +39,7 @@ struct service_conf {
 	bool rescue;              /* its requests go to other edges, and come from them */
 	bool error_steering;      /* its failed requests are reported to the cluster */
 	int64_t stall_timeout_ms; /* 0: waiting is no failure */
+	bool stall_timeout_set, degraded_below_set;
 	struct fields_conf request_headers, response_headers; /* before its routes' */
 	struct polish_conf polish;                            /* where a route does not say it */
 	struct error_page_conf *error_pages;

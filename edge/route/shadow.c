@@ -137,6 +137,6 @@ void route_shadows_find(const struct route_table *table, struct regex_scratch *s
 {
 	const struct shadow_search search = { table, scratch, on_shadow, arg };
 
-	for (size_t i = 0; i < table->n_routes; i++)
+	for (size_t i = 0; i < table->n_routes && !table->routes[i].alias; i++)
 		route_look(&search, &table->routes[i]);
 }

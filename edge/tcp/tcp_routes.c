@@ -49,12 +49,16 @@ const struct tcp_conf *tcp_routes_conf(const struct tcp_routes *routes)
 	return routes->conf;
 }
 
-/* "*.a.example" fits all that stand below a.example, however far, and not a.example itself. */
+/* "*.a.example" fits all that stand below a.example, however far, and not a.example itself.
+ * ".a.example" fits both, as in nginx. */
 static bool name_fits(struct span pattern, struct span name)
 {
-	if (!span_starts(pattern, SPAN_LIT("*.")))
+	struct span below = span_from(pattern, span_starts(pattern, SPAN_LIT("*.")));
+
+	if (!span_starts(below, SPAN_LIT(".")))
 		return span_ieq(pattern, name);
-	struct span below = span_from(pattern, 1);
+	if (below.len == pattern.len && span_ieq(span_from(pattern, 1), name))
+		return true;
 	return name.len > below.len && span_ieq(span_from(name, name.len - below.len), below);
 }
 

@@ -41,6 +41,7 @@ struct context {
 	uint64_t names_hash;     /* of all its names, whatever their order */
 	struct source sources[2];
 	size_t n_sources;
+	bool has_own_name;            /* one that no earlier context has */
 	const struct context *shared; /* while the set is built: the earlier set's that has `tls` */
 };
 
@@ -112,7 +113,7 @@ void cert_set_unref(struct cert_set *set)
 
 struct naming {
 	struct cert_set *set;
-	const struct context *context;
+	struct context *context;
 	bool failed;
 };
 
@@ -140,6 +141,7 @@ static void on_name(struct span text, void *arg)
 		return;
 	}
 	name->context = naming->context;
+	naming->context->has_own_name = true;
 	name->len = text.len;
 	memcpy(name->text, text.at, text.len);
 	if (!TABLE_ADD(naming->set->names, span_of(name->text, name->len), name)) {
@@ -412,7 +414,14 @@ struct tls_context *cert_set_context(const struct cert_set *set)
 	return set->n_contexts ? set->contexts[0]->tls : NULL;
 }
 
-struct tls_context *cert_set_find(const struct cert_set *set, struct span text)
+const char *cert_set_unused_file(const struct cert_set *set, size_t i)
+{
+	MUST(i < set->n_contexts);
+	const struct context *context = set->contexts[i];
+	return i == 0 || context->has_own_name ? NULL : context->sources[0].certificate_file;
+}
+
+static const struct cert_name *name_match(const struct cert_set *set, struct span text)
 {
 	struct cert_name *name = NULL;
 
@@ -423,6 +432,18 @@ struct tls_context *cert_set_find(const struct cert_set *set, struct span text)
 	size_t dot = span_find(text, '.');
 	if (!name && dot > 0 && dot < text.len)
 		name = name_find(set, span_from(text, dot));
+	return name;
+}
+
+bool cert_set_covers(const struct cert_set *set, struct span name)
+{
+	return name_match(set, name) != NULL;
+}
+
+struct tls_context *cert_set_find(const struct cert_set *set, struct span text)
+{
+	const struct cert_name *name = name_match(set, text);
+
 	if (name)
 		return name->context->tls;
 	return set->conf.strict_sni ? NULL : cert_set_context(set);

@@ -50,5 +50,10 @@ struct tls_context *cert_set_at(const struct cert_set *set, size_t i); /* borrow
 /* What conn_accept() needs. Borrowed; the set must live until the handshakes that use it are over.
  * NULL when the set is empty. */
 struct tls_context *cert_set_context(const struct cert_set *set);
+/* Whether a certificate has this name or a wildcard for it. `name` is in lower case. */
+bool cert_set_covers(const struct cert_set *set, struct span name);
+/* The `certificate_file` of context i, as cert_set_add() got it, if no client can select that
+ * context; else NULL. */
+const char *cert_set_unused_file(const struct cert_set *set, size_t i);
 /* Which certificate serves a name: lower case, empty for none. NULL: refused. */
 struct tls_context *cert_set_find(const struct cert_set *set, struct span name);

@@ -118,7 +118,8 @@ def line_of(path, word):
 
 def test_check_warns_of_routes_that_can_never_match(edge, tmp_path):
     done, path = check(edge, tmp_path, [
-        says("all", {"regex": "^/(.*)$"}), says("late", {"prefix": "/late"}), says("kept", {"exact": "/kept"})])
+        says("all", {"regex": "^/(.*)$"}), says("late", {"prefix": "/late"}),
+        {"path": {"exact": "/kept"}, "proxy": {"pool": "app"}}])
     late, regex = line_of(path, "/late"), line_of(path, "(.*)")
     assert done.returncode == 0
     assert done.stderr == (f"{path}:{late}:15: warning: this route can never match: "

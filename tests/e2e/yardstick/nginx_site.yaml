@@ -54,7 +54,10 @@ services:
           valid: {"200": 60m, "302": 60m, "404": 1m}
           key: {scheme: true, host: true, query: all}     # $scheme$host$request_uri, which it is anyhow
           bypass: [$header_x_refresh]
-        compress: {codings: [gzip], types: [text/css, application/json, application/javascript], min_size: 1000B}
+        compress:
+          codings: [gzip]
+          types: [text/html, text/css, application/json, application/javascript]   # nginx implies text/html
+          min_size: 1000B
       - path: {exact: /health}
         respond: {status: 200, body: "healthy\n"}
         access_log: false

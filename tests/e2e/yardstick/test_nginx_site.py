@@ -281,11 +281,12 @@ def test_proxy_buffers(changed):
 
 def test_gzip_types_and_min_length(site):
     for path, kind, size in (("/json", "application/json", 2000), ("/short", "application/json", 900),
-                             ("/png", "image/png", 2000)):
+                             ("/png", "image/png", 2000), ("/html", "text/html", 2000)):
         site.says(path, plain(b"a" * size, Content_Type=kind, Cache_Control="no-store"))
     fields, body = site.get("/json", "-H", "Accept-Encoding: gzip")[1:]
     assert fields["content-encoding"] == "gzip" and gzip.decompress(body) == b"a" * 2000
     assert "accept-encoding" in fields["vary"].lower()
+    assert site.get("/html", "-H", "Accept-Encoding: gzip")[1]["content-encoding"] == "gzip"
     for path in ("/short", "/png"):
         assert "content-encoding" not in site.get(path, "-H", "Accept-Encoding: gzip")[1]
 

@@ -11,12 +11,13 @@ static void check(const char *keys, struct buf *said, enum edge_plan_outcome exp
 	char path[64], text[4096];
 	struct edge_plan *plan = NULL;
 
-	snprintf(
-		text, sizeof(text),
-		"node: {name: n, region: r}\n"
-		"listeners: [{name: http, address: '127.0.0.1:80'}]\n"
-		"services: [{name: web, hosts: [a.example], routes: [{path: {prefix: /},\n%s}]}]\n",
-		keys);
+	snprintf(text, sizeof(text),
+		 "node: {name: n, region: r}\n"
+		 "listeners: [{name: http, address: '127.0.0.1:80'}]\n"
+		 "services: [{name: web, hosts: [a.example], routes: [{path: {prefix: "
+		 "/},\n%s}]}]\n%s",
+		 keys,
+		 strstr(keys, "pool: a}") ? "pools: [{name: a, origins: [{address: 'a:1'}]}]" : "");
 	edge_test_file(path, text);
 	buf_init(said, 65536);
 	assert_int_equal(edge_plan_read(path, NULL, said, &plan), expected);
@@ -94,7 +95,7 @@ static void redirect_to_itself_is_warned_of(void **state)
 static void what_is_right_is_taken(void **state)
 {
 	static const char *const rows[] = {
-		"respond: {}, request_headers: {set: {Host: $host, X-A: ''}, remove: [X-*]}",
+		"proxy: {pool: a}, request_headers: {set: {Host: $host, X-A: ''}, remove: [X-*]}",
 		"respond: {}, response_headers: {add: {Link: </a>}, on_errors: false}",
 		"redirect: {scheme: https, status: 308}",
 	};

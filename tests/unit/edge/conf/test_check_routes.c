@@ -115,7 +115,7 @@ static void route_that_can_never_match_is_warned_of(void **state)
 			fail_msg("%s: %s", rows[i].routes, buf_text(&said));
 		buf_fini(&said);
 	}
-	check("{path: {prefix: /}, respond: {}}", &said, EDGE_PLAN_MADE);
+	check("{path: {prefix: /}, proxy: {pool: app}}", &said, EDGE_PLAN_MADE);
 	assert_string_equal(buf_text(&said), "");
 	buf_fini(&said);
 }

@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests of edge/conf/warn_*.c and spelling.c: each ignored setting gets one warning, and its
+ * corrected form gets none.
+ */
+#include "tests/unit/edge/edge_test.h"
+
+#include "edge/edge_plan.h"
+
+/* clang-format off */
+#define POOL "pools: [{name: app, origins: [{address: '127.0.0.1:81'}]}]\n"
+#define STORE "stores: [{name: s, memory: 1MiB}]\n"
+#define SERVICE(keys, route) "services: [{name: web, hosts: [a.test], " keys "routes: [" route "]}]"
+#define ROUTE(route) SERVICE("", route)
+
+static const struct {
+	const char *text, *ignored, *corrected, *warning; /* the two values replace the @ */
+} rows[] = {
+	{ "services: [{name: web, hosts: [@], routes: [{path: {prefix: /}, respond: {}}]}]",
+	  "'a.test:8080'", "A.test.", "without the port" },
+	{ "services: [{name: web, hosts: [@], routes: [{path: {prefix: /}, respond: {}}]}]",
+	  "'::1'", "'[::1]'", "in brackets" },
+	{ "services: [{name: web, hosts: [@], routes: [{path: {prefix: /}, respond: {}}]}]",
+	  "a..test", ".a.test", "can never match" },
+	{ "services: [{name: web, hosts: [_, @], routes: [{path: {prefix: /}, respond: {}}]}]",
+	  "'*'", "a.test", "takes all other hosts" },
+	{ "services: [{name: web, hosts: [.a.test, @], routes: [{path: {prefix: /}, respond: {}}]}]",
+	  "'*.a.test'", "a.test", "matches no subdomain" },
+	{ ROUTE("{path: {@}, respond: {}}"),
+	  "exact: /api/*", "prefix: /api/*", "not as a pattern" },
+	{ ROUTE("{path: {prefix: '@'}, respond: {}}"),
+	  "/a/*/b", "/über", "not as a pattern" },
+	{ ROUTE("{path: {prefix: '@'}, respond: {}}"),
+	  "/a/.*", "/a%20b", "not as a pattern" },
+	{ ROUTE("{path: {prefix: '@'}, respond: {}}"),
+	  "/users/{id}", "/$metadata", "not as a pattern" },
+	{ ROUTE("{path: {prefix: '@'}, respond: {}}"),
+	  "/users/:id", "/:/prefs", "not as a pattern" },
+	{ ROUTE("{path: {regex: '@'}, respond: {}}"),
+	  "^/a\\?b", "^/a[^\\?]b?", "excludes the query" },
+	{ ROUTE("{path: {regex: '@'}, respond: {}}"),
+	  "^/über", "^/(ü|%C3%BC)ber", "UTF-8 escapes" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, match: {query: [{name: @}]}}"),
+	  "a=b", "a", "no query parameter" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, match: {query: [{name: a, value: @}]}}"),
+	  "b c", "b+c", "without decoding" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, match: {cookies: [{name: @}]}}"),
+	  "a=b", "a", "no cookie name" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, match: {methods: [@]}}"),
+	  "GET|HEAD", "get, PURGE", "list each method" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, match: {scheme: https}}") "\n@",
+	  "", "forwarded: {trusted: [10.0.0.0/8]}", "no request arrives by HTTPS" },
+	{ SERVICE("https_only: @, ", "{path: {prefix: /}, respond: {}, match: {scheme: http}}"),
+	  "true", "false", "before this route" },
+	{ ROUTE("{path: {prefix: /}, redirect: {host: '@'}}"),
+	  "https://b.test", "$host:8443", "requests get 400" },
+	{ ROUTE("{path: {prefix: /}, redirect: {location: '@'}}"),
+	  "www.b.test/", "//www.b.test/", "relative path" },
+	{ POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, rewrite: {query: {remove: ['@']}}}"),
+	  "*_id", "utm_*", "only at the end" },
+	{ POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, request_headers: {remove: ['@']}}"),
+	  "X-*-Id", "X-*", "only at the end" },
+	{ POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, request_headers: {set: {Host: '@'}}}"),
+	  "http://b", "b:81", "not a valid Host" },
+	{ POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, request_headers: {set: {X-A: a, @: b}}}"),
+	  "x-a", "x-b", "case-insensitive" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, @_headers: {set: {X-A: a}}}"),
+	  "request", "response", "without `proxy`" },
+	{ SERVICE("@_headers: {set: {X-A: a}}, ", "{path: {prefix: /}, respond: {}}"),
+	  "request", "response", "no route has `proxy`" },
+	{ POOL ROUTE("{path: {prefix: /}, max_body: @, proxy: {pool: app, buffer_request: 1KiB}}"),
+	  "0", "1KiB", "despite `max_body`" },
+	{ "guards: [{name: g, access: [{name: r}]}]\n" SERVICE("guards: [g], ", "{path: {prefix: /}, respond: {}, @}"),
+	  "guards: []", "", "does not turn off" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, cors: {origins: ['@']}}"),
+	  "https://b.test:443", "http://b.test:443", "default port" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, cors: {origins: ['http://b'], expose: ['*'], credentials: @}}"),
+	  "true", "false", "with credentials" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, cors: {origins: ['*'], max_age: @}}"),
+	  "1500ms", "2000ms", "whole seconds" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, cookies: {@: true}}"),
+	  "secure", "http_only", "`secure` has no effect" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, cookies: {except: [a], http_only: @}}"),
+	  "false", "true", "`except` has no effect" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, cookies: {except: ['@'], http_only: true}}"),
+	  "a*", "a", "list each cookie" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {codings: [gzip], levels: {@: 3}}}"),
+	  "br", "gzip", "not in `codings`" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {codings: [gzip], types: [@]}}"),
+	  "", "text/html", "nothing is compressed" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {codings: [gzip], types: [application/@]}}"),
+	  "grpc", "json", "gRPC" },
+	{ ROUTE("{path: {prefix: /}, files: {root: /, expires: @}}"),
+	  "500ms", "1s", "whole seconds" },
+	{ ROUTE("{path: {prefix: /}, files: {root: /, expires: 1h, cache_control: @}}"),
+	  "max-age=5", "immutable", "second max-age" },
+	{ ROUTE("{path: {prefix: /}, files: {root: /, index: [a], try: [@]}}"),
+	  "$path", "$path/", "`index` has no effect" },
+	{ ROUTE("{path: {prefix: /}, files: {root: /, default_type: '', types: {@: a/b}}}"),
+	  "tar.gz", "gz", "last dot" },
+	{ ROUTE("{path: {prefix: /}, files: {root: /, types: {js: a/b, @: a/c}}}"),
+	  "JS", "mjs", "listed twice" },
+	{ POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, files: {root: /, try: [$path, @]}}"),
+	  "410", "/a", "never sent" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, valid: {any: 1s, @: 1m}}}"),
+	  "404", "400", "move it before" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, valid: {4xx: 1s, @: 1m}}}"),
+	  "404", "any", "move it before" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, valid: {200: @}}}"),
+	  "500ms", "1s", "whole seconds" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, stale_while_revalidate: @}}"),
+	  "500ms", "1s", "whole seconds" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, ignore: [@]}}"),
+	  "Set-Cookie", "vary", "set_cookie: strip" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, key: {query: @, query_only: [a]}}}"),
+	  "none", "all", "drops all parameters" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, key: {host: false, headers: [@]}}}"),
+	  "Host", "X-A", "`host: true`" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, bypass: [@]}}"),
+	  "cookie_a", "$cookie_a, '1'", "every request" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, no_store: [@]}}"),
+	  "$response_header_a", "$header_a", "no value yet" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, max_object: @}}"),
+	  "0", "1", "is a limit" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, slice: @}}"),
+	  "1MiB", "64KiB", "half of the store" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, heuristic_max: 1h, heuristic_pct: @}}"),
+	  "0", "1", "`heuristic_max` has no effect" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s}, match: {methods: [@]}}"),
+	  "POST", "get", "only GET and HEAD" },
+	{ ROUTE("{path: {regex: '(a)(?<Id>b)'}, respond: {body: '$capture_@'}}"),
+	  "3", "2 $capture_id", "no such group" },
+	{ ROUTE("{path: {prefix: /}, respond: {body: '$request_id'}}") "\nforwarded: {request_id: @}",
+	  "false", "true", "$request_id is always empty" },
+	{ ROUTE("{path: {prefix: /}, respond: {body: '$trace_id'}}") "\n@",
+	  "", "tracing: {}", "$trace_id is always empty" },
+	{ ROUTE("{path: {prefix: /}, respond: {body: '$tls_client_@'}}"),
+	  "subject", "verify", "client_certificate" },
+	{ ROUTE("{path: {prefix: /}, respond: {body: '$header_@'}}"),
+	  "host", "accept", "$authority" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, response_headers: {set: {Authorization: @}}}"),
+	  "$map_m", "a", "not in `maps`" },
+	{ POOL ROUTE("{path: {prefix: /}, proxy: {split: {app: 1}, split_by: @}}"),
+	  "cookie_a", "$cookie_a", "same pool" },
+	{ "maps: [{name: m, from: @}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
+	  "host", "$host", "never changes" },
+	{ "maps: [{name: m, from: $host, exact: {@: b}}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
+	  "A.test", "a.test", "lower case" },
+	{ "maps: [{name: m, from: $path, exact: {'@': b}}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
+	  "~^/a", "/a", "move it to" },
+	{ "maps: [{name: m, from: $path, prefix: {'@': b}}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
+	  "/a/*", "/a/", "remove the" },
+	{ "maps: [{name: m, from: $path, regex: {'@': b}}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
+	  "~*^/a", "^/a", "leading" },
+	{ "maps: [{name: m, from: $path, default: @}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
+	  "US$", "US$$", "literal text" },
+	{ "maps: [{name: m, from: $path, default: @}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
+	  "$map_m", "$scheme", "before this one" },
+	{ "maps: [{name: m, from: $path, regex: {'(a)': @}}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
+	  "$2", "$1", "literal text" },
+	{ "maps: [{name: m, from: $host}]\n" ROUTE("{path: {prefix: /}, respond: {body: '@'}}"),
+	  "a", "$map_m", "map is never used" },
+	{ POOL ROUTE("{path: {prefix: /}, @}"),
+	  "respond: {}", "proxy: {pool: app}", "never used" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, @}"),
+	  "", "cache: {store: s}", "never used" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nerror_pages: [{status: [502], body: a}, {status: [@], body: b}]",
+	  "502", "503", "listed already" },
+	{ SERVICE("@", "{path: {prefix: /}, respond: {}}"),
+	  "hsts: {}, ", "", "only over TLS" },
+	{ SERVICE("stall_timeout: 3s, error_steering: @, ", "{path: {prefix: /}, respond: {}}"),
+	  "false", "true", "`stall_timeout` has no effect" },
+	{ SERVICE("down_below: 60, @", "{path: {prefix: /}, respond: {}}"),
+	  "degraded_below: 50, ", "", "down before" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nforwarded: {client_from: forwarded, trusted: [@]}",
+	  "", "10.0.0.0/8", "`client_from` has no effect" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nforwarded: {request_id_header: X-Id, request_id: @}",
+	  "false", "true", "`request_id_header`" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\ntls: {session_timeout: @}",
+	  "2d", "1d", "`ticket_rotation`" },
+	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app, keep_alive: @}}]",
+	  "10h", "9h", "tcp_keepalive_time" },
+	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app, routes: [{server_names: ['@'], pool: app}]}}]",
+	  "a.test:443", "a.test.", "SNI carries" },
+	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app, routes: [{server_names: [@], pool: app}]}}]",
+	  "_", ".a.test", "`tcp.pool`" },
+	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app, routes: [{alpn: [h2, a], pool: app}, {alpn: [@], pool: app}]}}]",
+	  "h2", "h2, b", "same protocols" },
+	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app}}]\nservices: [{name: db, pools: [app], @}]",
+	  "max_body: 1", "", "only to HTTP" },
+	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app}}]\n@",
+	  "services: [{name: web, hosts: [a.test], routes: [{path: {prefix: /}, respond: {}, }]}]", "", "every listener has `tcp`" },
+	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app}, http: @}]",
+	  "http1", "both", "`http` has no effect" },
+	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app}, proxy_protocol: {trusted: [@]}}]",
+	  "", "10.0.0.0/8", "no PROXY header" },
+};
+/* clang-format on */
+
+static void check(const char *text, const char *value, enum edge_plan_outcome outcome,
+		  const char *expected)
+{
+	const char *at = strchr(text, '@');
+	struct edge_plan *plan = NULL;
+	char path[64], file[2048];
+	struct buf said;
+
+	snprintf(file, sizeof(file), "node: {name: n, region: r}\n%s%.*s%s%s\n",
+		 strstr(text, "listeners") ? ""
+					   : "listeners: [{name: h, address: '127.0.0.1:80'}]\n",
+		 (int)(at - text), text, value, at + 1);
+	edge_test_file(path, file);
+	buf_init(&said, 65536);
+	int r = edge_plan_read(path, NULL, &said, &plan);
+	unlink(path);
+	edge_plan_unref(plan);
+	const char *output = buf_text(&said);
+	bool is_right = expected ? strstr(output, expected) != NULL : said.len == 0;
+	if (outcome == EDGE_PLAN_MADE && said.len)
+		is_right &= span_find(buf_span(&said), '\n') == said.len - 1;
+	if (r != (int)outcome || !is_right)
+		fail_msg("%s%s", file, output);
+	buf_fini(&said);
+}
+
+static void ignored_setting_gets_one_warning(void **state)
+{
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+		check(rows[i].text, rows[i].ignored, EDGE_PLAN_MADE, rows[i].warning);
+}
+
+static void corrected_setting_gets_no_warning(void **state)
+{
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+		check(rows[i].text, rows[i].corrected, EDGE_PLAN_MADE, NULL);
+}
+
+static void invalid_host_gets_a_remedy(void **state)
+{
+	static const char text[] =
+		"services: [{name: web, hosts: [@], routes: [{path: {prefix: /}, respond: {}}]}]";
+
+	(void)state;
+	check(text, "bücher.test", EDGE_PLAN_WRONG, "Punycode");
+	check(text, "'https://a.test/'", EDGE_PLAN_WRONG, "only the host name");
+	check(text, "'~^a'", EDGE_PLAN_WRONG, "regular expressions");
+	check(text, "a.test b.test", EDGE_PLAN_WRONG, "as a list");
+	check(text, "a.test, A.test.", EDGE_PLAN_WRONG, "served already");
+	check(text, "'*.'", EDGE_PLAN_WRONG, "is no host");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(ignored_setting_gets_one_warning),
+		cmocka_unit_test(corrected_setting_gets_no_warning),
+		cmocka_unit_test(invalid_host_gets_a_remedy),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
