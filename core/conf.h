@@ -145,6 +145,8 @@ __attribute__((format(printf, 3, 4))) void conf_warn(struct conf *conf, const vo
 						     const char *fmt, ...);
 /* Where a bound value stands; 0: not in the file. */
 unsigned conf_line(const struct conf *conf, const void *value);
+/* Does the file set this scalar or list? False for a default. */
+bool conf_is_given(const struct conf *conf, const void *value);
 /* All errors as "file:line:column: text" lines, and a last line that counts them. */
 void conf_print_errors(const struct conf *conf, struct buf *out);
 /* All warnings as "file:line:column: warning: text" lines; nothing when there are none. */

@@ -139,6 +139,13 @@ unsigned conf_line(const struct conf *conf, const void *value)
 	return place ? place->line : 0;
 }
 
+bool conf_is_given(const struct conf *conf, const void *value)
+{
+	const struct conf_place *place = place_find(conf, value);
+
+	return place && place->at == value && place->len == 1;
+}
+
 size_t conf_n_errors(const struct conf *conf)
 {
 	return conf->errors.n;

@@ -158,6 +158,18 @@ static int purge(struct ctl *ctl, const struct wish *wish)
 	return status;
 }
 
+/* command_options() keeps only the last value of an option. */
+static unsigned n_subject_options(int argc, char **argv)
+{
+	unsigned n = 0;
+
+	for (int i = 1; i < argc; i++) {
+		struct span word = span_str(argv[i]), name = span_first(word, span_find(word, '='));
+		n += span_eq(name, SPAN_LIT("--tag")) || span_eq(name, SPAN_LIT("--prefix"));
+	}
+	return n;
+}
+
 static int run(struct ctl *ctl, int argc, char **argv)
 {
 	struct wish wish = { .url = NULL };
@@ -173,6 +185,9 @@ static int run(struct ctl *ctl, int argc, char **argv)
 		{ .name = NULL },
 	};
 
+	if (n_subject_options(argc, argv) > 1)
+		return command_fail(ctl, COMMAND_USAGE,
+				    "purge takes one --tag or --prefix; run it once for each");
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (argc == 2)
@@ -191,7 +206,7 @@ const struct command command_purge = {
 		{ "URL | --prefix URL | --tag TAG | --all [--soft] [--wait | --here | --source NAME --number N]",
 		  "Told to one edge, makes all forget a URL, all that begins with one, all that came with a tag "
 		  "(Surrogate-Key, Cache-Tag), or everything. With --soft it is stale instead, and its origin is "
-		  "asked. A URL is written with its scheme, or as //host/path for both. With --wait it waits 10 "
+		  "asked. A URL is written with its scheme, or as //host/path for both; one that ends in * is a prefix. With --wait it waits 10 "
 		  "seconds for all edges, and names those that have not done it. With --here it means the edge that"
 		  " is asked alone. So does a purge with --source and --number, which is done once however often it"
 		  " is sent, and refused if the number before it has not come." }),

@@ -84,6 +84,7 @@ target_sources(edge-lib PRIVATE
 	conf/check_guard_access.c
 	conf/check_guard_ask.c
 	conf/check_guard_limit.c
+	conf/check_guard_uses.c
 	conf/check_guard_waf.c
 	conf/check_guards.c
 	conf/check_health.c
@@ -261,6 +262,7 @@ target_sources(edge-lib PRIVATE
 	guard/waf.c
 	guard/waf_audit.c
 	guard/waf_match.c
+	guard/waf_scan.c
 	health/check.c
 	health/check_conn.c
 	health/check_fetch.c

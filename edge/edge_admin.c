@@ -101,6 +101,31 @@ static bool purge_read(const struct admin_request *request, struct edge_purge *r
 	return n == 1;
 }
 
+/* A parameter that would be ignored, so that less is purged than the caller meant; NULL: none. */
+static const char *purge_query_fault(const struct admin_request *request,
+				     const struct edge_purge *purge)
+{
+	static const char *const options[] = { "soft", "here", "source", "number" };
+	struct span target = span_str(request->target), pair;
+	struct span rest = span_from(target, span_find(target, '?') + 1);
+	bool has_query = purge->kind == PURGE_URL && span_find(purge->text, '?') < purge->text.len;
+	unsigned n_subjects = 0;
+
+	while (span_cut(&rest, '&', &pair)) {
+		struct span name = span_first(pair, span_find(pair, '='));
+		bool is_known = span_ieq(name, span_str(purge_kind_names[purge->kind]));
+
+		n_subjects += is_known;
+		for (size_t i = 0; i < ARRAY_LEN(options); i++)
+			is_known |= span_ieq(name, span_str(options[i]));
+		if (!is_known && has_query && pair.len > name.len + 1)
+			return "the URL ends at an unencoded &; percent-encode the whole URL, so "
+			       "that "
+			       "& becomes %26";
+	}
+	return n_subjects > 1 ? "expected one URL, prefix or tag; send one purge for each" : NULL;
+}
+
 /* Both, or neither. Members of the cluster speak for themselves. */
 static bool source_read(const struct admin_request *request, struct edge_purge *purge)
 {
@@ -244,6 +269,11 @@ static void on_purge(struct admin_request *request, void *arg)
 
 	if (!purge_read(request, &purge)) {
 		admin_fail(request, 400, "expected one of ?url=, ?prefix=, ?tag= and ?all=1");
+		return;
+	}
+	const char *fault = purge_query_fault(request, &purge);
+	if (fault || edge_purge_normalize(&purge, reterr) < 0) {
+		admin_fail(request, 400, fault ? fault : reterr);
 		return;
 	}
 	if (!source_read(request, &purge)) {

@@ -403,6 +403,18 @@ static int countries_make(struct edge_plan *plan, const struct edge_plan *before
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
+static void guard_warnings_report(struct conf *conf, const struct guard_conf *guard,
+				  const struct guard_warnings *warnings)
+{
+	size_t n = guard_warnings_stored(warnings);
+
+	for (size_t i = 0; i < n; i++)
+		conf_warn(conf, warnings->at[i].place, "%s", warnings->at[i].text);
+	if (warnings->n > n)
+		conf_warn(conf, guard, "%zu more warnings about this guard's files are not shown",
+			  warnings->n - n);
+}
+
 static int guards_make(struct edge_plan *plan, const struct edge_plan *before)
 {
 	plan->guards = calloc(plan->edge->n_guards + 1, sizeof(struct guard *));
@@ -418,6 +430,8 @@ static int guards_make(struct edge_plan *plan, const struct edge_plan *before)
 			return err_pass(r);
 		if (r < 0)
 			conf_fault(plan->conf, place, "%s", text);
+		else
+			guard_warnings_report(plan->conf, conf, guard_warnings(plan->guards[i]));
 	}
 	return 0;
 }

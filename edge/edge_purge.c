@@ -5,19 +5,29 @@
  */
 #include "edge/edge_purge.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "core/error.h"
 #include "core/obj.h"
+#include "edge/guard/signature.h"
 #include "edge/http/host.h"
+#include "edge/http/pairs.h"
 #include "edge/route/service.h"
 
-enum { ARENA_MAX_BYTES = 64 * 1024 };
+enum { ARENA_MAX_BYTES = 1024 * 1024 };
 
 static int refuse(char *reterr, const char *text)
 {
 	snprintf(reterr, EDGE_PURGE_ERROR_MAX, "%s", text);
 	return err_new(-EINVAL);
+}
+
+static void target_set(struct http_head *head, struct span target)
+{
+	head->target = target;
+	head->path = span_first(target, span_find(target, '?'));
+	head->query = span_from(target, head->path.len + 1);
 }
 
 /* "https://host/path?query" as a request. The scheme is left empty for "//host/path". */
@@ -39,11 +49,9 @@ static int request_read(struct span url, struct arena *arena, struct http_head *
 			      "expected https://host/path, http://host/path or //host/path");
 	url = span_from(url, slashes + 2);
 	head->authority = span_first(url, span_find(url, '/'));
-	head->target = span_from(url, head->authority.len);
-	if (head->target.len == 0)
-		head->target = SPAN_LIT("/");
-	head->path = span_first(head->target, span_find(head->target, '?'));
-	head->query = span_from(head->target, head->path.len + 1);
+	struct span target = span_from(url, head->authority.len);
+	target_set(head, target.len ? target : SPAN_LIT("/"));
+	head->arena = arena;
 	int r = http_host_parse(head->authority, arena, &host);
 	if (r < 0)
 		return err_pass(r);
@@ -51,6 +59,61 @@ static int request_read(struct span url, struct arena *arena, struct http_head *
 		return refuse(reterr, "the URL has no host");
 	head->authority = host.authority;
 	head->host = host.host;
+	return 0;
+}
+
+/* ---- what an operator types ---- */
+
+static bool has_any(struct span text, const char *bytes)
+{
+	for (; *bytes; bytes++) {
+		if (span_find(text, (uint8_t)*bytes) < text.len)
+			return true;
+	}
+	return false;
+}
+
+static int tag_check(struct span tag, char *reterr)
+{
+	if (tag.len == 0 || has_any(tag, ", \r\n"))
+		return refuse(reterr,
+			      "expected one tag: spaces and commas separate tags, so no tag "
+			      "contains them; send one purge for each tag");
+	if (has_any(tag, "*"))
+		return refuse(reterr, "tags do not support wildcards; purge each tag, or give the "
+				      "responses a common tag");
+	return 0;
+}
+
+int edge_purge_normalize(struct edge_purge *purge, char *reterr)
+{
+	struct span text = purge->text;
+
+	while (text.len && isspace(text.at[text.len - 1]))
+		text.len--;
+	purge->text = text = span_trim(text);
+	if (purge->kind == PURGE_ALL &&
+	    (span_eq(text, SPAN_LIT("0")) || span_ieq(text, SPAN_LIT("false"))))
+		return refuse(reterr, "expected ?all=1 to purge everything");
+	if (purge->kind == PURGE_ALL)
+		return 0;
+	if (purge->kind == PURGE_TAG)
+		return err_pass(tag_check(text, reterr));
+	text = span_first(text, span_find(text, '#')); /* clients do not send the fragment */
+	while (span_ends(text, SPAN_LIT("*"))) {
+		purge->kind = PURGE_PREFIX;
+		text.len--;
+	}
+	if (has_any(span_first(text, span_find(text, '?')), "*"))
+		return refuse(reterr,
+			      "a * is supported only at the end of the path; name one host and "
+			      "purge the prefix before the *, or purge by tag");
+	if (has_any(text, " \t\r\n"))
+		return refuse(
+			reterr,
+			"the URL contains whitespace; write a space as %20. In the admin API, "
+			"percent-encode the whole URL, so that % becomes %25 and + becomes %2B");
+	purge->text = text;
 	return 0;
 }
 
@@ -194,6 +257,69 @@ static int service_read(const struct edge_plan *plan, const struct edge_purge *p
 	return *ret_service ? 0 : refuse(reterr, "no service is configured for this host");
 }
 
+/* Guards remove signatures and tokens from the query before the cache sees it. */
+static int credentials_drop(const struct edge_conf *edge, struct http_head *head)
+{
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && i < edge->n_guards; i++) {
+		const struct guard_conf *guard = &edge->guards[i];
+		if (guard->signed_url.set)
+			r = signature_drop(head);
+		if (r == 0 && guard->jwt.query)
+			r = http_query_drop(head, span_str(guard->jwt.query));
+	}
+	return err_pass(r);
+}
+
+/* Percent-encodes non-ASCII bytes with the given hexadecimal digits. */
+static int target_encode(struct http_head *head, const char *hex)
+{
+	uint8_t *out = arena_take_bytes(head->arena, 3 * head->target.len);
+	size_t len = 0;
+
+	if (!out)
+		return err_new(-ENOBUFS);
+	for (size_t i = 0; i < head->target.len; i++) {
+		uint8_t byte = head->target.at[i];
+		out[len++] = byte < 0x80 ? byte : '%';
+		if (byte >= 0x80) {
+			out[len++] = (uint8_t)hex[byte >> 4];
+			out[len++] = (uint8_t)hex[byte & 15];
+		}
+	}
+	target_set(head, span_of(out, len));
+	return 0;
+}
+
+/* Purges the URL as it was typed, and in each other spelling under which it may be stored. Browsers
+ * percent-encode in upper case, curl in lower case. */
+static int spellings_purge(const struct edge_plan *plan, const struct service *service,
+			   const struct edge_purge *purge, struct match_request *request,
+			   unsigned *n)
+{
+	static const char *const digits[] = { "0123456789ABCDEF", "0123456789abcdef" };
+	struct http_head heads[2 * (1 + ARRAY_LEN(digits))] = { *request->head, *request->head };
+	size_t n_heads = 2;
+	int r = purge->kind == PURGE_URL ? credentials_drop(plan->edge, &heads[1]) : 0;
+
+	for (; r == 0 && n_heads < ARRAY_LEN(heads); n_heads++) {
+		heads[n_heads] = heads[n_heads % 2];
+		r = target_encode(&heads[n_heads], digits[n_heads / 2 - 1]);
+	}
+	for (size_t i = 0; r == 0 && i < n_heads; i++) {
+		struct match_request spelled = *request;
+		bool is_new = true;
+		for (size_t k = 0; k < i; k++)
+			is_new &= !span_eq(heads[k].target, heads[i].target);
+		spelled.head = &heads[i];
+		spelled.path = heads[i].path;
+		if (is_new)
+			r = routes_purge(service, purge, &spelled, n);
+	}
+	return err_pass(r);
+}
+
 static int url_purge(const struct edge_plan *plan, const struct edge_purge *purge,
 		     struct arena *arena, unsigned *n, char *reterr)
 {
@@ -207,8 +333,7 @@ static int url_purge(const struct edge_plan *plan, const struct edge_purge *purg
 	r = regex_scratch_new(REGEX_MAX_STEPS, &request.scratch);
 	if (r < 0)
 		return err_pass(r);
-	request.path = head.path;
-	r = routes_purge(service, purge, &request, n);
+	r = spellings_purge(plan, service, purge, &request, n);
 	regex_scratch_free(request.scratch);
 	return err_pass(r);
 }

@@ -30,6 +30,10 @@ enum edge_purge_outcome {
 	EDGE_PURGE_GAP = 2,
 };
 
+/* Corrects what an operator typed, before it is applied or sent to other edges: a trailing `*`
+ * makes a prefix purge, and a fragment is dropped. Errors: -EINVAL with `reterr`, for a text that
+ * would match nothing. */
+int edge_purge_normalize(struct edge_purge *purge, char *reterr);
 /* It holds when this returns. *ret_n: how many records were made; 0: no route stores anything that
  * it could mean. Errors: -EINVAL with `reterr` (EDGE_PURGE_ERROR_MAX), -ENOMEM, -EMSGSIZE;
  * -ENOBUFS: too many sources. */

@@ -12,8 +12,7 @@
 #include "edge/cache/store.h"
 #include "edge/report/vars.h"
 
-/* A response head has at most 16 KiB, and a tag with its separator takes at least two bytes. */
-enum { MAX_TAGS = 8192, RETERR_BYTES = 160 };
+enum { MAX_TAGS = 65535 /* stored in 16 bits */, RETERR_BYTES = 160 };
 
 struct valid {
 	uint16_t from, to; /* statuses, both included */
@@ -253,6 +252,18 @@ int64_t cache_rules_pass_until_s(const struct cache_rules *rules, int64_t now_s)
 	return pass_ms ? now_s + 1 + (pass_ms + 999) / 1000 : now_s;
 }
 
+static bool has_token_header(const struct cache_rules_conf *conf, const struct http_head *request)
+{
+	for (size_t i = 0; i < conf->n_token_headers; i++) {
+		struct span name = span_str(conf->token_headers[i]);
+		for (size_t k = 0; k < request->n_fields; k++) {
+			if (http_name_reads_as(request->fields[k].name, name))
+				return true;
+		}
+	}
+	return false;
+}
+
 enum storable cache_rules_judge(const struct cache_rules *rules, const struct http_head *request,
 				const struct http_head *response, int64_t asked_at_s, int64_t now_s,
 				struct reuse_life *ret_life)
@@ -281,6 +292,10 @@ enum storable cache_rules_judge(const struct cache_rules *rules, const struct ht
 	const struct http_head *varies =
 		cache_rules_ignore(rules, SPAN_LIT("Vary")) ? &no_fields : response;
 	enum storable verdict = storable(request, varies, &fresh);
+	bool is_later_verdict = verdict == STORABLE || verdict > STORABLE_NOT_AUTHORIZED;
+	if (is_later_verdict && has_token_header(conf, request) &&
+	    !storable_with_credentials(&fresh))
+		return STORABLE_NOT_AUTHORIZED;
 	if (verdict == STORABLE_NOT_WISHED && !conf->requests)
 		verdict = STORABLE;
 	if (verdict == STORABLE && !cookie_may(rules, response, source))
@@ -304,8 +319,8 @@ static bool is_tag_field(struct span name)
 }
 
 struct tags {
-	uint32_t hashes[MAX_TAGS];
-	uint16_t n;
+	uint32_t *hashes; /* NULL: only count them */
+	size_t n;
 };
 
 /* Surrogate-Key has spaces between, Cache-Tag commas; neither occurs in a tag. */
@@ -316,10 +331,26 @@ static void tags_read(struct tags *tags, struct span list)
 	while (span_cut(&rest, ',', &part)) {
 		while (span_cut(&part, ' ', &tag)) {
 			tag = span_trim(tag);
-			if (tag.len && tags->n < MAX_TAGS)
-				tags->hashes[tags->n++] = purge_tag_hash(tag);
+			if (tag.len && tags->hashes)
+				tags->hashes[tags->n] = purge_tag_hash(tag);
+			tags->n += tag.len > 0;
 		}
 	}
+}
+
+/* Room for every tag: a purge would miss one that was dropped. Errors: -ENOBUFS. */
+static int tags_init(struct tags *tags, const struct http_head *response, struct arena *arena)
+{
+	struct tags counted = { 0 };
+
+	for (size_t i = 0; i < response->n_fields; i++) {
+		if (is_tag_field(response->fields[i].name))
+			tags_read(&counted, response->fields[i].value);
+	}
+	*tags = (struct tags){ 0 };
+	if (counted.n <= MAX_TAGS)
+		tags->hashes = arena_take(arena, counted.n * sizeof(uint32_t) + 1);
+	return tags->hashes ? 0 : err_new(-ENOBUFS);
 }
 
 bool cache_rules_share_cookies(const struct cache_rules *rules)
@@ -341,13 +372,14 @@ int cache_rules_strip(const struct cache_rules *rules, struct http_head *respons
 		      struct arena *arena, struct cache_stripped *ret_stripped)
 {
 	struct cache_stripped *stripped = ret_stripped;
-	struct tags tags; /* too large to clear for every response */
-	tags.n = 0;
+	struct tags tags;
 	struct cache_control control;
 	uint16_t n = 0;
 
 	cache_control_of(response, &control);
-	int r = http_head_init(&stripped->own, arena);
+	int r = tags_init(&tags, response, arena);
+	if (r == 0)
+		r = http_head_init(&stripped->own, arena);
 	for (uint16_t i = 0; r == 0 && i < response->n_fields; i++) {
 		const struct http_field field = response->fields[i];
 		if (is_tag_field(field.name))
@@ -360,11 +392,8 @@ int cache_rules_strip(const struct cache_rules *rules, struct http_head *respons
 	if (r < 0)
 		return err_pass(r);
 	response->n_fields = n;
-	stripped->n_tags = tags.n;
-	stripped->tags = arena_take(arena, tags.n * sizeof(uint32_t) + 1);
-	if (!stripped->tags)
-		return err_new(-ENOBUFS);
-	memcpy(stripped->tags, tags.hashes, tags.n * sizeof(uint32_t));
+	stripped->n_tags = (uint16_t)tags.n;
+	stripped->tags = tags.hashes;
 	return 0;
 }
 

@@ -44,6 +44,8 @@ struct cache_rules_conf {
 	int64_t heuristic_max_ms;
 	bool heuristic_pct_set, heuristic_max_set; /* both false: the defaults */
 	bool status_field;                         /* Cache-Status */
+	const char *const *token_headers; /* derived: every `jwt.header`; like Authorization */
+	size_t n_token_headers;
 };
 
 struct cache;

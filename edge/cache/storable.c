@@ -51,11 +51,8 @@ static bool request_says_no_store(const struct http_head *request)
 	return cache_control_says(&control, CACHE_NO_STORE);
 }
 
-/* RFC 9111 3.5: only what says that others may have it, too. */
-static bool authorization_may(const struct http_head *request, const struct freshness *fresh)
+bool storable_with_credentials(const struct freshness *fresh)
 {
-	if (!http_head_find(request, HTTP_NAME_AUTHORIZATION))
-		return true;
 	return cache_control_says(&fresh->control, CACHE_PUBLIC) ||
 	       cache_control_says(&fresh->control, CACHE_MUST_REVALIDATE) ||
 	       fresh->control.times_s[CACHE_S_MAXAGE] != CACHE_UNSAID;
@@ -91,7 +88,7 @@ enum storable storable(const struct http_head *request, const struct http_head *
 		return STORABLE_NOT_NO_STORE;
 	if (cache_control_says(&fresh->control, CACHE_PRIVATE))
 		return STORABLE_NOT_PRIVATE;
-	if (!authorization_may(request, fresh))
+	if (http_head_find(request, HTTP_NAME_AUTHORIZATION) && !storable_with_credentials(fresh))
 		return STORABLE_NOT_AUTHORIZED;
 	if (varies_by_anything(response))
 		return STORABLE_NOT_VARY;

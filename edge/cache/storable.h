@@ -27,6 +27,9 @@ enum storable {
 };
 const char *storable_word(enum storable verdict);
 
+/* May the response to a request with credentials be shared (RFC 9111 3.5)? */
+bool storable_with_credentials(const struct freshness *fresh);
+
 /* `request`: as it came, with its Cache-Control; `fresh` is of the response. The body is not asked
  * for: how large and whether whole is the store's to see. */
 enum storable storable(const struct http_head *request, const struct http_head *response,

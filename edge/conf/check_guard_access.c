@@ -36,6 +36,51 @@ static bool is_fingerprint(const char *text)
 	return n_digits == 64;
 }
 
+/* An empty list is no condition at all, which is the opposite of what it looks like. */
+static void empty_list_check(struct conf *conf, const void *list, size_t n, const char *key)
+{
+	if (n == 0 && conf_is_given(conf, list))
+		conf_warn(conf, list,
+			  "an empty `%s` does not restrict the rule, so it can match every client; "
+			  "add "
+			  "an entry, or remove the rule",
+			  key);
+}
+
+/* Patterns are compared with a name in the form of RFC 4514, byte for byte. */
+static void names_check(struct conf *conf, const char *const *patterns, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		const char *pattern = patterns[i] ? patterns[i] : "*", *star = strchr(pattern, '*');
+		const char *comma = strstr(pattern, ", ");
+		if (pattern[0] == '/' || strstr(pattern, " = ") ||
+		    (!star && !strchr(pattern, '=')) ||
+		    (comma && comma > pattern && comma[-1] != '\\'))
+			conf_warn(conf, &patterns[i],
+				  "\"%s\" can never match; write the name as `openssl x509 -noout "
+				  "-subject -nameopt RFC2253` prints it: CN=alice,O=Example",
+				  pattern);
+		else if (star && strchr(star + 1, '*') && !strstr(star + 1, "=*."))
+			conf_warn(conf, &patterns[i],
+				  "only the first * in \"%s\" is a wildcard, and the others match "
+				  "themselves; use one *",
+				  pattern);
+	}
+}
+
+static void action_check(struct conf *conf, const struct access_conf *access)
+{
+	if (access->action != ACCESS_TARPIT) {
+		guard_ignored_warn(conf, &access->hold_ms, "hold", "`action: tarpit`");
+		guard_ignored_warn(conf, &access->max_held, "max_held", "`action: tarpit`");
+	}
+	if (access->dry_run && (access->action == ACCESS_ALLOW || access->action == ACCESS_EXEMPT))
+		conf_warn(conf, &access->dry_run,
+			  "`dry_run` applies only to rules that refuse, so this rule really lets "
+			  "clients "
+			  "in; remove `dry_run`, or the rule");
+}
+
 static void certificate_check(struct conf *conf, const struct access_certificate_conf *certificate)
 {
 	for (size_t i = 0; i < certificate->n_fingerprints; i++) {
@@ -45,6 +90,12 @@ static void certificate_check(struct conf *conf, const struct access_certificate
 				   "\"%s\" is no fingerprint: expected 64 digits of hex, SHA-256",
 				   *text);
 	}
+	names_check(conf, certificate->subjects, certificate->n_subjects);
+	names_check(conf, certificate->issuers, certificate->n_issuers);
+	empty_list_check(conf, &certificate->subjects, certificate->n_subjects, "subjects");
+	empty_list_check(conf, &certificate->issuers, certificate->n_issuers, "issuers");
+	empty_list_check(conf, &certificate->fingerprints, certificate->n_fingerprints,
+			 "fingerprints");
 	if (certificate->missing &&
 	    certificate->n_subjects + certificate->n_issuers + certificate->n_fingerprints)
 		conf_fault(conf, &certificate->missing,
@@ -52,11 +103,29 @@ static void certificate_check(struct conf *conf, const struct access_certificate
 			   "fingerprint");
 }
 
+static bool asks_for_certificates(const struct edge_conf *edge)
+{
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		if (edge->listeners[i].tls.client_certificate.set)
+			return true;
+	}
+	return false;
+}
+
 void guard_access_check(struct conf *conf, const struct edge_conf *edge,
 			const struct access_conf *access)
 {
 	countries_check(conf, edge, access);
+	action_check(conf, access);
+	empty_list_check(conf, &access->clients, access->n_clients + access->n_lists, "clients");
+	empty_list_check(conf, &access->lists, access->n_clients + access->n_lists, "lists");
+	empty_list_check(conf, &access->countries, access->n_countries, "countries");
+	empty_list_check(conf, &access->headers, access->n_headers, "headers");
 	certificate_check(conf, &access->certificate);
+	if (access->certificate.set && !asks_for_certificates(edge))
+		conf_warn(conf, &access->certificate,
+			  "no listener asks clients for a certificate, so none ever sends one; set "
+			  "`tls.client_certificate` on the listener");
 	match_values_check(conf, access->headers, access->n_headers);
 	for (size_t i = 0; i < access->n_headers; i++)
 		field_name_check(conf, &access->headers[i].name);

@@ -2,6 +2,8 @@
  *
  * check_guard_identity: `guards[].basic`, `jwt` and `signed_url`.
  */
+#include <unistd.h>
+
 #include "edge/conf/check_priv.h"
 #include "edge/guard/jwt_token.h"
 
@@ -13,6 +15,45 @@ static void quoted_check(struct conf *conf, const char *const *value)
 		conf_fault(conf, value, "expected no quotes and no backslash");
 }
 
+static void token_places_check(struct conf *conf, const struct jwt_conf *jwt)
+{
+	enum http_name id = http_name_lookup(span_str(jwt->header));
+
+	field_name_check(conf, &jwt->header);
+	if (jwt->header &&
+	    (!jwt->header[0] || (id != HTTP_NAME_OTHER && id != HTTP_NAME_AUTHORIZATION)))
+		conf_fault(conf, &jwt->header,
+			   "\"%s\" cannot carry a token; name a header that has no other meaning, "
+			   "such "
+			   "as X-Access-Token, or use `cookie`",
+			   jwt->header);
+	if (jwt->cookie && (!jwt->cookie[0] || strpbrk(jwt->cookie, "=; ")))
+		conf_warn(conf, &jwt->cookie, "no cookie can be named \"%s\"; give only its name",
+			  jwt->cookie);
+	if (jwt->query && (!jwt->query[0] || strpbrk(jwt->query, "?=&# ")))
+		conf_warn(conf, &jwt->query,
+			  "no query parameter can be named \"%s\"; give only its name", jwt->query);
+}
+
+static void key_source_check(struct conf *conf, const struct jwt_conf *jwt)
+{
+	if (!jwt->keys_url)
+		guard_ignored_warn(conf, &jwt->keys_refresh_ms, "keys_refresh", "`keys_url`");
+	if (!span_starts(span_str(jwt->keys_url), SPAN_LIT("https://")))
+		guard_ignored_warn(conf, &jwt->keys_ca, "keys_ca", "an https:// `keys_url`");
+	else if (jwt->keys_ca && access(jwt->keys_ca, R_OK) < 0)
+		conf_warn(conf, &jwt->keys_ca,
+			  "%s is missing or unreadable, so the keys cannot be fetched and requests "
+			  "get "
+			  "503; correct the path or the permissions",
+			  jwt->keys_ca);
+	if (span_ends(span_str(jwt->keys_url), SPAN_LIT("/openid-configuration")))
+		conf_warn(conf, &jwt->keys_url,
+			  "this is an OpenID discovery document, which has no keys; use the URL in "
+			  "its "
+			  "`jwks_uri`");
+}
+
 static void jwt_check(struct conf *conf, const struct jwt_conf *jwt)
 {
 	struct span url = span_str(jwt->keys_url);
@@ -20,6 +61,13 @@ static void jwt_check(struct conf *conf, const struct jwt_conf *jwt)
 
 	if (!jwt->keys == !jwt->keys_url)
 		conf_fault(conf, jwt, "expected either `keys` or `keys_url`");
+	token_places_check(conf, jwt);
+	key_source_check(conf, jwt);
+	if (!jwt->n_audiences && conf_is_given(conf, &jwt->audiences))
+		conf_warn(
+			conf, &jwt->audiences,
+			"an empty `audiences` accepts tokens for every audience; add an entry, or "
+			"remove the key");
 	if (is_secret)
 		secret_file_check(conf, &jwt->keys);
 	if (!jwt->keys_url)
@@ -47,5 +95,34 @@ void guard_identity_check(struct conf *conf, const struct guard_conf *guard, str
 	if (guard->signed_url.set) {
 		name_check(conf, rules, &guard->signed_url.name, "rule");
 		secret_file_check(conf, &guard->signed_url.keys);
+	}
+}
+
+void guard_token_headers_derive(struct conf *conf, const struct edge_conf *edge)
+{
+	const char **names =
+		edge->n_guards ? conf_alloc(conf, edge->n_guards * sizeof(*names)) : NULL;
+	size_t n = 0;
+
+	for (size_t i = 0; i < edge->n_guards; i++) {
+		const char *const *header = &edge->guards[i].jwt.header;
+		if (*header && names)
+			names[n++] = *header;
+		else if (*header)
+			conf_fault(conf, header, "out of memory");
+	}
+	for (size_t i = 0; i < edge->n_guards; i++) {
+		edge->guards[i].waf.token_headers = names;
+		edge->guards[i].waf.n_token_headers = n;
+	}
+	for (size_t i = 0; i < edge->n_access_logs; i++) {
+		edge->access_logs[i].scrub.token_headers = names;
+		edge->access_logs[i].scrub.n_token_headers = n;
+	}
+	for (size_t i = 0; i < edge->n_services; i++) {
+		for (size_t k = 0; k < edge->services[i].n_routes; k++) {
+			edge->services[i].routes[k].cache.token_headers = names;
+			edge->services[i].routes[k].cache.n_token_headers = n;
+		}
 	}
 }

@@ -40,7 +40,37 @@ static void rate_check(struct conf *conf, const struct limit_conf *limit)
 		conf_fault(conf, &limit->after_bytes, "\"after\" goes with a \"bandwidth\"");
 }
 
-void guard_limit_check(struct conf *conf, const struct limit_conf *limit)
+static void ignored_check(struct conf *conf, const struct edge_conf *edge,
+			  const struct limit_conf *limit)
+{
+	if (limit->bandwidth_bytes) {
+		guard_ignored_warn(conf, &limit->status, "status", "`rate` or `concurrent`");
+		guard_ignored_warn(conf, &limit->announce, "announce", "`rate` or `concurrent`");
+	}
+	if (!limit->key)
+		guard_ignored_warn(conf, &limit->max_keys, "max_keys", "a `key`");
+	if (limit->rate_per_s > 0 && limit->delays && limit->delay_after >= limit->burst)
+		conf_warn(conf, &limit->delay_after,
+			  "no request is ever delayed, because `delay_after` (%u) is not below "
+			  "`burst` "
+			  "(%u); raise `burst`, or remove `delay_after`",
+			  limit->delay_after, limit->burst);
+	if (limit->scope == LIMIT_SCOPE_REGION && !edge->cluster.set)
+		conf_warn(conf, &limit->scope,
+			  "`scope: region` needs a `cluster` section; without one, each edge "
+			  "allows the "
+			  "whole limit");
+	if (limit->key && !strchr(limit->key, '$') &&
+	    (span_starts(span_str(limit->key), SPAN_LIT("client_")) ||
+	     span_starts(span_str(limit->key), SPAN_LIT("header_"))))
+		conf_warn(conf, &limit->key,
+			  "\"%s\" is a constant, so all clients share one limit; for the variable, "
+			  "write \"$%s\"",
+			  limit->key, limit->key);
+}
+
+void guard_limit_check(struct conf *conf, const struct edge_conf *edge,
+		       const struct limit_conf *limit)
 {
 	int n_limited =
 		(limit->rate_per_s > 0) + (limit->concurrent > 0) + (limit->bandwidth_bytes > 0);
@@ -57,4 +87,5 @@ void guard_limit_check(struct conf *conf, const struct limit_conf *limit)
 		conf_fault(conf, &limit->name, "expected printable ASCII without \" and \\");
 	key_check(conf, limit);
 	rate_check(conf, limit);
+	ignored_check(conf, edge, limit);
 }

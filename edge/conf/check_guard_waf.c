@@ -2,7 +2,34 @@
  *
  * check_guard_waf: `guards[].waf`. Whether its rules compile is seen when it is made.
  */
+#include <unistd.h>
+
+#include "core/small_file.h"
 #include "edge/conf/check_priv.h"
+
+static void ignored_check(struct conf *conf, const struct waf_conf *waf)
+{
+	char directory[SMALL_FILE_PATH_MAX];
+
+	if (!waf->core_rules) {
+		guard_ignored_warn(conf, &waf->crs_directory, "crs_directory", "`core_rules`");
+		guard_ignored_warn(conf, &waf->crs_setup, "crs_setup", "`core_rules`");
+		guard_ignored_warn(conf, &waf->paranoia, "paranoia", "`core_rules`");
+		guard_ignored_warn(conf, &waf->threshold, "threshold", "`core_rules`");
+	}
+	if (!waf->max_body_bytes && waf->large_body == WAF_REFUSE)
+		guard_ignored_warn(conf, &waf->large_body, "large_body", "a `max_body` above 0");
+	if (!waf->audit_log) {
+		guard_ignored_warn(conf, &waf->masked, "masked", "`audit_log`");
+		return;
+	}
+	snprintf(directory, sizeof(directory), "%.*s.",
+		 (int)(basename(waf->audit_log) - waf->audit_log), waf->audit_log);
+	if (access(directory, F_OK) < 0)
+		conf_warn(conf, &waf->audit_log,
+			  "the directory of %s does not exist, so nothing is logged; create it",
+			  waf->audit_log);
+}
 
 void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name **rules)
 {
@@ -11,6 +38,7 @@ void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name 
 	name_check(conf, rules, &waf->name, "rule");
 	if (waf->mode == WAF_OFF)
 		return;
+	ignored_check(conf, waf);
 	if (!waf->core_rules && !waf->n_rules)
 		conf_fault(conf, waf, "expected `rules` where there are no `core_rules`");
 	for (size_t i = 0; i < waf->n_masked; i++) {

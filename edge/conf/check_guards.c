@@ -19,6 +19,12 @@ void guard_names_check(struct conf *conf, const struct edge_conf *edge, const ch
 		conf_fault(conf, names, "expected at most %d guards", GUARD_MAX_CHAIN / 2);
 }
 
+void guard_ignored_warn(struct conf *conf, const void *value, const char *key, const char *needs)
+{
+	if (conf_is_given(conf, value))
+		conf_warn(conf, value, "`%s` has no effect without %s; remove it", key, needs);
+}
+
 static bool has_name(const char *const *names, size_t n, const char *name)
 {
 	for (size_t i = 0; i < n; i++) {
@@ -63,6 +69,22 @@ static void idle_check(struct conf *conf, const struct edge_conf *edge,
 			  "all others, let {name: others} follow");
 }
 
+static void unreachable_check(struct conf *conf, const struct guard_conf *guard)
+{
+	for (size_t i = 0; i + 1 < guard->n_access; i++) {
+		const struct access_conf *rule = &guard->access[i];
+		bool refuses = rule->action != ACCESS_ALLOW && rule->action != ACCESS_EXEMPT;
+		if (rule->n_clients || rule->n_lists || rule->n_countries || rule->n_headers ||
+		    rule->certificate.set || (rule->dry_run && refuses))
+			continue;
+		conf_warn(conf, rule + 1,
+			  "this rule is never reached: the rule before it has no conditions and "
+			  "matches "
+			  "every client; move that rule to the end");
+		return;
+	}
+}
+
 void guards_check(struct conf *conf, const struct edge_conf *edge)
 {
 	CLEANUP(names_free) struct name *names = NULL;
@@ -77,11 +99,14 @@ void guards_check(struct conf *conf, const struct edge_conf *edge)
 		}
 		for (size_t j = 0; j < guard->n_limits; j++) {
 			name_check(conf, &rules, &guard->limits[j].name, "rule");
-			guard_limit_check(conf, &guard->limits[j]);
+			guard_limit_check(conf, edge, &guard->limits[j]);
 		}
 		guard_identity_check(conf, guard, &rules);
 		guard_ask_check(conf, edge, &guard->ask, &rules);
 		guard_waf_check(conf, &guard->waf, &rules);
 		idle_check(conf, edge, guard);
+		unreachable_check(conf, guard);
 	}
+	guard_uses_check(conf, edge);
+	guard_token_headers_derive(conf, edge);
 }

@@ -71,7 +71,14 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 		  const struct service_conf *service);
 void guard_access_check(struct conf *conf, const struct edge_conf *edge,
 			const struct access_conf *access);
-void guard_limit_check(struct conf *conf, const struct limit_conf *limit);
+void guard_limit_check(struct conf *conf, const struct edge_conf *edge,
+		       const struct limit_conf *limit);
+/* Warns if the file sets `key`, which is bound to `value` and has no effect without `needs`. */
+void guard_ignored_warn(struct conf *conf, const void *value, const char *key, const char *needs);
+/* Gives every `jwt.header` to the caches, the access logs and the WAFs. */
+void guard_token_headers_derive(struct conf *conf, const struct edge_conf *edge);
+/* Rules that cannot work in the place where listeners, services and routes use them. */
+void guard_uses_check(struct conf *conf, const struct edge_conf *edge);
 void guard_identity_check(struct conf *conf, const struct guard_conf *guard, struct name **rules);
 /* Of a service or of a route. */
 void polish_check(struct conf *conf, const struct polish_conf *polish);

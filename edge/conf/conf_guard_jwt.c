@@ -26,18 +26,19 @@ static const struct conf_section claims_section = {
 static const struct conf_key jwt_keys[] = {
 	CONF_STRING  (struct jwt_conf, name, CONF_OPTIONAL, "jwt", "of the rule, for the log and the metrics"),
 	CONF_STRING  (struct jwt_conf, realm, CONF_OPTIONAL, "restricted", "for WWW-Authenticate"),
-	CONF_PATH    (struct jwt_conf, keys, CONF_OPTIONAL, CONF_NO_INITIAL, "a file: a JWK set, public keys in PEM, or the secret of an HS algorithm; read again when it has changed"),
+	CONF_PATH    (struct jwt_conf, keys, CONF_OPTIONAL, CONF_NO_INITIAL, "a file: a JWK set, public keys or certificates in PEM, or the secret of an HS algorithm; read again when it has changed"),
 	CONF_STRING  (struct jwt_conf, keys_url, CONF_OPTIONAL, CONF_NO_INITIAL, "instead of it: where the issuer has its JWK set"),
 	CONF_PATH    (struct jwt_conf, keys_ca, CONF_OPTIONAL, CONF_NO_INITIAL, "authorities that the URL's certificate is verified by, in PEM; not given: the system's"),
 	CONF_DURATION(struct jwt_conf, "keys_refresh", keys_refresh_ms, 10 * S, DAY_MS, "10m", "how often the URL is asked; a token with an unknown key makes it sooner, once in 10 s"),
 	CONF_CHOICE  (struct jwt_conf, algorithm, algorithms, "auto", "of keys that do not name theirs. `auto`: RS256 for RSA, that of its curve for others. What a token says never chooses it"),
 	CONF_STRING  (struct jwt_conf, issuer, CONF_OPTIONAL, CONF_NO_INITIAL, "what `iss` must be; not given: anything"),
 	CONF_LIST_OF (struct jwt_conf, audiences, n_audiences, CONF_TYPE_STRING, CONF_OPTIONAL, "one of them must be in `aud`; none: anything"),
-	CONF_MAP     (struct jwt_conf, claims, n_claims, &claims_section, "what other claims must be, or have in their list: `{scope: \"orders:read\"}`; `\"*\"`: anything, but there; else 403"),
+	CONF_MAP     (struct jwt_conf, claims, n_claims, &claims_section, "what other claims must be, or have in their list: `{scope: \"orders:read\"}`; `\"*\"`: anything, but there; else 403. Dots select a nested claim: `realm_access.roles`"),
 	CONF_DURATION(struct jwt_conf, "leeway", leeway_ms, 0, 3600 * S, "30s", "by how much clocks may differ, for `exp` and `nbf`"),
+	CONF_STRING  (struct jwt_conf, header, CONF_OPTIONAL, CONF_NO_INITIAL, "the request header that carries the token instead of Authorization, with or without `Bearer `: `Cf-Access-Jwt-Assertion`. The cache and the logs treat it like Authorization"),
 	CONF_STRING  (struct jwt_conf, cookie, CONF_OPTIONAL, CONF_NO_INITIAL, "the name of a cookie where a token may stand, too"),
 	CONF_STRING  (struct jwt_conf, query, CONF_OPTIONAL, CONF_NO_INITIAL, "the name of a parameter where a token may stand, too. It is taken out of the URL, so that neither logs nor origins see it"),
-	CONF_BOOL    (struct jwt_conf, forward, "true", "the origin gets the token, too, in Authorization wherever it stood"),
+	CONF_BOOL    (struct jwt_conf, forward, "true", "the origin gets the token, too, in Authorization (or in `header`) wherever it stood"),
 	CONF_BOOL    (struct jwt_conf, dry_run, "false", "refuse nobody, but count and log who would be"),
 	CONF_END
 };

@@ -72,6 +72,8 @@ static enum guard_outcome basic_admit(struct guard_rule *rule, struct guard_visi
 	struct proof proof;
 
 	int r = credentials_find(visit->request, SPAN_LIT("Basic"), &text);
+	if (r == CREDENTIALS_THERE && text.len > 2 * (size_t)USERS_MAX_PASSWORD)
+		r = CREDENTIALS_MALFORMED;
 	if (r == CREDENTIALS_THERE)
 		r = credentials_basic(text, visit->arena, &pair);
 	if (r < 0)
@@ -138,5 +140,6 @@ int basic_rules_make(struct guard_make *make)
 		basic_free(&basic->rule);
 		return err_pass(r);
 	}
+	kept_warn(proofs_kept(basic->proofs), &conf->users, make->warnings);
 	return err_pass(guard_add(make, &basic->rule));
 }

@@ -11,6 +11,7 @@
 #include "core/error.h"
 #include "core/net/prefix_set.h"
 #include "core/obj.h"
+#include "edge/guard/lines.h"
 
 enum { MAX_SHOWN = 40 };
 
@@ -46,9 +47,7 @@ static int line_read(struct reading *reading, struct span line)
 
 	reading->line++;
 	line = span_first(line, MIN(span_find(line, '#'), span_find(line, ';')));
-	if (span_ends(line, SPAN_LIT("\r")))
-		line.len--;
-	line = span_trim(line);
+	line = span_trim(lines_skip_bom(line));
 	if (line.len == 0)
 		return 0;
 	if (prefix_parse(line, &prefix))
@@ -107,9 +106,11 @@ int client_list_read(struct span text, int arg, struct kept_text **ret_made, cha
 	int r = 0;
 
 	(void)arg;
-	if (span_starts(text, SPAN_LIT("\xef\xbb\xbf")))
-		text = span_from(text, 3);
-	while (r == 0 && span_cut(&text, '\n', &line))
+	if (lines_are_utf16(text)) {
+		snprintf(reterr, KEPT_ERROR_BYTES, LINES_UTF16);
+		return err_new(-EINVAL);
+	}
+	while (r == 0 && lines_cut(&text, &line))
 		r = line_read(&reading, line);
 	if (r == 0 && reading.n_bad) {
 		bad_say(&reading, reterr);

@@ -24,8 +24,7 @@ int credentials_find(const struct http_head *request, struct span scheme, struct
 	if (!span_ieq(span_first(found->value, end), scheme))
 		return CREDENTIALS_NONE;
 	struct span text = span_trim(span_from(found->value, end));
-	if (text.len == 0 || text.len > PROOF_MAX_CREDENTIALS || span_find(text, ' ') < text.len ||
-	    span_find(text, ',') < text.len)
+	if (text.len == 0 || span_find(text, ' ') < text.len || span_find(text, ',') < text.len)
 		return CREDENTIALS_MALFORMED;
 	*ret_text = text;
 	return CREDENTIALS_THERE;

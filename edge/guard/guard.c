@@ -21,6 +21,7 @@ struct guard {
 	struct guard_rule *rules[MAX_RULES];
 	size_t n_rules;
 	struct guard_mark *marks; /* owned */
+	struct guard_warnings warnings;
 };
 
 struct guard_link {
@@ -72,6 +73,7 @@ int guard_new(const struct guard_conf *conf, const struct guard *before,
 	if (!make.guard)
 		return err_new(-ENOMEM);
 	make.guard->conf = conf;
+	make.warnings = &make.guard->warnings;
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(makers); i++)
 		r = makers[i](&make);
 	if (r < 0) {
@@ -104,6 +106,11 @@ void guard_free(struct guard *guard)
 const char *guard_name(const struct guard *guard)
 {
 	return guard->conf->name;
+}
+
+const struct guard_warnings *guard_warnings(const struct guard *guard)
+{
+	return &guard->warnings;
 }
 
 int guard_add(struct guard_make *make, struct guard_rule *rule)
@@ -224,6 +231,22 @@ static void chain_stage(struct guard_chain *chain, const struct guard *const *gu
 	}
 }
 
+/* Limits by `$user` or a claim run before `ask`, so that they protect its service too. If only
+ * `ask` identifies the client, they must run after it. */
+static void chain_fill(struct guard_chain *chain, const struct guard *const *guards, size_t n)
+{
+	bool is_identified = false;
+
+	for (size_t i = 0; i < n; i++)
+		is_identified |= guards[i]->conf->basic.set || guards[i]->conf->jwt.set;
+	for (int stage = GUARD_STAGE_ACCESS; stage <= GUARD_STAGE_INSPECT; stage++) {
+		if (stage != GUARD_STAGE_QUOTA || is_identified)
+			chain_stage(chain, guards, n, (enum guard_stage)stage);
+		if (stage == GUARD_STAGE_ASK && !is_identified)
+			chain_stage(chain, guards, n, GUARD_STAGE_QUOTA);
+	}
+}
+
 int guard_chain_new(const struct guard_set *set, const char *const *service_names,
 		    size_t n_service_names, const char *const *route_names, size_t n_route_names,
 		    struct guard_chain **ret_chain)
@@ -246,8 +269,7 @@ int guard_chain_new(const struct guard_set *set, const char *const *service_name
 	struct guard_chain *chain = calloc(1, sizeof(*chain) + n_rules * sizeof(struct guard_link));
 	if (!chain)
 		return err_new(-ENOMEM);
-	for (int stage = GUARD_STAGE_ACCESS; stage <= GUARD_STAGE_INSPECT; stage++)
-		chain_stage(chain, guards, n, (enum guard_stage)stage);
+	chain_fill(chain, guards, n);
 	*ret_chain = chain;
 	return 0;
 }

@@ -18,6 +18,8 @@ int guard_new(const struct guard_conf *conf, const struct guard *before,
 	      char *reterr);
 void guard_free(struct guard *guard); /* NULL is fine */
 const char *guard_name(const struct guard *guard);
+/* What was found in its files when it was made. */
+const struct guard_warnings *guard_warnings(const struct guard *guard);
 
 /* All that there are. */
 struct guard_set {

@@ -13,6 +13,8 @@ int jwt_rules_make(struct guard_make *make);
 
 /* Of signatures that take long; the others are verified at once. */
 enum { MAX_WAITING = 1024, MAX_WAITING_CLIENT = 256 };
+/* Of the claims that become variables. They must fit the header of a rescued request. */
+enum { MAX_VARIABLE_BYTES = 13 * 1024 };
 
 struct jwt {
 	struct guard_rule rule;
@@ -75,6 +77,8 @@ static const struct complaint malformed = { REASON_GUARD_UNKNOWN, 400, "invalid_
 					    "one token, please" };
 static const struct complaint wrong = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
 					"the signature or the form is wrong" };
+static const struct complaint too_large = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
+					    "the token exceeds the limit of 16 KiB" };
 static const struct complaint over = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
 				       "the token has expired" };
 static const struct complaint early = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
@@ -109,9 +113,9 @@ static bool has_claims(const struct jwt_conf *conf, struct span claims)
 
 /* NULL: nothing is wrong with it. */
 static const struct complaint *claims_judge(const struct jwt_conf *conf, struct span claims,
-					    int64_t now_s)
+					    int64_t now_ms)
 {
-	switch (jwt_claims_time(claims, now_s, conf->leeway_ms / MS_PER_S)) {
+	switch (jwt_claims_time(claims, now_ms, conf->leeway_ms)) {
 	case JWT_OVER:
 		return &over;
 	case JWT_TO_COME:
@@ -127,12 +131,43 @@ static const struct complaint *claims_judge(const struct jwt_conf *conf, struct 
 /* ---- where it stands ---------------------------------------------------------------------------
  */
 
+/* NULL: the token comes in Authorization. */
+static const char *custom_header(const struct jwt_conf *conf)
+{
+	return conf->header && strcasecmp(conf->header, "Authorization") != 0 ? conf->header : NULL;
+}
+
+/* Like credentials_find(), but the scheme is optional. */
+static int header_find(const struct http_head *request, struct span name, struct span *ret_token)
+{
+	const struct span scheme = SPAN_LIT("Bearer ");
+	struct span token = SPAN_NONE;
+	size_t n = 0;
+
+	for (size_t i = 0; i < request->n_fields; i++) {
+		if (span_ieq(request->fields[i].name, name)) {
+			token = request->fields[i].value;
+			n++;
+		}
+	}
+	if (span_ieq(span_first(token, scheme.len), scheme))
+		token = span_trim(span_from(token, scheme.len));
+	if (n > 1 || span_find(token, ',') < token.len)
+		return CREDENTIALS_MALFORMED;
+	if (token.len == 0)
+		return CREDENTIALS_NONE;
+	*ret_token = token;
+	return CREDENTIALS_THERE;
+}
+
 /* Where a token in a URL stands, logs and pages that are linked to would see it: it is taken out at
  * once. */
 static int token_find(const struct jwt_conf *conf, struct http_head *request,
 		      struct span *ret_token)
 {
-	int r = credentials_find(request, SPAN_LIT("Bearer"), ret_token);
+	const char *header = custom_header(conf);
+	int r = header ? header_find(request, span_str(header), ret_token)
+		       : credentials_find(request, SPAN_LIT("Bearer"), ret_token);
 	struct span token;
 
 	if (conf->cookie && r == CREDENTIALS_NONE &&
@@ -150,12 +185,30 @@ static int token_find(const struct jwt_conf *conf, struct http_head *request,
 	return r;
 }
 
+/* Leaves at most one such header, with the verified token. A look-alike with `_` for `-` could
+ * replace it at a CGI origin. */
+static int header_hand_on(const struct jwt_conf *conf, struct http_head *request, struct span token)
+{
+	struct span name = span_str(conf->header), value = token;
+
+	for (size_t i = 0; i < request->n_fields; i++) {
+		if (span_ieq(request->fields[i].name, name) && request->fields[i].value.len)
+			value = request->fields[i].value;
+	}
+	http_head_remove_like(request, name, false);
+	if (conf->forward)
+		return err_pass(http_head_add_other(request, name, value));
+	return conf->cookie ? err_pass(http_cookie_drop(request, span_str(conf->cookie))) : 0;
+}
+
 /* The origin finds it in Authorization wherever it stood, and so does the cache, which then knows
  * that the answer may be for one alone (RFC 9111 3.5). What another scheme says there stays. */
 static int token_hand_on(const struct jwt_conf *conf, struct http_head *request, struct span token)
 {
 	struct span text;
 
+	if (custom_header(conf))
+		return err_pass(header_hand_on(conf, request, token));
 	if (conf->forward) {
 		if (http_head_find(request, HTTP_NAME_AUTHORIZATION))
 			return 0;
@@ -172,6 +225,21 @@ static int token_hand_on(const struct jwt_conf *conf, struct http_head *request,
 /* ---- the rule ----------------------------------------------------------------------------------
  */
 
+/* As many whole claims as fit. Top-level claims come first, and a token has at most 12 KiB of them.
+ */
+static struct span claims_for_variables(struct span claims)
+{
+	struct span rest = claims, name, value;
+	size_t len = 0;
+
+	if (claims.len <= MAX_VARIABLE_BYTES)
+		return claims;
+	while (span_cut(&rest, '\0', &name) && span_cut(&rest, '\0', &value) &&
+	       claims.len - rest.len <= MAX_VARIABLE_BYTES)
+		len = claims.len - rest.len;
+	return span_first(claims, len);
+}
+
 static enum guard_outcome judge(const struct jwt *jwt, struct guard_visit *visit,
 				const struct proof *proof, struct span token)
 {
@@ -180,11 +248,11 @@ static enum guard_outcome judge(const struct jwt *jwt, struct guard_visit *visit
 	if (proof->verdict != PROOF_TRUE)
 		return credentials_put_off(visit, jwt->mark, proof->verdict);
 	struct span claims = span_from(proof->identity, span_find(proof->identity, '\0') + 1);
-	const struct complaint *complaint =
-		claims_judge(jwt->conf, claims, loop_wall_s(visit->site->loop));
+	const struct complaint *complaint = claims_judge(jwt->conf, claims, wall_read_us() / 1000);
 	if (complaint)
 		return complain(jwt, visit, complaint);
 	proof_identify(proof, visit);
+	visit->identity.claims = claims_for_variables(claims);
 	int r = token_hand_on(jwt->conf, visit->request, token);
 	return r < 0 ? credentials_put_off(visit, jwt->mark, r) : GUARD_PASSED;
 }
@@ -207,7 +275,7 @@ static enum guard_outcome jwt_admit(struct guard_rule *rule, struct guard_visit 
 	if (r != CREDENTIALS_THERE)
 		return complain(jwt, visit, r == CREDENTIALS_NONE ? &none : &malformed);
 	if (token.len > JWT_MAX_BYTES)
-		return complain(jwt, visit, &wrong);
+		return complain(jwt, visit, &too_large);
 	return proofs_ask(jwt->proofs, rule, visit, token, &proof)
 		       ? judge(jwt, visit, &proof, token)
 		       : GUARD_WAITS;
@@ -271,5 +339,6 @@ int jwt_rules_make(struct guard_make *make)
 		jwt_rule_free(&jwt->rule);
 		return err_pass(r);
 	}
+	kept_warn(proofs_kept(jwt->proofs), &conf->keys, make->warnings);
 	return err_pass(guard_add(make, &jwt->rule));
 }

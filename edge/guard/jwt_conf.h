@@ -27,6 +27,7 @@ struct jwt_conf {
 	struct jwt_claim_conf *claims; /* all of them */
 	size_t n_claims;
 	int64_t leeway_ms;
+	const char *header;         /* carries the token instead of Authorization; NULL: none */
 	const char *cookie, *query; /* names, where else a token may stand; NULL: nowhere */
 	bool forward;               /* the origin gets the token, too */
 	bool dry_run;

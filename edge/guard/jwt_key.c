@@ -12,11 +12,13 @@
 #include <openssl/param_build.h>
 #include <openssl/pem.h>
 #include <openssl/rsa.h>
+#include <openssl/x509.h>
 
 #include "core/error.h"
 #include "core/net/crypto.h"
+#include "core/obj.h"
 
-enum { MIN_RSA_BITS = 2048, QUICK_RSA_BITS = 4096, MAX_RSA_BITS = 8192, MAX_NUMBER = 1024 };
+enum { MIN_RSA_BITS = 2048, QUICK_RSA_BITS = 4096, MAX_RSA_BITS = 8192, MAX_NUMBER = 2048 };
 
 static int wrong(char *reterr, const char *text)
 {
@@ -131,16 +133,54 @@ int jwt_key_from_secret(struct span text, enum jwt_alg alg, struct jwt_key *ret_
 	return 0;
 }
 
-int jwt_keys_from_pem(struct span text, enum jwt_alg alg, int (*fn)(void *arg, struct jwt_key *key),
-		      void *arg, char *reterr)
+/* The certificate only carries the key: its dates and issuer are not checked. */
+static EVP_PKEY *certificate_key(const uint8_t *der, long len)
+{
+	X509 *certificate = d2i_X509(NULL, &der, len);
+	EVP_PKEY *pkey = certificate ? X509_get_pubkey(certificate) : NULL;
+
+	X509_free(certificate);
+	return pkey;
+}
+
+/* False: no block is left. *ret_pkey is NULL for a block that has no public key. */
+static bool pem_next(BIO *bio, EVP_PKEY **ret_pkey, bool *ret_is_certificate)
+{
+	char *label, *header;
+	uint8_t *der;
+	long len;
+
+	if (PEM_read_bio(bio, &label, &header, &der, &len) != 1)
+		return false;
+	const uint8_t *at = der;
+	*ret_pkey = NULL;
+	*ret_is_certificate = strcmp(label, PEM_STRING_X509) == 0;
+	if (*ret_is_certificate)
+		*ret_pkey = certificate_key(der, len);
+	else if (strcmp(label, PEM_STRING_PUBLIC) == 0)
+		*ret_pkey = d2i_PUBKEY(NULL, &at, len);
+	else if (strcmp(label, PEM_STRING_RSA_PUBLIC) == 0)
+		*ret_pkey = d2i_PublicKey(EVP_PKEY_RSA, NULL, &at, len);
+	OPENSSL_free(label);
+	OPENSSL_free(header);
+	OPENSSL_clear_free(der, (size_t)len);
+	return true;
+}
+
+static int pem_read(struct span text, enum jwt_alg alg, bool certificates,
+		    int (*fn)(void *arg, struct jwt_key *key), void *arg, char *reterr)
 {
 	BIO *bio = BIO_new_mem_buf(text.at, (int)text.len);
 	EVP_PKEY *pkey;
-	size_t n = 0;
-	int r = bio ? 0 : err_new(-ENOMEM);
+	bool is_certificate;
+	int n = 0, r = bio ? 0 : err_new(-ENOMEM);
 
-	while (r == 0 && (pkey = PEM_read_bio_PUBKEY(bio, NULL, NULL, NULL))) {
+	while (r == 0 && pem_next(bio, &pkey, &is_certificate)) {
 		struct jwt_key key;
+		if (!pkey || is_certificate != certificates) {
+			EVP_PKEY_free(pkey);
+			continue;
+		}
 		n++;
 		r = key_take(pkey, alg, &key, reterr);
 		if (r == 0)
@@ -148,7 +188,19 @@ int jwt_keys_from_pem(struct span text, enum jwt_alg alg, int (*fn)(void *arg, s
 	}
 	BIO_free(bio);
 	ERR_clear_error();
-	return r == 0 && n == 0 ? wrong(reterr, "expected public keys in PEM") : err_pass(r);
+	return r < 0 ? err_pass(r) : n;
+}
+
+int jwt_keys_from_pem(struct span text, enum jwt_alg alg, int (*fn)(void *arg, struct jwt_key *key),
+		      void *arg, char *reterr)
+{
+	int n = pem_read(text, alg, false, fn, arg, reterr);
+
+	if (n == 0)
+		n = pem_read(text, alg, true, fn, arg, reterr);
+	if (n == 0)
+		return wrong(reterr, "expected public keys or certificates in PEM");
+	return err_pass(MIN(n, 0));
 }
 
 /* ---- JWK ---------------------------------------------------------------------------------------
@@ -159,13 +211,42 @@ struct number {
 	size_t len;
 };
 
+/* RFC 7518 asks for base64url without padding. Issuers also publish padding, the standard alphabet
+ * and line breaks. `ret_bytes` has room for `max` bytes. */
+static bool base64_read(const char *text, uint8_t *ret_bytes, size_t max, size_t *ret_len)
+{
+	size_t len = 0;
+
+	for (; text && *text; text++) {
+		if (*text == '=' || *text == '\n' || *text == '\r')
+			continue;
+		if (len == max)
+			return false;
+		ret_bytes[len++] = *text == '+' ? '-' : *text == '/' ? '_' : (uint8_t)*text;
+	}
+	/* In place: the output never overtakes the input. */
+	return crypto_from_base64url(span_of(ret_bytes, len), ret_bytes, ret_len) && *ret_len > 0;
+}
+
 static bool number_read(const json_t *jwk, const char *name, struct number *ret_number)
 {
-	const char *text = json_string_value(json_object_get(jwk, name));
+	return base64_read(json_string_value(json_object_get(jwk, name)), ret_number->at,
+			   MAX_NUMBER, &ret_number->len);
+}
 
-	return text && strlen(text) <= MAX_NUMBER &&
-	       crypto_from_base64url(span_str(text), ret_number->at, &ret_number->len) &&
-	       ret_number->len > 0;
+/* Big-number libraries drop leading zeros or add a sign byte. `ret_bytes` is zeroed. */
+static bool coordinate_read(const json_t *jwk, const char *name, uint8_t *ret_bytes, size_t len)
+{
+	struct number number;
+
+	if (!number_read(jwk, name, &number))
+		return false;
+	size_t skip = number.len == len + 1 && number.at[0] == 0;
+	size_t n = number.len - skip;
+	if (n > len)
+		return false;
+	memcpy(ret_bytes + len - n, number.at + skip, n);
+	return true;
 }
 
 /* The parameters are the caller's to free. */
@@ -215,20 +296,18 @@ static EVP_PKEY *ec_read(const json_t *jwk)
 {
 	const struct alg_kind *curve = curve_find(json_string_value(json_object_get(jwk, "crv")));
 	uint8_t point[1 + 2 * 66] = { 4 }; /* both coordinates follow */
-	struct number x, y;
+	size_t half = curve ? curve->half_bytes : 0;
 
-	if (!curve || !number_read(jwk, "x", &x) || !number_read(jwk, "y", &y) ||
-	    x.len != curve->half_bytes || y.len != curve->half_bytes)
+	if (!curve || !coordinate_read(jwk, "x", point + 1, half) ||
+	    !coordinate_read(jwk, "y", point + 1 + half, half))
 		return NULL;
-	memcpy(point + 1, x.at, x.len);
-	memcpy(point + 1 + x.len, y.at, y.len);
 	OSSL_PARAM_BLD *build = OSSL_PARAM_BLD_new();
 	OSSL_PARAM *params = NULL;
 	if (build &&
 	    OSSL_PARAM_BLD_push_utf8_string(build, OSSL_PKEY_PARAM_GROUP_NAME, curve->group, 0) ==
 		    1 &&
-	    OSSL_PARAM_BLD_push_octet_string(build, OSSL_PKEY_PARAM_PUB_KEY, point,
-					     1 + x.len + y.len) == 1)
+	    OSSL_PARAM_BLD_push_octet_string(build, OSSL_PKEY_PARAM_PUB_KEY, point, 1 + 2 * half) ==
+		    1)
 		params = OSSL_PARAM_BLD_to_param(build);
 	EVP_PKEY *pkey = pkey_from("EC", params); /* refuses a point that is not on its curve */
 	OSSL_PARAM_free(params);
@@ -246,10 +325,24 @@ static EVP_PKEY *okp_read(const json_t *jwk)
 	return EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, x.at, x.len);
 }
 
+/* The first certificate of `x5c` has the key (RFC 7517 4.7). */
+static EVP_PKEY *x5c_read(const json_t *jwk)
+{
+	const char *text = json_string_value(json_array_get(json_object_get(jwk, "x5c"), 0));
+	size_t max = text ? strlen(text) : 0, len;
+	CLEANUP(free_drop) char *der = malloc(max + 1);
+
+	return der && base64_read(text, (uint8_t *)der, max, &len)
+		       ? certificate_key((uint8_t *)der, (long)len)
+		       : NULL;
+}
+
 static EVP_PKEY *pkey_read(const json_t *jwk)
 {
 	const char *kty = json_string_value(json_object_get(jwk, "kty"));
 
+	if (!json_object_get(jwk, "n") && !json_object_get(jwk, "x"))
+		return x5c_read(jwk);
 	if (kty && strcmp(kty, "RSA") == 0)
 		return rsa_read(jwk);
 	if (kty && strcmp(kty, "EC") == 0)

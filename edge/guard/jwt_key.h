@@ -28,7 +28,8 @@ int jwt_key_from_secret(struct span text, enum jwt_alg alg, struct jwt_key *ret_
 /* One of a JWK set (RFC 7517), other than a secret. `alg`: for keys that do not name theirs;
  * JWT_ALG_NONE: what is usual for such a key. */
 int jwt_key_from_jwk(const json_t *jwk, enum jwt_alg alg, struct jwt_key *ret_key, char *reterr);
-/* Public keys in PEM, one after the other: each is given to fn, which owns it. */
+/* Public keys in PEM or, if there are none, certificates: each key is given to fn, which owns it.
+ */
 int jwt_keys_from_pem(struct span text, enum jwt_alg alg, int (*fn)(void *arg, struct jwt_key *key),
 		      void *arg, char *reterr);
 

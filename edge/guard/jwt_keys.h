@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * jwt_keys: the keys of one issuer: a JWK set (RFC 7517 5), public keys in PEM, or one secret.
- * Immutable; any thread.
+ * jwt_keys: the keys of one issuer: a JWK set (RFC 7517 5), public keys or certificates in PEM, or
+ * one secret. Immutable; any thread.
  */
 #pragma once
 

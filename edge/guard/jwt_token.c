@@ -4,7 +4,11 @@
  */
 #include "edge/guard/jwt_token.h"
 
+#include <ctype.h>
+
+#include "core/clock.h"
 #include "core/net/crypto.h"
+#include "core/obj.h"
 #include "edge/report/facts.h"
 
 enum jwt_alg jwt_alg_lookup(const char *word)
@@ -21,7 +25,64 @@ enum jwt_alg jwt_alg_lookup(const char *word)
 		if (strcmp(words[i], word) == 0)
 			return (enum jwt_alg)i;
 	}
-	return JWT_ALG_NONE;
+	return word && strcmp(word, "Ed25519") == 0 ? JWT_EDDSA : JWT_ALG_NONE; /* RFC 9864 */
+}
+
+/* The length of the string, number or other single byte at the start of a JSON text. */
+static size_t lexeme_len(struct span text)
+{
+	size_t len = 1;
+
+	if (text.at[0] == '"') {
+		while (len < text.len && text.at[len] != '"')
+			len += text.at[len] == '\\' ? 2 : 1;
+		return MIN(len + 1, text.len);
+	}
+	if (text.at[0] == '-' || isdigit(text.at[0])) {
+		while (len < text.len && text.at[len] && strchr("0123456789+-.eE", text.at[len]))
+			len++;
+	}
+	return len;
+}
+
+static bool is_digits(struct span text)
+{
+	for (size_t i = 0; i < text.len; i++) {
+		if (!isdigit(text.at[i]))
+			return false;
+	}
+	return text.len > 0;
+}
+
+/* jansson refuses integers beyond 64 signed bits. As strings they keep every digit. */
+static void big_integers_quote(struct span text, struct buf *out)
+{
+	while (text.len) {
+		struct span lexeme = span_first(text, lexeme_len(text));
+		struct span digits = span_from(lexeme, lexeme.at[0] == '-');
+		uint64_t value;
+		bool is_big = is_digits(digits) && !span_to_u64(digits, INT64_MAX, &value);
+
+		buf_add_str(out, is_big ? "\"" : "");
+		buf_add(out, lexeme);
+		buf_add_str(out, is_big ? "\"" : "");
+		text = span_from(text, lexeme.len);
+	}
+}
+
+static json_t *json_read(struct span text)
+{
+	CLEANUP(buf_fini) struct buf quoted;
+	char reterr[160];
+	json_t *json = json_from(text, JWT_MAX_BYTES, reterr, sizeof(reterr));
+
+	buf_init(&quoted, JWT_MAX_BYTES);
+	if (json)
+		return json;
+	big_integers_quote(text, &quoted);
+	if (quoted.failed || quoted.len == text.len)
+		return NULL;
+	return json_from(buf_span(&quoted), JWT_MAX_BYTES, reterr, sizeof(reterr));
 }
 
 /* NULL: it is no JSON object. */
@@ -29,11 +90,10 @@ static json_t *object_read(struct span text)
 {
 	uint8_t *bytes = malloc(text.len + 1);
 	json_t *json = NULL;
-	char reterr[160];
 	size_t len;
 
 	if (bytes && crypto_from_base64url(text, bytes, &len))
-		json = json_from(span_of(bytes, len), JWT_MAX_BYTES, reterr, sizeof(reterr));
+		json = json_read(span_of(bytes, len));
 	free(bytes);
 	if (json && !json_is_object(json)) {
 		json_decref(json);
@@ -109,9 +169,32 @@ static void claim_add(struct buf *out, const char *name, const json_t *value)
 			buf_add_byte(out, FACTS_CLAIM_ITEM);
 		value_add(out, json_array_get(value, i));
 	}
-	if (!json_is_array(value))
+	if (value && !json_is_array(value))
 		value_add(out, value);
 	buf_add_byte(out, '\0');
+}
+
+/* Adds the members of `object` as PATH.NAME, and theirs in turn. A member that is an object gets an
+ * empty value. One that does not fit is left out, so a rule that needs it refuses the token. */
+/* NOLINTNEXTLINE(misc-no-recursion): json_from() limits the depth, and the path's size does too */
+static void nested_add(struct buf *out, char path[JWT_MAX_CLAIM_PATH], json_t *object)
+{
+	size_t len = strlen(path);
+	const char *name;
+	json_t *value;
+
+	json_object_foreach(object, name, value)
+	{
+		size_t room = JWT_MAX_CLAIM_PATH - len, before = out->len;
+		if ((size_t)snprintf(path + len, room, ".%s", name) >= room)
+			continue;
+		claim_add(out, path, json_is_object(value) ? NULL : value);
+		if (out->failed) {
+			out->failed = false;
+			out->len = before;
+		}
+		nested_add(out, path, value);
+	}
 }
 
 bool jwt_token_identity(const struct jwt_token *token, struct buf *identity)
@@ -127,6 +210,14 @@ bool jwt_token_identity(const struct jwt_token *token, struct buf *identity)
 		value_add(identity, subject);
 	buf_add_byte(identity, '\0');
 	json_object_foreach(payload, name, value) claim_add(identity, name, value);
+	/* After the top-level claims: the first of a name counts, and theirs may contain dots. */
+	json_object_foreach(payload, name, value)
+	{
+		char path[JWT_MAX_CLAIM_PATH];
+		if (!identity->failed && json_is_object(value) &&
+		    (size_t)snprintf(path, sizeof(path), "%s", name) < sizeof(path))
+			nested_add(identity, path, value);
+	}
 	return true;
 }
 
@@ -157,6 +248,8 @@ bool jwt_claim_has(struct span claims, struct span name, struct span value)
 	return false;
 }
 
+#define MAX_TIME_S (INT64_MAX / 2 / MS_PER_S)
+
 /* Whole seconds. False: it is there, and no time. */
 static bool time_read(struct span claims, struct span name, int64_t initial, int64_t *ret_s)
 {
@@ -166,18 +259,21 @@ static bool time_read(struct span claims, struct span name, int64_t initial, int
 	*ret_s = initial;
 	if (!text.at)
 		return true;
-	if (!span_to_u64(span_first(text, span_find(text, '.')), INT64_MAX / 2, &value))
+	struct span digits = span_first(text, span_find(text, '.'));
+	if (!is_digits(digits) || span_find(text, 'e') < text.len)
 		return false;
-	*ret_s = (int64_t)value;
+	/* Some issuers write "never" as the largest integer. */
+	*ret_s = span_to_u64(digits, MAX_TIME_S, &value) ? (int64_t)value : MAX_TIME_S;
 	return true;
 }
 
-enum jwt_time jwt_claims_time(struct span claims, int64_t now_s, int64_t leeway_s)
+enum jwt_time jwt_claims_time(struct span claims, int64_t now_ms, int64_t leeway_ms)
 {
 	int64_t expires_s, begins_s;
 
-	if (!time_read(claims, SPAN_LIT("exp"), INT64_MAX / 2, &expires_s) ||
-	    !time_read(claims, SPAN_LIT("nbf"), 0, &begins_s) || now_s - leeway_s >= expires_s)
+	if (!time_read(claims, SPAN_LIT("exp"), MAX_TIME_S, &expires_s) ||
+	    !time_read(claims, SPAN_LIT("nbf"), 0, &begins_s) ||
+	    now_ms - leeway_ms >= expires_s * MS_PER_S)
 		return JWT_OVER;
-	return now_s + leeway_s < begins_s ? JWT_TO_COME : JWT_NOW;
+	return now_ms + leeway_ms < begins_s * MS_PER_S ? JWT_TO_COME : JWT_NOW;
 }

@@ -27,7 +27,7 @@ enum jwt_alg {               /* RFC 7518 3.1, RFC 8037 */
 };
 enum jwt_alg jwt_alg_lookup(const char *word); /* NULL is none */
 
-enum { JWT_MAX_BYTES = 16 * 1024, JWT_MAX_SIGNATURE = 1024 };
+enum { JWT_MAX_BYTES = 16 * 1024, JWT_MAX_SIGNATURE = 1024, JWT_MAX_CLAIM_PATH = 256 };
 
 struct jwt_token {
 	struct span signed_part; /* head and payload, as they came */
@@ -44,8 +44,8 @@ struct jwt_token {
 bool jwt_token_read(struct span text, struct jwt_token *ret_token);
 void jwt_token_fini(struct jwt_token *token);
 
-/* Of a verified one: its subject, NUL, and its claims as facts_identity has them. False: the
- * payload is no JSON object. */
+/* Of a verified one: its subject, NUL, and its claims as facts_identity has them. Nested claims
+ * follow under dotted names. False: the payload is no JSON object. */
 bool jwt_token_identity(const struct jwt_token *token, struct buf *identity);
 
 /* ---- of claims as text, behind that subject ----------------------------------------------------
@@ -58,4 +58,4 @@ struct span jwt_claim(struct span claims, struct span name);
 bool jwt_claim_has(struct span claims, struct span name, struct span value);
 enum jwt_time { JWT_NOW, JWT_OVER, JWT_TO_COME };
 /* By exp and nbf; without them it is JWT_NOW. What is no number is JWT_OVER. */
-enum jwt_time jwt_claims_time(struct span claims, int64_t now_s, int64_t leeway_s);
+enum jwt_time jwt_claims_time(struct span claims, int64_t now_ms, int64_t leeway_ms);

@@ -118,6 +118,20 @@ struct kept_text *kept_look(struct kept *kept)
 	return atomic_load_explicit(&kept->now, memory_order_acquire);
 }
 
+void kept_warn(struct kept *kept, const void *place, struct guard_warnings *warnings)
+{
+	pthread_mutex_lock(&kept->read_lock); /* no other thread replaces the text meanwhile */
+	const struct kept_text *text = kept->setup.file ? kept_look(kept) : NULL;
+	size_t n = text ? guard_warnings_stored(&text->warnings) : 0;
+
+	for (size_t i = 0; i < n; i++)
+		guard_warn(warnings, place, "%s: %s", basename(kept->setup.file),
+			   text->warnings.at[i].text);
+	if (text)
+		warnings->n += text->warnings.n - n;
+	pthread_mutex_unlock(&kept->read_lock);
+}
+
 bool kept_want(struct kept *kept)
 {
 	mono_t now = mono_read();
@@ -178,13 +192,19 @@ static int file_read(struct kept *kept, char *reterr)
 static void file_reload(struct kept *kept)
 {
 	char reterr[KEPT_ERROR_BYTES] = "";
+	struct guard_warnings warnings = { 0 };
 	int r = file_read(kept, reterr);
 
-	if (r < 0)
+	if (r < 0) {
 		LOG_ERROR("guard.file-kept", kv_str("file", kept->setup.file),
 			  kv_str("reason", r == -EINVAL ? reterr : err_text(r)));
-	else
-		LOG_INFO("guard.file-loaded", kv_str("file", kept->setup.file));
+		return;
+	}
+	LOG_INFO("guard.file-loaded", kv_str("file", kept->setup.file));
+	kept_warn(kept, NULL, &warnings);
+	for (size_t i = 0; i < guard_warnings_stored(&warnings); i++)
+		LOG_WARN("guard.file-warning", kv_str("msg", warnings.at[i].text),
+			 kv_str("file", kept->setup.file));
 }
 
 static void read_job_run(struct errand *errand)

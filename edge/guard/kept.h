@@ -10,13 +10,15 @@
 #include "core/file_watch.h"
 #include "core/net/fetch.h"
 #include "core/snapshot.h"
+#include "edge/guard/warnings.h"
 
 /* What was made of the text, immutable: the first member of what a reader makes. */
 struct kept_text {
 	struct snapshot snapshot;
 	uint64_t version; /* of this place: each has its own */
 	bool slow;        /* to check something by it takes longer than some 50 us (proofs.h) */
-	struct kept_text *older; /* for kept.c, once there is a newer one */
+	struct kept_text *older;        /* for kept.c, once there is a newer one */
+	struct guard_warnings warnings; /* lines or keys that can never match */
 };
 
 enum { KEPT_ERROR_BYTES = 160 };
@@ -58,6 +60,8 @@ void kept_unref(struct kept *kept); /* any thread; NULL is fine */
 /* What is known; NULL: nothing yet. For a worker, until its callback returns; who needs it for
  * longer takes a reference. */
 struct kept_text *kept_look(struct kept *kept);
+/* Adds the warnings about the file's current content. `place`: the value that names the file. */
+void kept_warn(struct kept *kept, const void *place, struct guard_warnings *warnings);
 /* Somebody misses what a newer text may have. True: one is fetched soon, so that it is worth asking
  * again once kept_answers() has grown. False: it is too early for that. Any thread. */
 bool kept_want(struct kept *kept);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * named: the text is cut into lines in place.
+ * named: the items point into a copy of the text.
  */
 #include "edge/guard/named.h"
 
@@ -9,10 +9,13 @@
 #include "core/error.h"
 #include "core/obj.h"
 #include "core/table.h"
+#include "edge/guard/lines.h"
 
 struct item {
 	UT_hash_handle hh;
 	struct named named;
+	size_t line;
+	bool is_trimmed; /* the name had blanks or a byte order mark */
 };
 
 struct list {
@@ -55,54 +58,100 @@ static bool item_add(struct list *list, struct item *item)
 	return TABLE_ADD(list->table, item->named.name, item);
 }
 
-static const char *line_read(struct list *list, char *line,
-			     const char *(*fault)(const char *secret))
+/* `htpasswd` does not find a name behind a byte order mark or blanks, and appends a second line for
+ * it. That line has the current password. */
+static const char *duplicate_resolve(struct list *list, struct item *first, const struct item *item)
 {
-	struct item *item = &list->items[list->n];
-	char *secret = strchr(line, ':');
-
-	if (!secret || secret == line)
-		return "expected NAME:SECRET";
-	*secret++ = '\0';
-	secret[strcspn(secret, ":")] = '\0';
-	*item = (struct item){ .named = { span_str(line), secret } };
-	if (named_find(&list->kept, item->named.name))
+	if (!first->is_trimmed && !item->is_trimmed)
 		return "a name that has come before";
-	return item_add(list, item) ? fault(secret) : "out of memory";
+	size_t ignored = item->is_trimmed ? item->line : first->line;
+
+	if (!item->is_trimmed) {
+		first->named.secret = item->named.secret;
+		first->named.verbatim = item->named.verbatim;
+		first->line = item->line;
+		first->is_trimmed = false;
+	}
+	guard_warn(&list->kept.warnings, NULL,
+		   "line %zu is ignored, because line %zu has the same name; remove one of them",
+		   ignored, first->line);
+	return NULL;
 }
 
-static const char *lines_read(struct list *list, const char *(*fault)(const char *secret),
+static const char *line_read(struct list *list, struct span line, size_t number,
+			     const struct named_checks *checks)
+{
+	struct item *item = &list->items[list->n], *first;
+	struct span content = span_trim(lines_skip_bom(line)), name, secret;
+
+	if (content.len == 0 || content.at[0] == '#')
+		return NULL;
+	if (!span_cut(&line, ':', &name) || !span_cut(&line, ':', &secret))
+		return "expected NAME:SECRET";
+	*item = (struct item){ .line = number,
+			       .named = { .name = span_trim(lines_skip_bom(name)),
+					  .secret = span_trim(secret),
+					  .verbatim = secret,
+					  .has_remark = line.at != NULL } };
+	item->is_trimmed = item->named.name.len != name.len;
+	if (item->named.name.len == 0)
+		return "expected NAME:SECRET";
+	const char *error = checks->error(&item->named);
+	if (error)
+		return error;
+	const char *warning = checks->warning(&item->named);
+	if (warning)
+		guard_warn(&list->kept.warnings, NULL, "line %zu: %s", number, warning);
+	TABLE_FIND(list->table, item->named.name, first);
+	if (first)
+		return duplicate_resolve(list, first, item);
+	return item_add(list, item) ? NULL : "out of memory";
+}
+
+static const char *lines_read(struct list *list, size_t len, const struct named_checks *checks,
 			      size_t *ret_line)
 {
-	char *rest = list->text, *line;
+	struct span rest = span_str(list->text), line;
+	bool has_nul = rest.len < len;
 	const char *wrong = NULL;
 
-	for (*ret_line = 0; !wrong && (line = strsep(&rest, "\n")); ++*ret_line) {
-		line[strcspn(line, "\r")] = '\0';
-		if (line[0] && line[0] != '#')
-			wrong = line_read(list, line, fault);
-	}
+	for (*ret_line = 0; !wrong && lines_cut(&rest, &line);)
+		wrong = line_read(list, line, ++*ret_line, checks);
+	if (has_nul)
+		guard_warn(
+			&list->kept.warnings, NULL,
+			"everything after the NUL byte at offset %zu is ignored; save the file as "
+			"UTF-8 text",
+			strlen(list->text));
+	if (list->n == 0)
+		guard_warn(&list->kept.warnings, NULL,
+			   "the file has no entries, so every request is refused; add NAME:SECRET "
+			   "lines");
 	return wrong;
 }
 
-int named_read(struct span text, const char *(*fault)(const char *secret),
-	       struct kept_text **ret_made, char *reterr)
+int named_read(struct span text, const struct named_checks *checks, struct kept_text **ret_made,
+	       char *reterr)
 {
-	struct list *list = calloc(1, sizeof(*list));
 	size_t n_lines = 1, line;
 
+	if (lines_are_utf16(text)) {
+		snprintf(reterr, KEPT_ERROR_BYTES, LINES_UTF16);
+		return err_new(-EINVAL);
+	}
+	struct list *list = calloc(1, sizeof(*list));
 	if (!list)
 		return err_new(-ENOMEM);
 	snapshot_init(&list->kept.snapshot, list_free);
-	for (size_t i = 0; i < text.len; i++)
-		n_lines += text.at[i] == '\n';
+	for (struct span rest = text, skipped; lines_cut(&rest, &skipped);)
+		n_lines++;
 	list->text = strndup(text.len ? (const char *)text.at : "", text.len);
 	list->items = calloc(n_lines, sizeof(*list->items));
 	if (!list->text || !list->items) {
 		snapshot_unref(&list->kept.snapshot);
 		return err_new(-ENOMEM);
 	}
-	const char *wrong = lines_read(list, fault, &line);
+	const char *wrong = lines_read(list, text.len, checks, &line);
 	if (wrong) {
 		snprintf(reterr, KEPT_ERROR_BYTES, "line %zu: %s", line, wrong);
 		snapshot_unref(&list->kept.snapshot);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * named: a file of secrets by name, NAME:SECRET[:REMARK] a line, as `htpasswd` writes it. Empty
- * lines and those that begin with # are passed over. Immutable; any thread.
+ * lines and those that begin with # are passed over. A byte order mark and blanks around a name or
+ * a secret are ignored. Immutable; any thread.
  */
 #pragma once
 
@@ -9,13 +10,20 @@
 
 struct named {
 	struct span name;
-	const char *secret;
+	struct span secret;   /* without the blanks around it */
+	struct span verbatim; /* the secret with those blanks */
+	bool has_remark;
 };
 
-/* For a kept_setup's read(). `fault` says what is wrong with a secret, without showing it; NULL:
- * nothing. */
-int named_read(struct span text, const char *(*fault)(const char *secret),
-	       struct kept_text **ret_made, char *reterr);
+/* Each returns a static text that does not show the secret, or NULL. */
+struct named_checks {
+	const char *(*error)(const struct named *line);   /* the file is refused */
+	const char *(*warning)(const struct named *line); /* the line will not work as meant */
+};
+
+/* For a kept_setup's read(). */
+int named_read(struct span text, const struct named_checks *checks, struct kept_text **ret_made,
+	       char *reterr);
 /* Borrowed from the text; NULL: nobody has this name. */
 const struct named *named_find(struct kept_text *text, struct span name);
 /* Always the same one for the same name, whoever has it; NULL: there is none at all. */

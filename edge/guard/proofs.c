@@ -220,7 +220,7 @@ static struct check *check_new(const struct waiter *waiter, struct kept_text *by
 	check->len = credentials.len;
 	if (credentials.len)
 		memcpy(check->credentials, credentials.at, credentials.len);
-	buf_init(&check->identity, PROOF_MAX_CREDENTIALS);
+	buf_init(&check->identity, PROOF_MAX_IDENTITY);
 	TAILQ_INIT(&check->waiters);
 	return check;
 }
@@ -274,7 +274,7 @@ static void check_now(const struct waiter *waiter, struct kept_text *by, const u
 	struct proofs *proofs = waiter->proofs;
 	struct buf identity;
 
-	buf_init(&identity, PROOF_MAX_CREDENTIALS);
+	buf_init(&identity, PROOF_MAX_IDENTITY);
 	struct proof proof = { .verdict = proofs->kind->check(by, waiter->credentials, &identity) };
 	proof.identity = buf_span(&identity);
 	if (identity.failed)
@@ -398,6 +398,11 @@ int proofs_new(const struct proofs_kind *kind, const struct kept_setup *setup,
 		return err_new(-ENOMEM);
 	*ret_proofs = proofs;
 	return 0;
+}
+
+struct kept *proofs_kept(const struct proofs *proofs)
+{
+	return proofs->kept;
 }
 
 void proofs_unref(struct proofs *proofs)

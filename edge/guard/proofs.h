@@ -42,14 +42,15 @@ struct proofs_kind {
 	unsigned max_waiting, max_waiting_client; /* checks */
 };
 
-enum { PROOF_MAX_CREDENTIALS = 16 * 1024 }; /* bytes; an identity may have as many */
+enum { PROOF_MAX_IDENTITY = 32 * 1024 }; /* bytes */
 
 struct proofs;
 
 /* `setup`: of what they are checked with. As kept_new(). */
 int proofs_new(const struct proofs_kind *kind, const struct kept_setup *setup,
 	       struct proofs *before, struct proofs **ret_proofs, char *reterr);
-void proofs_unref(struct proofs *proofs); /* any thread; NULL is fine */
+void proofs_unref(struct proofs *proofs);              /* any thread; NULL is fine */
+struct kept *proofs_kept(const struct proofs *proofs); /* borrowed */
 bool proofs_tend(struct proofs *proofs, struct kept_care *care);
 
 /* True: *ret_proof is set. False: say GUARD_WAITS; proved() follows. The credentials are borrowed

@@ -88,6 +88,7 @@ struct guard_make {
 	/* What is wrong with the configuration, and where (a bound value): with -EINVAL. */
 	const void *place;
 	char text[160];
+	struct guard_warnings *warnings; /* the guard's */
 };
 
 /* Moved, also when it fails. Errors: -ENOMEM, -E2BIG. */

@@ -19,26 +19,59 @@ struct signed_url {
 	struct kept *keys; /* a reference */
 };
 
-static const char *secret_fault(const char *secret)
+static const char *key_error(const struct named *key)
 {
-	return strlen(secret) < MIN_SECRET_BYTES ? "expected a secret of 16 bytes or more" : NULL;
+	return key->verbatim.len < MIN_SECRET_BYTES ? "expected a secret of 16 bytes or more"
+						    : NULL;
+}
+
+static const char *key_warning(const struct named *key)
+{
+	for (size_t i = 0; i < key->name.len; i++) {
+		uint8_t byte = key->name.at[i];
+		if (byte <= ' ' || byte >= 0x7f || byte == '&' || byte == '#')
+			return "the key ID cannot appear in a URL unencoded, so it can never "
+			       "match; "
+			       "use letters, digits, `-` and `_`";
+	}
+	if (key->has_remark)
+		return "the secret ends at the second colon and the rest is ignored; use a secret "
+		       "without colons, and put comments on a line that starts with #";
+	if (memmem(key->secret.at, key->secret.len, " #", 2))
+		return "the text after # is part of the secret; put comments on their own line";
+	return key->secret.len < MIN_SECRET_BYTES
+		       ? "the secret has less than 16 bytes without the blanks around it; use a "
+			 "longer one"
+		       : NULL;
 }
 
 static int keys_read(struct span text, int arg, struct kept_text **ret_made, char *reterr)
 {
+	static const struct named_checks checks = { key_error, key_warning };
+
 	(void)arg;
-	return err_pass(named_read(text, secret_fault, ret_made, reterr));
+	return err_pass(named_read(text, &checks, ret_made, reterr));
 }
 
+static bool is_signed_with(struct span secret, const struct signature *signature)
+{
+	uint8_t code[CRYPTO_HASH_BYTES];
+
+	return secret.len >= MIN_SECRET_BYTES &&
+	       crypto_hmac_sha256(secret, signature->text, code) == 0 &&
+	       crypto_equal(span_of(code, sizeof(code)),
+			    span_of(signature->code, sizeof(signature->code)));
+}
+
+/* A signer that reads the same file may or may not strip the blanks around a secret. */
 static bool is_right(struct kept *kept, const struct signature *signature)
 {
 	struct kept_text *keys = kept_look(kept);
 	const struct named *key = keys ? named_find(keys, signature->key_id) : NULL;
-	uint8_t code[CRYPTO_HASH_BYTES];
 
-	return key && crypto_hmac_sha256(span_str(key->secret), signature->text, code) == 0 &&
-	       crypto_equal(span_of(code, sizeof(code)),
-			    span_of(signature->code, sizeof(signature->code)));
+	return key &&
+	       (is_signed_with(key->secret, signature) ||
+		(key->verbatim.len != key->secret.len && is_signed_with(key->verbatim, signature)));
 }
 
 static enum guard_outcome signed_admit(struct guard_rule *rule, struct guard_visit *visit)
@@ -96,5 +129,6 @@ int signed_rules_make(struct guard_make *make)
 		signed_free(&url->rule);
 		return err_pass(r);
 	}
+	kept_warn(url->keys, &conf->keys, make->warnings);
 	return err_pass(guard_add(make, &url->rule));
 }

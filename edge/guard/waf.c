@@ -187,6 +187,8 @@ static struct waf_job *job_new(struct waf *waf, struct guard_visit *visit)
 				       .mail = { .fn = on_mail },
 				       .client = guard_client(visit),
 				       .cost = HEAD_COST + facts->request->target.len };
+	for (size_t i = 0; i < facts->request->n_fields; i++)
+		job->errand.cost += facts->request->fields[i].value.len;
 	job->waf = waf;
 	atomic_fetch_add_explicit(&waf->n_refs, 1, memory_order_relaxed);
 	atomic_fetch_add_explicit(&waf->n_waiting, 1, memory_order_relaxed);
@@ -295,7 +297,7 @@ static int waf_fill(struct waf *waf, struct guard_make *make, const struct waf_c
 		return err_new(-ENOMEM);
 	int r = guard_metrics_new(make, conf->name, metric_defs, WAF_METRIC_N, &waf->metrics);
 	if (r == 0 && conf->mode != WAF_OFF)
-		r = waf_engine_new(conf, &waf->engine, &make->place, make->text);
+		r = waf_engine_new(conf, &waf->engine, make->warnings, &make->place, make->text);
 	if (r == 0 && conf->audit_log)
 		r = waf_audit_new(conf->audit_log, &waf->audit);
 	return err_pass(r);

@@ -16,8 +16,9 @@ struct waf_conf {
 	const char *name; /* of the rule */
 	int mode;         /* enum waf_mode */
 	bool core_rules;
-	uint32_t paranoia, threshold; /* of the core rules; 0: as their own setup says */
-	const char **settings;        /* files, or patterns of files, read before the core rules */
+	const char *crs_directory, *crs_setup; /* NULL: the default location */
+	uint32_t paranoia, threshold;          /* of the core rules; 0: as their own setup says */
+	const char **settings; /* files, or patterns of files, read before the core rules */
 	size_t n_settings;
 	const char **rules; /* likewise, behind them */
 	size_t n_rules;
@@ -30,4 +31,6 @@ struct waf_conf {
 	const char *audit_log;   /* NULL: none */
 	const char **masked;     /* words, beside those that always are */
 	size_t n_masked;
+	const char *const *token_headers; /* derived: every `jwt.header`; masked too */
+	size_t n_token_headers;
 };

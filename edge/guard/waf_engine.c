@@ -32,19 +32,27 @@ static const char *const always_masked[] = { "authorization", "cookie",  "pass",
 					     "secret",        "token",   "session", "api_key",
 					     "apikey",        "api-key", "card" };
 
+static bool words_copy(struct waf_engine *engine, const char *const *words, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		char *copy = strdup(words[i]);
+		if (!copy)
+			return false;
+		engine->masked[engine->n_masked++] = copy;
+	}
+	return true;
+}
+
 static int masked_copy(struct waf_engine *engine, const struct waf_conf *conf)
 {
-	size_t n = ARRAY_LEN(always_masked) + conf->n_masked;
+	size_t n = ARRAY_LEN(always_masked) + conf->n_masked + conf->n_token_headers;
 
 	engine->masked = calloc(n, sizeof(char *));
-	for (size_t i = 0; engine->masked && i < n; i++) {
-		engine->masked[i] = strdup(i < conf->n_masked ? conf->masked[i]
-							      : always_masked[i - conf->n_masked]);
-		if (!engine->masked[i])
-			return err_new(-ENOMEM);
-		engine->n_masked = i + 1;
-	}
-	return engine->masked ? 0 : err_new(-ENOMEM);
+	return engine->masked && words_copy(engine, always_masked, ARRAY_LEN(always_masked)) &&
+			       words_copy(engine, conf->masked, conf->n_masked) &&
+			       words_copy(engine, conf->token_headers, conf->n_token_headers)
+		       ? 0
+		       : err_new(-ENOMEM);
 }
 
 /* ---- asked -------------------------------------------------------------------------------------
@@ -208,7 +216,7 @@ void waf_answer_fini(struct waf_answer *answer)
  */
 
 int waf_engine_new(const struct waf_conf *conf, struct waf_engine **ret_engine,
-		   const void **ret_place, char *reterr)
+		   struct guard_warnings *warnings, const void **ret_place, char *reterr)
 {
 	struct waf_engine *engine = OBJ_NEW(struct waf_engine, WAF_ENGINE_KIND);
 
@@ -223,7 +231,7 @@ int waf_engine_new(const struct waf_conf *conf, struct waf_engine **ret_engine,
 	engine->set = engine->lib->msc_create_rules_set();
 	int r = engine->set ? masked_copy(engine, conf) : err_new(-ENOMEM);
 	if (r == 0)
-		r = waf_ruleset_fill(engine->lib, engine->set, conf, ret_place, reterr);
+		r = waf_ruleset_fill(engine->lib, engine->set, conf, warnings, ret_place, reterr);
 	if (r < 0)
 		waf_engine_free(engine);
 	else

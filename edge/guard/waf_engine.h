@@ -9,6 +9,7 @@
 #include "core/json.h"
 #include "core/net/addr.h"
 #include "edge/guard/waf_conf.h"
+#include "edge/guard/warnings.h"
 #include "edge/http/message.h"
 
 struct waf_engine;
@@ -17,7 +18,7 @@ struct waf_engine;
  * value) and `reterr` (160 bytes) say what is wrong; -ENOTSUP: likewise, for want of the library.
  * The control thread. */
 int waf_engine_new(const struct waf_conf *conf, struct waf_engine **ret_engine,
-		   const void **ret_place, char *reterr);
+		   struct guard_warnings *warnings, const void **ret_place, char *reterr);
 void waf_engine_free(struct waf_engine *engine); /* NULL is fine; nobody may be asking */
 
 /* Borrowed for the call. */

@@ -9,9 +9,10 @@
 #include "edge/guard/waf_engine.h"
 
 int waf_engine_new(const struct waf_conf *conf, struct waf_engine **ret_engine,
-		   const void **ret_place, char *reterr)
+		   struct guard_warnings *warnings, const void **ret_place, char *reterr)
 {
 	(void)ret_engine;
+	(void)warnings;
 	*ret_place = conf;
 	snprintf(reterr, 160, "this meridian-edge was built without a WAF (libmodsecurity-dev)");
 	return err_new(-ENOTSUP);

@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_ruleset: Debian's core rules, what we say before them, and what the configuration adds.
+ * waf_ruleset: the OWASP Core Rule Set (CRS), what we say before it, and what the configuration
+ * adds. CRS 4 renamed variables of 3.3; our rules set both names, and each version reads its own.
  */
 #include "edge/guard/waf_ruleset.h"
 
 #include <glob.h>
+#include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "core/error.h"
+#include "core/obj.h"
 #include "core/small_file.h"
+#include "edge/guard/lines.h"
+#include "edge/guard/waf_scan.h"
 
 enum { RETERR_BYTES = 160, MAX_FILE_BYTES = 4 << 20 };
 
@@ -32,6 +37,10 @@ static const char basics[] =
 	"SecRule &ARGS \"@ge 1000\" \"id:8500004,phase:2,t:none,log,deny,status:400,"
 	"severity:2,msg:'More arguments than are looked at'\"\n";
 
+#define SCORE_CRITICAL                                                                             \
+	"setvar:'tx.anomaly_score_pl1=+%{tx.critical_anomaly_score}',"                             \
+	"setvar:'tx.inbound_anomaly_score_pl1=+%{tx.critical_anomaly_score}'"
+
 /* What the core rules take for granted of sites of 2010 is not what ours do. */
 static const char core_defaults[] =
 	"SecAction \"id:8500010,phase:1,nolog,pass,t:none,"
@@ -49,22 +58,30 @@ static const char core_defaults[] =
 	"SecRule ARGS|ARGS_NAMES|REQUEST_URI_RAW|REQUEST_HEADERS|REQUEST_COOKIES "
 	"\"@rx (?i)[$][{](?:jndi:|::-|(?:lower|upper|env|sys|date):[^}]{0,40}[}])\" "
 	"\"id:8500020,phase:2,pass,log,t:none,t:urlDecodeUni,severity:2,"
-	"msg:'Lookup of Log4j',logdata:'%{MATCHED_VAR} found within %{MATCHED_VAR_NAME}',"
-	"setvar:'tx.anomaly_score_pl1=+%{tx.critical_anomaly_score}'\"\n"
+	"msg:'Lookup of Log4j',logdata:'%{MATCHED_VAR} found within "
+	"%{MATCHED_VAR_NAME}'," SCORE_CRITICAL "\"\n"
 	"SecRule REQUEST_BODY \"@rx (?i)<!(?:entity|doctype[^>]{0,200}[[])\" "
 	"\"id:8500021,phase:2,pass,log,t:none,severity:2,"
-	"msg:'XML that brings its own entities',"
-	"setvar:'tx.anomaly_score_pl1=+%{tx.critical_anomaly_score}'\"\n";
+	"msg:'XML that brings its own entities'," SCORE_CRITICAL "\"\n";
 
-#define CORE_SETUP  "/etc/modsecurity/crs/crs-setup.conf"
-#define CORE_LOCAL  "/etc/modsecurity/crs/REQUEST-900-EXCLUSION-RULES-BEFORE-CRS.conf"
-#define CORE_FOLDER "/usr/share/modsecurity-crs/rules/"
+#define DEBIAN_SETUP "/etc/modsecurity/crs/crs-setup.conf"
+#define DEBIAN_RULES "/usr/share/modsecurity-crs/rules"
+#define CRS_BEFORE   "REQUEST-900-EXCLUSION-RULES-BEFORE-CRS.conf"
+#define CRS_INIT     "REQUEST-901-INITIALIZATION.conf"
+#define CRS_AFTER    "RESPONSE-999-EXCLUSION-RULES-AFTER-CRS.conf"
 
 struct making {
 	const struct waf_lib *lib;
 	RulesSet *set;
+	struct waf_scan *scan;
 	const void **ret_place;
 	char *reterr;
+};
+
+/* Where the CRS is. */
+struct crs {
+	const void *place, *setup_place; /* the configuration values to blame */
+	char rules[PATH_MAX], setup[PATH_MAX], setup_directory[PATH_MAX];
 };
 
 /* The library speaks of lines and columns; all in one line. */
@@ -97,65 +114,238 @@ static int text_add(const struct making *making, const void *place, const char *
 		       : 0;
 }
 
-static int file_add(const struct making *making, const void *place, const char *path)
+/* Puts `more` behind each `word`, unless the byte `except` follows it. */
+static void put_behind(struct buf *text, struct span word, struct span more, uint8_t except)
 {
+	struct buf before = *text;
+	struct span rest = span_of(before.at, before.len);
+	const uint8_t *at;
+
+	buf_init(text, MAX_FILE_BYTES);
+	text->failed = before.failed;
+	while (rest.len && (at = memmem(rest.at, rest.len, word.at, word.len))) {
+		size_t n = (size_t)(at - rest.at) + word.len;
+		buf_add(text, span_first(rest, n));
+		rest = span_from(rest, n);
+		if (!rest.len || rest.at[0] != except)
+			buf_add(text, more);
+	}
+	buf_add(text, rest);
+	buf_fini(&before);
+}
+
+/* Loads the changed text of a file. The library cannot find data files relative to a text. */
+static int changed_file_add(const struct making *making, const void *place, const char *path,
+			    struct buf *text)
+{
+	struct span directory = span_of(path, (size_t)(basename(path) - path));
+
+	put_behind(text, SPAN_LIT("FromFile "), directory, '/');
+	const char *whole = buf_text(text);
+	if (!whole)
+		return refuse(making, place, "a rule file exceeds the limit of 4 MiB; split it");
+	return err_pass(text_add(making, place, (const char *)lines_skip_bom(span_str(whole)).at));
+}
+
+static int unreadable(const struct making *making, const void *place, const char *path, int error)
+{
+	char text[RETERR_BYTES];
+
+	snprintf(text, sizeof(text), "cannot read %.80s (%.30s); check its permissions and size",
+		 path, err_text(error));
+	return refuse(making, place, text);
+}
+
+static int file_add(const struct making *making, const void *place, const char *path,
+		    enum waf_file kind)
+{
+	CLEANUP(buf_fini) struct buf text;
 	const char *fault = NULL;
 
+	buf_init(&text, MAX_FILE_BYTES);
 	if (small_file_check_plain(path) < 0) /* the library would wait for a pipe, for ever */
 		return refuse(making, place, "expected plain files: no folder, pipe or device");
+	int r = small_file_read(path, &text);
+	struct span content = r == 0 ? buf_span(&text) : SPAN_NONE;
+	making->scan->has_include |= r < 0;
+	if (lines_are_utf16(content))
+		return refuse(making, place, LINES_UTF16);
+	waf_scan_file(making->scan, kind, place, path, content);
+	if (kind == WAF_FILE_CRS) {
+		if (r < 0)
+			return unreadable(making, place, path, r);
+		/* Some of their expressions take seconds for a few KiB of `<`, and the library has
+		 * no bound for it. PCRE2 has, in the expression itself: one that has tried so much
+		 * at one place has found nothing. */
+		put_behind(&text, SPAN_LIT("@rx "), SPAN_LIT("(*LIMIT_MATCH=1000)"), 0);
+		return err_pass(changed_file_add(making, place, path, &text));
+	}
+	if (lines_skip_bom(content).len < content.len) /* the library refuses a byte order mark */
+		return err_pass(changed_file_add(making, place, path, &text));
 	return making->lib->msc_rules_add_file(making->set, path, &fault) < 0
 		       ? refuse_and_free(making, place, fault)
 		       : 0;
 }
 
-typedef int (*file_fn)(const struct making *making, const void *place, const char *path);
-
+/* Returns how many files match. */
 static int files_add(const struct making *making, const void *place, const char *pattern,
-		     file_fn add)
+		     enum waf_file kind)
+{
+	glob_t files = { 0 };
+	int n = glob(pattern, 0, NULL, &files) == 0 ? (int)files.gl_pathc : 0, r = 0;
+
+	for (int i = 0; r == 0 && i < n; i++) {
+		const char *path = files.gl_pathv[i];
+		bool is_local = kind == WAF_FILE_CRS && strcmp(basename(path), CRS_BEFORE) == 0;
+		r = file_add(making, place, path, is_local ? WAF_FILE_BEFORE : kind);
+	}
+	globfree(&files);
+	return r < 0 ? err_pass(r) : n;
+}
+
+static int lists_add(const struct making *making, const char *const *patterns, size_t n,
+		     enum waf_file kind)
 {
 	char text[RETERR_BYTES];
-	glob_t files = { 0 };
-	int r = 0;
 
-	if (glob(pattern, 0, NULL, &files) != 0) {
-		snprintf(text, sizeof(text), "there is no file %s", pattern);
-		r = refuse(making, place, text);
+	for (size_t i = 0; i < n; i++) {
+		int n_files = files_add(making, &patterns[i], patterns[i], kind);
+		if (n_files < 0)
+			return err_pass(n_files);
+		if (n_files > 0)
+			continue;
+		snprintf(text, sizeof(text), "there is no file %s", patterns[i]);
+		return refuse(making, &patterns[i], text);
 	}
-	for (size_t i = 0; r == 0 && i < files.gl_pathc; i++)
-		r = add(making, place, files.gl_pathv[i]);
-	globfree(&files);
+	return 0;
+}
+
+/* ---- the CRS ---- */
+
+/* Writes DIRECTORY/NAME. False: there is no such file. */
+static bool path_find(const char *directory, const char *name, char ret_path[PATH_MAX])
+{
+	return snprintf(ret_path, PATH_MAX, "%s/%s", directory, name) < PATH_MAX &&
+	       access(ret_path, F_OK) == 0;
+}
+
+/* It is no error if none matches. */
+static int crs_files_add(const struct making *making, const void *place, const char *directory,
+			 const char *pattern, enum waf_file kind)
+{
+	char path[PATH_MAX];
+
+	if (snprintf(path, sizeof(path), "%s/%s", directory, pattern) >= PATH_MAX)
+		return refuse(making, place, "the path is too long");
+	int n = files_add(making, place, path, kind);
+	return err_pass(MIN(n, 0));
+}
+
+/* `crs_directory` is an unpacked release, or its `rules` directory. */
+static int crs_find(const struct making *making, const struct waf_conf *conf, struct crs *crs)
+{
+	const char *directory = conf->crs_directory ? conf->crs_directory : DEBIAN_RULES;
+	char path[PATH_MAX];
+
+	crs->place = conf->crs_directory ? (const void *)&conf->crs_directory : &conf->core_rules;
+	crs->setup_place = conf->crs_setup ? (const void *)&conf->crs_setup : crs->place;
+	if (!path_find(directory, "rules", crs->rules))
+		snprintf(crs->rules, PATH_MAX, "%s", directory);
+	if (!path_find(crs->rules, CRS_INIT, path))
+		return refuse(
+			making, crs->place,
+			conf->crs_directory
+				? "neither this directory nor its `rules` has " CRS_INIT
+				  "; point crs_directory at an unpacked CRS release"
+				: "there are no core rules in " DEBIAN_RULES
+				  ": install Debian's modsecurity-crs, set `crs_directory`, or "
+				  "say `core_rules: false`");
+	if (conf->crs_setup || !conf->crs_directory)
+		snprintf(crs->setup, PATH_MAX, "%s",
+			 conf->crs_setup ? conf->crs_setup : DEBIAN_SETUP);
+	else if (!path_find(directory, "crs-setup.conf", crs->setup))
+		path_find(crs->rules, "../crs-setup.conf", crs->setup);
+	if (access(crs->setup, F_OK) < 0) {
+		snprintf(path, sizeof(path),
+			 "there is no %.60s: copy crs-setup.conf.example of the CRS there, or set "
+			 "`crs_setup`",
+			 conf->crs_setup || !conf->crs_directory
+				 ? crs->setup
+				 : "crs-setup.conf in this directory");
+		return refuse(making, crs->setup_place, path);
+	}
+	snprintf(crs->setup_directory, PATH_MAX, "%.*s.", (int)(basename(crs->setup) - crs->setup),
+		 crs->setup);
+	return 0;
+}
+
+static int crs_version_read(const struct making *making, const struct crs *crs)
+{
+	CLEANUP(buf_fini) struct buf text;
+	struct span version;
+	char path[PATH_MAX];
+
+	buf_init(&text, MAX_FILE_BYTES);
+	path_find(crs->rules, CRS_INIT, path);
+	int r = small_file_check_plain(path);
+	if (r == 0)
+		r = small_file_read(path, &text);
+	if (r < 0)
+		return unreadable(making, crs->place, path, r);
+	making->scan->crs = waf_scan_version(buf_span(&text), &version);
+	if (making->scan->crs == WAF_CRS_UNKNOWN)
+		guard_warn(making->scan->warnings, crs->place,
+			   "the CRS version \"%.*s\" is not supported: `paranoia`, `threshold` and "
+			   "the built-in rules may have no effect; use CRS 3.3 or 4",
+			   SPAN_FMT(span_first(version, 32)));
+	return 0;
+}
+
+/* The CRS answers 500 if its setup has a detection level below the blocking level. */
+static int paranoia_add(const struct making *making, const uint32_t *paranoia)
+{
+	static const char *const detection[] = { "executing", "detection" };
+	char text[256];
+
+	snprintf(text, sizeof(text),
+		 "SecAction \"id:8500011,phase:1,nolog,pass,t:none,setvar:tx.paranoia_level=%u,"
+		 "setvar:tx.blocking_paranoia_level=%u\"",
+		 *paranoia, *paranoia);
+	int r = text_add(making, paranoia, text);
+	for (size_t i = 0; r == 0 && i < ARRAY_LEN(detection); i++) {
+		snprintf(text, sizeof(text),
+			 "SecRule TX:%s_paranoia_level \"@lt %u\" "
+			 "\"id:%zu,phase:1,nolog,pass,t:none,"
+			 "setvar:tx.%s_paranoia_level=%u\"",
+			 detection[i], *paranoia, 8500013 + i, detection[i], *paranoia);
+		r = text_add(making, paranoia, text);
+	}
 	return err_pass(r);
 }
 
-static int lists_add(const struct making *making, const char *const *patterns, size_t n)
+static int builtin_add(const struct making *making, const struct waf_conf *conf, const char *text)
 {
-	int r = 0;
-
-	for (size_t i = 0; r == 0 && i < n; i++)
-		r = files_add(making, &patterns[i], patterns[i], file_add);
-	return err_pass(r);
+	waf_scan_file(making->scan, WAF_FILE_CRS, conf, "", span_str(text));
+	return err_pass(text_add(making, conf, text));
 }
 
 /* The core rules' own setup, and over it what the configuration says. */
-static int core_setup_add(const struct making *making, const struct waf_conf *conf)
+static int crs_setup_add(const struct making *making, const struct waf_conf *conf, struct crs *crs)
 {
 	char text[256];
+	int r = crs_find(making, conf, crs);
 
-	if (access(CORE_SETUP, F_OK) < 0)
-		return refuse(making, &conf->core_rules,
-			      "there is no " CORE_SETUP
-			      ": install Debian's modsecurity-crs, or say "
-			      "`core_rules: false`");
-	int r = text_add(making, conf, core_defaults);
 	if (r == 0)
-		r = file_add(making, &conf->core_rules, CORE_SETUP);
-	if (r == 0 && conf->paranoia) {
-		snprintf(text, sizeof(text),
-			 "SecAction "
-			 "\"id:8500011,phase:1,nolog,pass,t:none,setvar:tx.paranoia_level=%u\"",
-			 conf->paranoia);
-		r = text_add(making, &conf->paranoia, text);
-	}
+		r = crs_version_read(making, crs);
+	if (r == 0)
+		r = builtin_add(making, conf, core_defaults);
+	if (r == 0)
+		r = file_add(making, crs->setup_place, crs->setup, WAF_FILE_BEFORE);
+	if (r == 0)
+		r = crs_files_add(making, crs->place, crs->rules, "../plugins/*-config.conf",
+				  WAF_FILE_CRS);
+	if (r == 0 && conf->paranoia)
+		r = paranoia_add(making, &conf->paranoia);
 	if (r == 0 && conf->threshold) {
 		snprintf(text, sizeof(text),
 			 "SecAction \"id:8500012,phase:1,nolog,pass,t:none,"
@@ -166,77 +356,64 @@ static int core_setup_add(const struct making *making, const struct waf_conf *co
 	return err_pass(r);
 }
 
-/* Puts `more` behind each `word`. */
-static void put_behind(struct buf *text, struct span word, struct span more)
+/* Debian keeps the two exclusion files beside the setup file, a release among the rules. */
+static int crs_rules_add(const struct making *making, const struct crs *crs)
 {
-	struct buf before = *text;
-	struct span rest = span_of(before.at, before.len);
-	const uint8_t *at;
+	char path[PATH_MAX];
+	int r = crs_files_add(making, crs->place, crs->rules, "../plugins/*-before.conf",
+			      WAF_FILE_CRS);
 
-	buf_init(text, MAX_FILE_BYTES);
-	while (rest.len && (at = memmem(rest.at, rest.len, word.at, word.len))) {
-		size_t n = (size_t)(at - rest.at) + word.len;
-		buf_add(text, span_first(rest, n));
-		buf_add(text, more);
-		rest = span_from(rest, n);
-	}
-	buf_add(text, rest);
-	buf_fini(&before);
-}
-
-/* Some of their expressions take seconds for a few KiB of `<`, and the library has no bound for it.
- * PCRE2 has, in the expression itself: one that has tried so much at one place has found nothing.
- * What is read as text does not know its folder. */
-static int core_file_add(const struct making *making, const void *place, const char *path)
-{
-	struct buf text;
-
-	buf_init(&text, MAX_FILE_BYTES);
-	int r = small_file_read(path, &text);
-	put_behind(&text, SPAN_LIT("@rx "), SPAN_LIT("(*LIMIT_MATCH=1000)"));
-	put_behind(&text, SPAN_LIT("FromFile "), SPAN_LIT(CORE_FOLDER));
-	const char *whole = buf_text(&text);
+	if (r == 0 && !path_find(crs->rules, CRS_BEFORE, path) &&
+	    path_find(crs->setup_directory, CRS_BEFORE, path))
+		r = file_add(making, crs->setup_place, path, WAF_FILE_BEFORE);
 	if (r == 0)
-		r = whole ? text_add(making, place, whole) : err_new(-ENOMEM);
-	buf_fini(&text);
-	return err_pass(r);
-}
-
-static int core_rules_add(const struct making *making, const struct waf_conf *conf)
-{
-	int r = access(CORE_LOCAL, F_OK) == 0 ? file_add(making, &conf->core_rules, CORE_LOCAL) : 0;
-
+		r = crs_files_add(making, crs->place, crs->rules, "REQUEST-9*.conf", WAF_FILE_CRS);
 	if (r == 0)
-		r = files_add(making, &conf->core_rules, CORE_FOLDER "REQUEST-9*.conf",
-			      core_file_add);
-	return err_pass(r);
+		r = crs_files_add(making, crs->place, crs->rules, "../plugins/*-after.conf",
+				  WAF_FILE_CRS);
+	if (r < 0 || !(path_find(crs->rules, CRS_AFTER, path) ||
+		       path_find(crs->setup_directory, CRS_AFTER, path)))
+		return err_pass(r);
+	/* Apache may share this file, and accepts more than the library does. */
+	if (file_add(making, crs->setup_place, path, WAF_FILE_AFTER) < 0)
+		guard_warn(making->scan->warnings, crs->setup_place,
+			   CRS_AFTER " is skipped until it is corrected: %s", making->reterr);
+	return 0;
 }
 
 static int all_add(const struct making *making, const struct waf_conf *conf)
 {
+	struct crs crs;
 	char text[64];
-	int r = text_add(making, conf, basics);
+	int r = builtin_add(making, conf, basics);
 
 	if (r == 0 && conf->core_rules)
-		r = core_setup_add(making, conf);
+		r = crs_setup_add(making, conf, &crs);
 	if (r == 0)
-		r = lists_add(making, conf->settings, conf->n_settings);
+		r = lists_add(making, conf->settings, conf->n_settings, WAF_FILE_BEFORE);
 	if (r == 0 && conf->core_rules)
-		r = core_rules_add(making, conf);
+		r = crs_rules_add(making, &crs);
 	if (r == 0)
-		r = lists_add(making, conf->rules, conf->n_rules);
+		r = lists_add(making, conf->rules, conf->n_rules, WAF_FILE_AFTER);
 	for (size_t i = 0; r == 0 && i < conf->n_exclude; i++) {
 		snprintf(text, sizeof(text), "SecRuleRemoveById %u", conf->exclude[i]);
 		r = text_add(making, &conf->exclude[i], text);
 	}
+	if (r == 0)
+		waf_scan_end(making->scan);
 	return err_pass(r);
 }
 
 int waf_ruleset_fill(const struct waf_lib *lib, RulesSet *set, const struct waf_conf *conf,
-		     const void **ret_place, char *reterr)
+		     struct guard_warnings *warnings, const void **ret_place, char *reterr)
 {
-	struct making making = { .lib = lib, .set = set, .ret_place = ret_place };
+	struct waf_scan scan = { .conf = conf,
+				 .warnings = warnings,
+				 .is_excluded_found = calloc(conf->n_exclude + 1, sizeof(bool)) };
+	struct making making = { .lib = lib, .set = set, .scan = &scan, .ret_place = ret_place };
 
 	making.reterr = reterr;
-	return err_pass(all_add(&making, conf));
+	int r = scan.is_excluded_found ? all_add(&making, conf) : err_new(-ENOMEM);
+	free(scan.is_excluded_found);
+	return err_pass(r);
 }

@@ -6,7 +6,8 @@
 
 #include "edge/guard/waf_conf.h"
 #include "edge/guard/waf_lib.h"
+#include "edge/guard/warnings.h"
 
 /* Errors: as waf_engine_new(). The control thread. */
 int waf_ruleset_fill(const struct waf_lib *lib, RulesSet *set, const struct waf_conf *conf,
-		     const void **ret_place, char *reterr);
+		     struct guard_warnings *warnings, const void **ret_place, char *reterr);

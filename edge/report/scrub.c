@@ -25,6 +25,8 @@ static const char *const secret_fields[] = {
 struct scrub scrub_of(const struct scrub_conf *conf)
 {
 	struct scrub scrub = { .secrets = scrub_usual_secrets,
+			       .token_headers = conf->token_headers,
+			       .n_token_headers = conf->n_token_headers,
 			       .truncate_addresses = conf->truncate_addresses,
 			       .drop_query = conf->drop_query };
 
@@ -72,6 +74,7 @@ bool scrub_hides(const struct scrub *scrub, struct span name)
 bool scrub_hides_field(const struct scrub *scrub, struct span name)
 {
 	return name_is_among(name, secret_fields, ARRAY_LEN(secret_fields)) ||
+	       name_is_among(name, scrub->token_headers, scrub->n_token_headers) ||
 	       scrub_hides(scrub, name);
 }
 

@@ -19,11 +19,15 @@ struct scrub_conf {
 	const char **secrets; /* not set: scrub_usual_secrets */
 	size_t n_secrets;
 	bool secrets_set;
+	const char *const *token_headers; /* derived: every `jwt.header`; always secret */
+	size_t n_token_headers;
 };
 
 struct scrub {
 	const char *const *secrets; /* borrowed */
 	size_t n_secrets;
+	const char *const *token_headers; /* borrowed */
+	size_t n_token_headers;
 	bool truncate_addresses, drop_query;
 };
 

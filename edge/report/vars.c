@@ -535,17 +535,30 @@ static struct span claim_text(struct span value, struct arena *arena)
 	return span_of(text, text ? value.len : 0);
 }
 
+/* Variable names have no punctuation: $claim_realm_access_roles is realm_access.roles. */
+static bool claim_name_fits(struct span name, struct span asked)
+{
+	for (size_t i = 0; name.len == asked.len && i < name.len; i++) {
+		if (tolower(name.at[i]) != asked.at[i] &&
+		    !(ispunct(name.at[i]) && asked.at[i] == '_'))
+			return false;
+	}
+	return name.len == asked.len;
+}
+
 static struct span get_claim(void *subject, struct span rest, struct arena *arena)
 {
 	const struct facts *facts = subject;
 	struct span claims = facts->identity ? facts->identity->claims : SPAN_NONE;
-	struct span name, value;
+	struct span name, value, similar = SPAN_NONE;
 
 	while (span_cut(&claims, '\0', &name) && span_cut(&claims, '\0', &value)) {
 		if (name_fits(name, rest))
 			return foreign(facts, claim_text(value, arena), arena);
+		if (!similar.at && claim_name_fits(name, rest))
+			similar = value;
 	}
-	return SPAN_NONE;
+	return similar.at ? foreign(facts, claim_text(similar, arena), arena) : SPAN_NONE;
 }
 
 /* ---- numbers -----------------------------------------------------------------------------------

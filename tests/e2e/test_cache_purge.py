@@ -179,3 +179,17 @@ def test_the_log_says_what_was_purged(cache_edge):
 
     # Of more than ten a second the log only says how many (core/log.h): the tests before may have used them up.
     until(asked_and_logged, "it is logged", pause_s=0.2)
+
+
+def test_a_trailing_star_purges_the_prefix(cache_edge, site):
+    below, beside = site.says(ok(), more="/static/css/a.css"), site.says(ok(), more="/statistics")
+    stored(site, below, beside)
+    cache_edge.purge(url(site.path(more="/static/*")))
+    assert [site.get(path).cache for path in (below, beside)] == ["miss", "hit"]
+
+
+@pytest.mark.parametrize("query, status", [
+    ("tag=a&tag=b", 400), ("tag=a,b", 400), ("all=0", 400), (f"url=//{WWW}/*.css", 400), (f"url=//{WWW}/a+b", 400),
+    (f"url=//{WWW}/a?b=1&c=2", 400), (f"url=//{WWW}/a%3Fb=1%26c=2&soft=1", 200)])
+def test_the_api_refuses_a_purge_that_it_would_misread(cache_edge, query, status):
+    assert cache_edge.call(query, Authorization=f"Bearer {TOKEN}") == status

@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	char reterr[KEPT_ERROR_BYTES] = "";
 
 	if (client_list_read(text, 0, &list, reterr) < 0) {
-		MUST(strncmp(reterr, "line ", 5) == 0);
+		MUST(strncmp(reterr, "line ", 5) == 0 || strstr(reterr, "UTF-16"));
 		return 0;
 	}
 	while (span_cut(&text, '\n', &line)) {

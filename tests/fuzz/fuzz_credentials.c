@@ -25,7 +25,7 @@ static void authorization_line(struct span line)
 	head_make(&request, HTTP_NAME_AUTHORIZATION, line);
 	if (credentials_find(&request, SPAN_LIT("Basic"), &text) != CREDENTIALS_THERE)
 		return;
-	MUST(text.len && text.len <= PROOF_MAX_CREDENTIALS);
+	MUST(text.len > 0);
 	if (credentials_basic(text, &arena, &pair) != CREDENTIALS_THERE)
 		return;
 	MUST(span_find(pair, ':') < pair.len && pair.len < text.len);

@@ -43,6 +43,7 @@ static void none_or_several_wishes_are_usage(void **state)
 	(void)state;
 	EXPECT("purge", COMMAND_USAGE, "usage");
 	EXPECT("purge --all --tag a", COMMAND_USAGE, "usage");
+	EXPECT("purge --tag a --tag=b", COMMAND_USAGE, "once for each");
 	EXPECT("purge //a/ //b/", COMMAND_USAGE, "usage");
 	EXPECT("purge //a/ --prefix //a/", COMMAND_USAGE, "usage");
 }

@@ -14,6 +14,7 @@ static struct edge_plan *plan_read(void)
 		"listeners: [{name: http, address: '127.0.0.1:80'}]\n"
 		"pools: [{name: app, origins: [{address: '127.0.0.1:81'}]}]\n"
 		"stores: [{name: one}, {name: two}]\n"
+		"guards: [{name: g, jwt: {keys_url: 'https://a.example/k', query: token}}]\n"
 		"services:\n"
 		"  - name: web\n"
 		"    hosts: [a.example]\n"
@@ -97,6 +98,20 @@ static void urls_become_keys(void **state)
 		{ PURGE_URL, "https://a.example/elsewhere", 0, 0, NULL },
 		{ PURGE_PREFIX, "https://a.example/one/", 2, 0, "https://a.example/one/q/z?id=1" },
 		{ PURGE_PREFIX, "https://a.example/", 3, 1, "//a.example/two/x" },
+		{ PURGE_URL, "https://a.example/one/s/*", 1, 0, "https://a.example/one/s/a/b.css" },
+		{ PURGE_PREFIX, "https://a.example/one/s/**", 1, 0, "https://a.example/one/s/a" },
+		{ PURGE_URL, "https://a.example/one/x#top", 1, 0, "https://a.example/one/x" },
+		{ PURGE_URL, "https://a.example/one/x\r\n", 1, 0, "https://a.example/one/x" },
+		{ PURGE_URL, "https://a.example/one/x?f=*&g", 1, 0,
+		  "https://a.example/one/x?f=*&g" },
+		{ PURGE_URL, "https://a.example/one/\xc3\xbc", 3, 0,
+		  "https://a.example/one/%C3%BC" },
+		{ PURGE_URL, "https://a.example/one/\xc3\xbc", 3, 0,
+		  "https://a.example/one/\xc3\xbc" },
+		{ PURGE_PREFIX, "https://a.example/one/\xc3\xbc", 3, 0,
+		  "https://a.example/one/%c3%bc/x" },
+		{ PURGE_URL, "https://a.example/one/x?a&token=t", 2, 0,
+		  "https://a.example/one/x?a" },
 		{ PURGE_TAG, "t", 2, 0, NULL },
 		{ PURGE_ALL, "1", 2, 1, "//a.example/two/x" },
 	};
@@ -113,6 +128,7 @@ static void urls_become_keys(void **state)
 		store(cache, "http://a.example/other", &arena);
 		if (rows[i].gone)
 			store(cache, rows[i].gone, &arena);
+		assert_int_equal(edge_purge_normalize(&purge, reterr), 0);
 		assert_int_equal(edge_purge(plan, &purge, &n, reterr), 0);
 		assert_int_equal(n, rows[i].n);
 		if (rows[i].gone)
@@ -149,6 +165,30 @@ static void what_is_no_url_is_told(void **state)
 			fail_msg("%s: %s", rows[i].text, reterr);
 	}
 	edge_plan_unref(plan);
+}
+
+static void a_purge_that_would_match_nothing_is_refused(void **state)
+{
+	static const struct {
+		enum purge_kind kind;
+		const char *text, *remedy;
+	} rows[] = {
+		{ PURGE_URL, "//a.example/one/*.css", "the prefix before the *" },
+		{ PURGE_PREFIX, "//*.example/one/", "name one host" },
+		{ PURGE_URL, "//a.example/one/a b", "%20" },
+		{ PURGE_TAG, "a,b", "one purge for each tag" },
+		{ PURGE_TAG, "a b", "one purge for each tag" },
+		{ PURGE_TAG, "product-*", "wildcards" },
+		{ PURGE_ALL, "0", "all=1" },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		struct edge_purge purge = { .kind = rows[i].kind, .text = span_str(rows[i].text) };
+		char reterr[EDGE_PURGE_ERROR_MAX];
+		assert_int_equal(edge_purge_normalize(&purge, reterr), -EINVAL);
+		assert_non_null(strstr(reterr, rows[i].remedy));
+	}
 }
 
 /* "cms" says it: the outcome, and whether what was stored has gone. */
@@ -208,6 +248,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(urls_become_keys),
 		cmocka_unit_test(what_is_no_url_is_told),
+		cmocka_unit_test(a_purge_that_would_match_nothing_is_refused),
 		cmocka_unit_test(numbered_purge_is_done_once_and_in_order),
 		cmocka_unit_test(numbered_purge_that_is_known_does_nothing),
 	};

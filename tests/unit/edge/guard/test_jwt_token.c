@@ -85,11 +85,11 @@ static void claims_become_text(void **state)
 	assert_true(jwt_claim_has(all, SPAN_LIT("yes"), SPAN_LIT("true")));
 	assert_false(jwt_claim_has(all, SPAN_LIT("none"), SPAN_NONE));
 
-	assert_int_equal(jwt_claims_time(all, 49, 0), JWT_TO_COME);
-	assert_int_equal(jwt_claims_time(all, 49, 1), JWT_NOW);
-	assert_int_equal(jwt_claims_time(all, 99, 0), JWT_NOW);
-	assert_int_equal(jwt_claims_time(all, 100, 0), JWT_OVER);
-	assert_int_equal(jwt_claims_time(all, 100, 1), JWT_NOW);
+	assert_int_equal(jwt_claims_time(all, 49999, 0), JWT_TO_COME);
+	assert_int_equal(jwt_claims_time(all, 49500, 500), JWT_NOW);
+	assert_int_equal(jwt_claims_time(all, 99999, 0), JWT_NOW);
+	assert_int_equal(jwt_claims_time(all, 100000, 0), JWT_OVER);
+	assert_int_equal(jwt_claims_time(all, 100499, 500), JWT_NOW);
 	assert_int_equal(jwt_claims_time(SPAN_NONE, 100, 0), JWT_NOW);
 	assert_int_equal(jwt_claims_time(SPAN_LIT("exp\0soon\0"), 100, 0), JWT_OVER);
 	jwt_token_fini(&token);
@@ -97,11 +97,87 @@ static void claims_become_text(void **state)
 	buf_fini(&identity);
 }
 
+/* The claims of a payload, without the subject; borrowed from `identity`. */
+static struct span claims_of(const char *payload, size_t max_bytes, struct buf *identity)
+{
+	struct jwt_token token;
+	struct buf text;
+
+	buf_init(identity, max_bytes);
+	assert_true(token_make("{\"alg\":\"RS256\"}", payload, &text, &token));
+	assert_true(jwt_token_identity(&token, identity));
+	assert_false(identity->failed);
+	jwt_token_fini(&token);
+	buf_fini(&text);
+	return span_from(buf_span(identity), 1);
+}
+
+static void claims_are_found_by_name_or_path(void **state)
+{
+	static const struct {
+		const char *payload, *name, *value;
+		bool has;
+	} rows[] = {
+		{ "{\"a\":{\"roles\":[\"x\",\"y\"]}}", "a.roles", "y", true },
+		{ "{\"a\":{\"roles\":[\"x\"]}}", "roles", "x", false },
+		{ "{\"a\":{\"b\":{\"c\":1},\"d\":2}}", "a.d", "2", true },
+		{ "{\"a\":{\"my.app\":{\"roles\":[\"x\"]}}}", "a.my.app.roles", "x", true },
+		{ "{\"https://a.example/roles\":[\"x\"]}", "https://a.example/roles", "x", true },
+		{ "{\"https://a.example/c\":{\"r\":\"x\"}}", "https://a.example/c.r", "x", true },
+		{ "{\"a\":{\"b\":\"nested\"},\"a.b\":\"top\"}", "a.b", "top", true },
+		{ "{\"a\":{\"b\":\"nested\"},\"a.b\":\"top\"}", "a.b", "nested", false },
+		{ "{\"a\":\"{\\\"b\\\":\\\"x\\\"}\"}", "a.b", "x", false },
+		{ "{\"id\":9223372036854775813}", "id", "9223372036854775813", true },
+		{ "{\"id\":[-99999999999999999999]}", "id", "-99999999999999999999", true },
+		{ "{\"s\":\"\\\" 99999999999999999999\",\"id\":99999999999999999999}", "s",
+		  "\" 99999999999999999999", true },
+		{ "{\"f\":0.500000000000000000000,\"id\":99999999999999999999}", "f", "0.5", true },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		struct buf identity;
+		struct span claims = claims_of(rows[i].payload, 4096, &identity);
+		if (jwt_claim_has(claims, span_str(rows[i].name), span_str(rows[i].value)) !=
+		    rows[i].has)
+			fail_msg("%s in %s", rows[i].name, rows[i].payload);
+		buf_fini(&identity);
+	}
+}
+
+static void a_nested_claim_without_room_is_left_out(void **state)
+{
+	struct buf identity;
+	struct span claims = claims_of(
+		"{\"a\":{\"long\":\"0123456789012345678901234567890\",\"b\":1}}", 64, &identity);
+
+	(void)state;
+	assert_null(jwt_claim(claims, SPAN_LIT("a.long")).at);
+	assert_true(jwt_claim_has(claims, SPAN_LIT("a.b"), SPAN_LIT("1")));
+	buf_fini(&identity);
+}
+
+static void a_huge_time_is_in_the_future(void **state)
+{
+	(void)state;
+	assert_int_equal(jwt_claims_time(SPAN_LIT("exp\0"
+						  "9223372036854775807\0"),
+					 1000, 0),
+			 JWT_NOW);
+	assert_int_equal(jwt_claims_time(SPAN_LIT("nbf\0"
+						  "9223372036854775807\0"),
+					 1000, 0),
+			 JWT_TO_COME);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(heads_that_are_not_understood_are_refused),
 		cmocka_unit_test(claims_become_text),
+		cmocka_unit_test(claims_are_found_by_name_or_path),
+		cmocka_unit_test(a_nested_claim_without_room_is_left_out),
+		cmocka_unit_test(a_huge_time_is_in_the_future),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

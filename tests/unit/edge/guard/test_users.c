@@ -32,6 +32,7 @@ static void right_passwords_alone_are_right(void **state)
 		"apr1:$apr1$Xy3.salt$RRrjEEidKFbRmWBHzlRl71");
 
 	(void)state;
+	assert_int_equal(users->warnings.n, 0);
 	assert_int_equal(check(users, "bcrypt", "secret"), USERS_RIGHT);
 	assert_int_equal(check(users, "sha512", "secret"), USERS_RIGHT);
 	assert_int_equal(check(users, "apr1", "of apr1"), USERS_RIGHT);
@@ -76,6 +77,9 @@ static void what_is_wrong_with_a_file_is_said_by_its_line(void **state)
 		{ "\n:x", "line 2: expected NAME:SECRET" },
 		{ "a:{PLAIN}password", "line 1: expected a hash" },
 		{ "a:rqXexS6ZhobKA", "line 1: expected a hash" }, /* DES */
+		{ "\xff\xfe"
+		  "a",
+		  "UTF-16" },
 		{ "a:", "line 1: expected a hash" },
 		{ "a:$9$x", "line 1: expected a hash" },
 		{ "a:$apr1$a$b\n#\na:$apr1$a$b", "line 3: a name that has come before" },
@@ -91,6 +95,64 @@ static void what_is_wrong_with_a_file_is_said_by_its_line(void **state)
 	}
 }
 
+#define APR1 "$apr1$Xy3.salt$RRrjEEidKFbRmWBHzlRl71"
+
+static void files_are_read_as_editors_save_them(void **state)
+{
+	static const char *const files[] = {
+		"\xef\xbb\xbf"
+		"a:" APR1 "\n",
+		"\xef\xbb\xbf# staff: all\na:" APR1,
+		"b:" APR1 "\n\xef\xbb\xbf"
+		"a:" APR1,
+		"a:" APR1 " \t\r\n",
+		" \n\t# note\n  a : " APR1 "\n",
+		"# staff\rb:" APR1 "\ra:" APR1 "\r",
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+		struct kept_text *users = read_users(files[i]);
+		assert_int_equal(check(users, "a", "of apr1"), USERS_RIGHT);
+		assert_int_equal(users->warnings.n, 0);
+		snapshot_unref(&users->snapshot);
+	}
+}
+
+static void a_line_that_cannot_match_is_named(void **state)
+{
+	static const char *const rows[][2] = {
+		{ "b:$apr1$Xy3.salt$RRrjEE", "line 2: the hash is truncated" },
+		{ "b:$2b$04$abcdefghijklmnopqrstuu2r9", "line 2: the hash is truncated" },
+		{ "b:$6$salt", "line 2: the hash is truncated" },
+		{ "b:" APR1 " # Bob", "line 2: the hash is truncated or followed" },
+		{ "b\tc:" APR1, "line 2: the name contains a control character" },
+		{ " a:$apr1$Xy3.salt$AAAAAAAAAAAAAAAAAAAAAA", "line 2 is ignored, because line 1" },
+	};
+	char text[256];
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		snprintf(text, sizeof(text), "a:" APR1 "\r\n%s\n", rows[i][0]);
+		struct kept_text *users = read_users(text);
+		assert_int_equal(users->warnings.n, 1);
+		assert_non_null(strstr(users->warnings.at[0].text, rows[i][1]));
+		assert_int_equal(check(users, "a", "of apr1"), USERS_RIGHT);
+		snapshot_unref(&users->snapshot);
+	}
+}
+
+static void the_line_that_htpasswd_appended_wins(void **state)
+{
+	struct kept_text *users = read_users("\xef\xbb\xbf"
+					     "a:$apr1$Xy3.salt$AAAAAAAAAAAAAAAAAAAAAA\na:" APR1);
+
+	(void)state;
+	assert_int_equal(check(users, "a", "of apr1"), USERS_RIGHT);
+	assert_non_null(strstr(users->warnings.at[0].text, "line 1 is ignored, because line 2"));
+	snapshot_unref(&users->snapshot);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -98,6 +160,9 @@ int main(void)
 		cmocka_unit_test(who_is_known_stays_so_as_long_as_his_line),
 		cmocka_unit_test(nobody_is_in_an_empty_file),
 		cmocka_unit_test(what_is_wrong_with_a_file_is_said_by_its_line),
+		cmocka_unit_test(files_are_read_as_editors_save_them),
+		cmocka_unit_test(a_line_that_cannot_match_is_named),
+		cmocka_unit_test(the_line_that_htpasswd_appended_wins),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -36,9 +36,10 @@ static bool scene_open(struct scene *scene, int mode)
 			 .max_waiting = 1 },
 	};
 	struct waf_engine *engine;
+	struct guard_warnings warnings = { 0 };
 	const void *place;
 	char reterr[160];
-	int r = waf_engine_new(&scene->conf.waf, &engine, &place, reterr);
+	int r = waf_engine_new(&scene->conf.waf, &engine, &warnings, &place, reterr);
 	if (r == -ENOTSUP) {
 		unlink(scene->path);
 		return false;

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * waf_scan: one pass over a file records the first line of each finding; they are judged at its end.
+ */
+#include "edge/guard/waf_scan.h"
+
+#include <ctype.h>
+
+#include "core/obj.h"
+#include "edge/guard/lines.h"
+
+/* The variables that CRS 4 renamed, by enum waf_crs. */
+enum { VARIABLE_SCORE, N_VARIABLES = 3 };
+static const char *const variables[N_VARIABLES][WAF_CRS_4 + 1] = {
+	{ NULL, "tx.anomaly_score_pl", "tx.inbound_anomaly_score_pl" },
+	{ NULL, "tx.paranoia_level", "tx.blocking_paranoia_level" },
+	{ NULL, "tx.executing_paranoia_level", "tx.detection_paranoia_level" },
+};
+
+/* Line numbers; 0: not found. */
+struct findings {
+	size_t sets[N_VARIABLES][WAF_CRS_4 + 1];
+	size_t other_setup, engine_off, response_rule, late_score;
+	bool is_phase_1; /* the last rule that named a phase */
+};
+
+/* What follows the first `word` that begins a word, in any case. .at NULL: there is none. */
+static struct span after(struct span text, const char *word)
+{
+	struct span wanted = span_str(word);
+
+	for (size_t at = 0; at + wanted.len <= text.len; at++) {
+		if (tolower(text.at[at]) == tolower(wanted.at[0]) &&
+		    (at == 0 || !isalnum(text.at[at - 1])) &&
+		    span_ieq(span_first(span_from(text, at), wanted.len), wanted))
+			return span_from(text, at + wanted.len);
+	}
+	return SPAN_NONE;
+}
+
+static bool begins(struct span text, const char *word)
+{
+	return span_ieq(span_first(text, strlen(word)), span_str(word));
+}
+
+/* The digits at the start of an action's value, which may be quoted. 0: there are none. */
+static uint64_t number_at(struct span text)
+{
+	uint64_t number = 0;
+	size_t len = 0;
+
+	text = span_from(text, begins(text, "'"));
+	while (len < text.len && isdigit(text.at[len]))
+		len++;
+	return span_to_u64(span_first(text, len), UINT32_MAX, &number) ? number : 0;
+}
+
+enum waf_crs waf_scan_version(struct span text, struct span *ret_version)
+{
+	struct span line, version = SPAN_LIT("");
+
+	while (!version.len && lines_cut(&text, &line)) {
+		struct span rest = begins(span_trim(line), "SecComponentSignature")
+					   ? after(line, "OWASP_CRS/")
+					   : SPAN_NONE;
+		if (rest.len)
+			version = span_first(rest, span_find(rest, '"'));
+	}
+	*ret_version = version;
+	if (begins(version, "3.3."))
+		return WAF_CRS_3;
+	return begins(version, "4.") ? WAF_CRS_4 : WAF_CRS_UNKNOWN;
+}
+
+static void ids_find(struct waf_scan *scan, struct span line)
+{
+	scan->has_include |= begins(line, "Include") || begins(line, "SecRemoteRules");
+	while (scan->conf->n_exclude && (line = after(line, "id:")).at) {
+		uint64_t id = number_at(line);
+		for (size_t i = 0; i < scan->conf->n_exclude; i++)
+			scan->is_excluded_found[i] |= scan->conf->exclude[i] == id;
+	}
+}
+
+static void note(size_t *first, bool is_found, size_t number)
+{
+	if (is_found && !*first)
+		*first = number;
+}
+
+static void line_scan(const struct waf_scan *scan, struct findings *found, struct span line,
+		      size_t number)
+{
+	struct span phase = begins(line, "SecDefaultAction") ? SPAN_NONE : after(line, "phase:");
+	struct span setup = after(line, "tx.crs_setup_version=");
+	struct span action = after(line, "setvar:");
+
+	if (phase.at)
+		found->is_phase_1 = number_at(phase) == 1;
+	note(&found->response_rule,
+	     number_at(phase) > 2 || begins(phase, "response") || begins(phase, "logging"), number);
+	note(&found->engine_off, begins(line, "SecRuleEngine") && !after(line, "On").at, number);
+	note(&found->other_setup, setup.at && !begins(setup, scan->crs == WAF_CRS_3 ? "3" : "4"),
+	     number);
+	for (size_t i = 0; i < N_VARIABLES; i++) {
+		for (int crs = WAF_CRS_3; crs <= WAF_CRS_4; crs++) {
+			bool is_set = after(action, variables[i][crs]).at;
+			note(&found->sets[i][crs], is_set, number);
+			note(&found->late_score, is_set && i == VARIABLE_SCORE && !found->is_phase_1,
+			     number);
+		}
+	}
+}
+
+static void version_report(const struct waf_scan *scan, const struct findings *found,
+			   const void *place, const char *name)
+{
+	enum waf_crs ours = scan->crs, other = ours == WAF_CRS_3 ? WAF_CRS_4 : WAF_CRS_3;
+	const char *version = ours == WAF_CRS_3 ? "3.3" : "4";
+
+	if (found->other_setup)
+		guard_warn(scan->warnings, place,
+			   "%s: line %zu: this setup file is not for CRS %s, which ignores some of its "
+			   "settings; set crs_setup to the file that belongs to the rules",
+			   name, found->other_setup, version);
+	for (size_t i = 0; i < N_VARIABLES; i++) {
+		const char *level = i == VARIABLE_SCORE ? "N" : "";
+		if (found->sets[i][other] && !found->sets[i][ours])
+			guard_warn(scan->warnings, place,
+				   "%s: line %zu: CRS %s ignores %s%s; set %s%s instead", name,
+				   found->sets[i][other], version, variables[i][other], level,
+				   variables[i][ours], level);
+	}
+}
+
+void waf_scan_file(struct waf_scan *scan, enum waf_file kind, const void *place, const char *path,
+		   struct span text)
+{
+	const char *name = basename(path);
+	struct findings found = { 0 };
+	struct span line;
+
+	for (size_t number = 1; lines_cut(&text, &line); number++) {
+		line = span_trim(lines_skip_bom(line));
+		if (begins(line, "#"))
+			continue;
+		ids_find(scan, line);
+		if (kind != WAF_FILE_CRS)
+			line_scan(scan, &found, line, number);
+	}
+	if (scan->crs != WAF_CRS_UNKNOWN)
+		version_report(scan, &found, place, name);
+	if (found.engine_off && scan->conf->mode == WAF_BLOCK)
+		guard_warn(scan->warnings, place,
+			   "%s: line %zu: SecRuleEngine overrides `mode: block`, so no request is "
+			   "refused; remove the line and use `mode`",
+			   name, found.engine_off);
+	if (found.response_rule)
+		guard_warn(scan->warnings, place,
+			   "%s: line %zu: rules in phases 3 to 5 never run, because responses are not "
+			   "inspected; use phase 1 or 2, or remove them",
+			   name, found.response_rule);
+	if (found.late_score && kind == WAF_FILE_AFTER && scan->conf->core_rules)
+		guard_warn(scan->warnings, place,
+			   "%s: line %zu: this anomaly score is added after the CRS has evaluated the "
+			   "total; list the file in `settings`, or use `deny`",
+			   name, found.late_score);
+}
+
+void waf_scan_end(const struct waf_scan *scan)
+{
+	for (size_t i = 0; !scan->has_include && i < scan->conf->n_exclude; i++) {
+		if (!scan->is_excluded_found[i])
+			guard_warn(scan->warnings, &scan->conf->exclude[i],
+				   "no loaded rule has the id %u, so nothing is excluded; ids differ "
+				   "between CRS versions, so take the id from the audit log",
+				   scan->conf->exclude[i]);
+	}
+}

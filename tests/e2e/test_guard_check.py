@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`--check` names every guard setting, and every line in a guard's files, that would have no effect."""
+import json
+import re
+
+import pytest
+
+from program import run_tool
+
+HASH = "$apr1$Xy3.salt$RRrjEEidKFbRmWBHzlRl71"
+FILES = {
+    "users": f"\ufeffalice:{HASH} \r\n",
+    "truncated": f"alice:{HASH}\nbob:{HASH[:-1]}\n",
+    "empty": "",
+    "nul": f"alice:{HASH}\n\0bob:{HASH}\n",
+    "colon": "a:0123456789abcdef:0123\n",
+    "spaced": "my key:0123456789abcdef\n",
+    "wrapped": "a" * 64 + "\n" + "b" * 24 + "\n",
+    "set": json.dumps({"keys": [{"kty": "OKP", "crv": "Ed25519", "x": "A" * 43}, {"kty": "RSA", "n": "AQAB", "e": "AQAB"}]}),
+}
+URL = {"keys_url": "https://login.example/keys"}
+NET = {"clients": ["192.0.2.0/24"]}
+
+
+def access(**rule) -> dict:
+    return {"access": [{"name": "rule"} | rule, {"name": "rest"}]}
+
+
+def limit(**rule) -> dict:
+    return {"limits": [{"name": "rule"} | rule]}
+
+
+# A guard, and the words of its warning; None: it has none.
+ROWS = [
+    (access(**NET, action="tarpit", hold="1500ms"), None),
+    (access(**NET, hold="10s"), "`hold` has no effect without `action: tarpit`"),
+    (access(**NET, max_held=5), "`max_held` has no effect"),
+    (access(**NET, action="allow", dry_run=True), "really lets clients in"),
+    (access(clients=[], action="allow"), "an empty `clients`"),
+    (access(), "never reached"),
+    (access(dry_run=True), None),
+    (access(certificate={}), "no listener asks clients for a certificate"),
+    (access(certificate={"subjects": ["/O=Example/CN=alice"]}), "can never match"),
+    (access(certificate={"subjects": ["CN=alice, O=Example"]}), "can never match"),
+    (access(certificate={"issuers": ["CN=*,O=*"]}), "only the first *"),
+    (limit(key="$client_address", rate="1/s", burst=5, delay_after=2, status=503), None),
+    (limit(bandwidth="1MiB", status=503), "`status` has no effect"),
+    (limit(bandwidth="1MiB", announce="always"), "`announce` has no effect"),
+    (limit(bandwidth="1MiB", max_keys=5), "`max_keys` has no effect"),
+    (limit(key="all", rate="1/s", delay_after=0), "no request is ever delayed"),
+    (limit(key="all", rate="1/s", scope="region"), "needs a `cluster`"),
+    (limit(key="client_address", rate="1/s"), "is a constant"),
+    (limit(key="$status", rate="1/s"), "$status has no value yet"),
+    (limit(key="$user", rate="1/s"), "always empty here"),
+    (limit(key="$user", rate="1/s") | {"jwt": URL}, None),
+    (limit(key="$map_tier", rate="1/s") | {"jwt": URL}, "runs before authentication"),
+    ({"basic": {"users": "users"}}, None),
+    ({"basic": {"users": "truncated"}}, "truncated: line 2: the hash is truncated"),
+    ({"basic": {"users": "empty"}}, "has no entries"),
+    ({"basic": {"users": "nul"}}, "after the NUL byte"),
+    ({"basic": {"users": "users"}, "jwt": URL}, "no request can pass"),
+    ({"basic": {"users": "users"}, "jwt": URL | {"header": "X-Token"}}, None),
+    ({"jwt": {"keys": "set"}}, "key 2 of the set cannot verify tokens"),
+    ({"jwt": {"keys": "set", "keys_refresh": "1m"}}, "`keys_refresh` has no effect"),
+    ({"jwt": {"keys": "set", "keys_ca": "set"}}, "`keys_ca` has no effect"),
+    ({"jwt": {"keys": "wrapped", "algorithm": "HS256"}}, "form one secret"),
+    ({"jwt": URL | {"keys_ca": "missing"}}, "missing or unreadable"),
+    ({"jwt": {"keys_url": "https://login.example/.well-known/openid-configuration"}}, "jwks_uri"),
+    ({"jwt": URL | {"audiences": []}}, "an empty `audiences`"),
+    ({"jwt": URL | {"cookie": "a=b"}}, "no cookie can be named"),
+    ({"jwt": URL | {"query": "?token"}}, "no query parameter can be named"),
+    ({"signed_url": {"keys": "colon"}}, "line 1: the secret ends at the second colon"),
+    ({"signed_url": {"keys": "spaced"}}, "line 1: the key ID cannot appear in a URL"),
+    ({"ask": {"pool": "app", "path": "/verify?u=$target"}}, "variables are not expanded"),
+]
+WAF = {"core_rules": False, "rules": ["rules"]}
+WAF_ROWS = [
+    ({"waf": WAF}, None),
+    ({"waf": WAF | {"paranoia": 2}}, "`paranoia` has no effect without `core_rules`"),
+    ({"waf": WAF | {"threshold": 9}}, "`threshold` has no effect"),
+    ({"waf": WAF | {"masked": ["pin"]}}, "`masked` has no effect"),
+    ({"waf": WAF | {"max_body": 0, "large_body": "refuse"}}, "`large_body` has no effect"),
+    ({"waf": WAF | {"audit_log": "missing/waf.log"}}, "does not exist"),
+]
+
+
+def warnings_by_guard(directory, guards: list[dict], on_listener: bool = False) -> list[str]:
+    """Guard i is on line i + 2 of the file."""
+    for name, text in (FILES | {"rules": 'SecRule ARGS "@rx x" "id:1,phase:2,deny"\n'}).items():
+        (directory / name).write_bytes(text.encode())
+        (directory / name).chmod(0o600)
+    names = [f"g{i}" for i in range(len(guards))]
+    routes = [{"path": {"exact": f"/{name}"}, "guards": [] if on_listener else [name], "proxy": {"pool": "app"}} for name in names]
+    rest = {"node": {"name": "e", "region": "r"},
+            "listeners": [{"name": "http", "address": "127.0.0.1:8080", "guards": names if on_listener else []}],
+            "pools": [{"name": "app", "origins": [{"address": "127.0.0.1:81"}]}],
+            "maps": [{"name": "tier", "from": "$user", "exact": {"alice": "gold"}}],
+            "services": [{"name": "web", "hosts": ["*"], "routes": routes}]}
+    lines = ["guards:", *(f"  - {json.dumps({'name': name} | guard)}" for name, guard in zip(names, guards)),
+             *(f"{key}: {json.dumps(value)}" for key, value in rest.items())]
+    (directory / "edge.yaml").write_text("\n".join(lines) + "\n")
+    text = run_tool("meridian-edge", "--check", directory / "edge.yaml")
+    return ["\n".join(re.findall(rf"edge\.yaml:{i + 2}:\d+: warning: (.*)", text)) for i in range(len(guards))]
+
+
+@pytest.mark.parametrize("rows", [ROWS[:22], ROWS[22:], WAF_ROWS], ids=["access-and-limits", "identity", "waf"])
+def test_what_has_no_effect_is_named(tmp_path, rows):
+    found = warnings_by_guard(tmp_path, [guard for guard, _ in rows])
+    assert [(guard, text) for (guard, words), text in zip(rows, found) if (words not in text if words else text)] == []
+
+
+def test_a_listener_cannot_tarpit(tmp_path):
+    assert "cannot tarpit" in warnings_by_guard(tmp_path, [access(**NET, action="tarpit")], on_listener=True)[0]
