@@ -13,7 +13,7 @@
 #pragma GCC diagnostic ignored "-Woverride-init" /* last_of_length: the last of each is meant */
 
 /* Enough for what browsers and common servers send; more grows in the arena. */
-enum { USUAL_FIELDS = 24 };
+enum { USUAL_FIELDS = 24, MANY_FIELDS = 1024 };
 
 struct word {
 	const char *text;
@@ -209,7 +209,10 @@ bool http_head_is_grpc(const struct http_head *head)
 
 static int head_grow(struct http_head *head)
 {
-	uint16_t room = (uint16_t)MIN(2 * head->max_fields, (int)HTTP_MAX_FIELDS);
+	/* Outgrown arrays stay in the arena, and HPACK sends a field in one byte. One large step
+	 * keeps a head of a thousand fields at 47 KB; doubling would take 122 KB. */
+	int least = head->max_fields >= 4 * USUAL_FIELDS ? MANY_FIELDS : 0;
+	uint16_t room = (uint16_t)MIN(MAX(2 * head->max_fields, least), (int)HTTP_MAX_FIELDS);
 
 	if (room <= head->n_fields)
 		return err_new(-ENOBUFS);

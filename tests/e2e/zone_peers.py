@@ -137,7 +137,11 @@ zone:
 
 def nsd(path: pathlib.Path, zone: str = ZONE) -> set[Record]:
     folder, port = path.parent, free_port()
-    _check(["nsd-checkzone", zone, path], rf"error: \S*{re.escape(path.name)}:(\d+):", folder)
+    try:
+        _check(["nsd-checkzone", zone, path], rf"error: \S*{re.escape(path.name)}:(\d+):", folder)
+    except Refused as refusal:
+        refusal.lines |= {line + 1 for line in refusal.lines}  # for some errors NSD names the line before
+        raise
     (folder / "nsd.conf").write_text(f"""server:
   ip-address: 127.0.0.1@{port}
   username: ""
