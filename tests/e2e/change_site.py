@@ -44,6 +44,8 @@ class Member:
             self.config["services"][0]["routes"].append({"path": {"exact": "/here"}, "respond": {"body": "here"}})
         else:
             del self.config["geography"]
+            self.config["regions"] = [{"name": "eu-west", "static_addresses": ["127.0.0.1"]}]
+            self.config["steering"]["default_probe"] = False
         self.at = self.cluster.http("eu-west-1") if self.is_edge else self.cluster.dns("gtm-1")
         self.program.write_config()
 

@@ -50,9 +50,10 @@ def make_key(gtm: Gtm) -> None:
 @pytest.mark.parametrize("config, list_file", [({"state_folder": "."}, "signed-zones"),
                                                ({"process": {"takeover": "t"}}, "t.signed-zones")])
 def test_a_signed_zone_becomes_unsigned_only_with_allow_unsigned(tmp_path, config, list_file):
-    gtm = Gtm(tmp_path, {"name": CLASSLESS, "dnssec": {"keys": "."}}, **config)
+    gtm = Gtm(tmp_path, {"name": CLASSLESS, "dnssec": {"keys": ".", "zsk_lifetime": "90d"}}, **config)
     make_key(gtm)
     gtm.start()
+    assert "`zsk_lifetime` has no effect with `policy: files`" in gtm.log()
     del gtm.zone["dnssec"]
     assert "would become unsigned" in gtm.reload("config.kept")
     assert gtm.is_signed()

@@ -222,12 +222,12 @@ def test_a_black_holed_edge_leaves_dns_and_returns(cluster):
     wait_for(cluster, cluster.v4.values())
 
 
-def test_broken_ipv6_moves_only_aaaa_and_then_a_black_holed_region_leaves(cluster):
+def test_broken_ipv6_removes_only_aaaa_and_then_a_black_holed_region_leaves(cluster):
     v4, v6 = cluster.of(cluster.v4, FAR), cluster.of(cluster.v6, FAR)
     with black_hole(cluster.ports.https, *v6):
         wait_for(cluster, set(cluster.v6.values()) - v6, "AAAA")
         assert records(cluster, "gtm-1", WWW) == v4
-        assert records(cluster, "gtm-1", WWW, "AAAA") == cluster.of(cluster.v6, "us-east")
+        assert records(cluster, "gtm-1", WWW, "AAAA") == set(), "the primary keeps its dual-stack clients"
         hints, = records(cluster, "gtm-1", WWW, "HTTPS")
         assert "ipv4hint" in hints and not any(address in hints for address in v6)
 

@@ -36,7 +36,7 @@ def test_each_policy(tmp_path):
         assert ask(ZONE, VIRGINIA).addresses == [US]
         assert "SOA" in dig(site.server, ZONE, "SOA").text
         assert ask(f"first.{ZONE}", DUBLIN).addresses == [US]
-        assert ask(f"first.{ZONE}", DUBLIN, "AAAA").addresses == ["2001:db8::1"], "us has none"
+        assert ask(f"first.{ZONE}", DUBLIN, "AAAA").addresses == [], "us is up, and has no IPv6"
         assert sorted(ask(f"all.{ZONE}", DUBLIN).addresses) == [EU, US]
         shares = collections.Counter(ask(f"split.{ZONE}", f"193.1.{i}.0/24").addresses[0] for i in range(80))
         assert 45 <= shares[US] <= 75 and shares[EU] == 80 - shares[US]
