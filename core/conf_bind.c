@@ -69,11 +69,15 @@ static void fault_kind(struct conf *conf, struct spot spot, enum conf_type expec
 		 needs_quotes ? "; write one address, and put it in quotes" : "");
 }
 
-/* Call this when a key is left without its value. Checks anywhere in the file refer to names and to
- * top-level lists and sections, so none of them can be trusted after that. */
+/* Checks anywhere in the file refer to names, and to top-level lists and sections. */
+static bool is_referred_to(const struct conf *conf, const struct conf_key *key)
+{
+	return strcmp(key->name, "name") == 0 || (key->section && conf->depth == 1);
+}
+
 static void note_unset(struct conf *conf, const struct conf_key *key)
 {
-	conf->is_unread |= strcmp(key->name, "name") == 0 || (key->section && conf->depth == 1);
+	conf->lacks_names |= is_referred_to(conf, key);
 }
 
 /* False if binding must stop: the list of errors is full, or `more_bytes` would exceed the memory
@@ -205,6 +209,8 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 	}
 	memcpy(at, &value, conf_scalar_size(type));
 	conf_place_add(conf, at, 1, spot.mark);
+	if (!conf->no_memory)
+		conf->places[conf->n_places - 1].is_path = type == CONF_TYPE_PATH;
 	return true;
 }
 
@@ -270,7 +276,7 @@ struct binding {
 	const struct conf_section *section;
 	void *at;
 	size_t given_at[CONF_MAX_KEYS];
-	bool is_misspelt[CONF_MAX_KEYS];
+	const yaml_node_pair_t *misspelt[CONF_MAX_KEYS]; /* an unknown key that resembles it */
 	bool merging; /* another's keys, of which those that are there already do not count */
 };
 
@@ -289,8 +295,9 @@ static void bind_pair(struct conf *conf, struct binding *binding, const yaml_nod
 			return;
 		key = fault_unknown_key(conf, section, name, key_node->start_mark);
 		if (key)
-			binding->is_misspelt[key - section->keys] = true;
-		conf->is_unread |= conf->depth == 1 && spot.node->type != YAML_SCALAR_NODE;
+			binding->misspelt[key - section->keys] = pair;
+		conf->lacks_names |=
+			!key && conf->depth == 1 && spot.node->type != YAML_SCALAR_NODE;
 		return;
 	}
 	size_t *given = &binding->given_at[key - section->keys];
@@ -305,8 +312,6 @@ static void bind_pair(struct conf *conf, struct binding *binding, const yaml_nod
 	*given = key_node->start_mark.line + 1;
 	if (!type_is_container(key->type))
 		spot.mark = spot.node->start_mark;
-	if (key->set_offset)
-		*(bool *)((uint8_t *)binding->at + key->set_offset) = true;
 	bind_value(conf, key, spot, binding->at);
 }
 
@@ -335,6 +340,24 @@ static const yaml_node_pair_t *bind_pairs(struct conf *conf, struct binding *bin
 	return merge;
 }
 
+/* A key that the section does not have. If it was misspelt and others refer to it, its value is
+ * bound anyway, so that they can be checked. */
+static void bind_absent(struct conf *conf, struct binding *binding, const struct conf_key *key,
+			yaml_mark_t mark)
+{
+	const yaml_node_pair_t *misspelt = binding->misspelt[key - binding->section->keys];
+
+	if (misspelt && is_referred_to(conf, key)) {
+		yaml_node_t *node = node_at(conf, misspelt->value);
+
+		bind_value(conf, key, (struct spot){ node, node->start_mark }, binding->at);
+	} else if (!misspelt && key->required) {
+		note_unset(conf, key);
+		fault_at(conf, mark, "\"%s\" is missing: %s", key->name,
+			 key->help ? key->help : "it is required");
+	}
+}
+
 static void bind_mapping(struct conf *conf, const struct conf_section *section, struct spot spot,
 			 void *at)
 {
@@ -355,12 +378,8 @@ static void bind_mapping(struct conf *conf, const struct conf_section *section, 
 	if (conf->is_too_large)
 		return;
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
-		if (!key->required || !key->name[0] || binding.given_at[key - section->keys])
-			continue;
-		note_unset(conf, key);
-		if (!binding.is_misspelt[key - section->keys])
-			fault_at(conf, spot.mark, "\"%s\" is missing: %s", key->name,
-				 key->help ? key->help : "it is required");
+		if (key->name[0] && !binding.given_at[key - section->keys])
+			bind_absent(conf, &binding, key, spot.mark);
 	}
 }
 
@@ -406,7 +425,7 @@ static void bind_struct(struct conf *conf, const struct conf_section *section, s
 		bind_mapping(conf, section, spot, at);
 	} else {
 		fault_kind(conf, spot, CONF_TYPE_SECTION);
-		conf->is_unread |= conf->depth <= 2 || key_find(section, SPAN_LIT("name"));
+		conf->lacks_names |= conf->depth <= 2 || key_find(section, SPAN_LIT("name"));
 	}
 	conf->depth--;
 	conf->current = outer;
@@ -589,6 +608,8 @@ static void bind_value(struct conf *conf, const struct conf_key *key, struct spo
 
 	if (!may_bind(conf, spot, 0))
 		return;
+	if (key->set_offset)
+		*(bool *)((uint8_t *)base + key->set_offset) = true;
 	if (key->type == CONF_TYPE_SECTION)
 		bind_struct(conf, key->section, spot, at);
 	else if (key->type == CONF_TYPE_LIST)

@@ -105,7 +105,7 @@ static bool is_damaged(const struct conf *conf, const void *value)
 		if (start < section_start + section->len && section_start < start + place->len)
 			return true;
 	}
-	return conf->is_unread;
+	return conf->is_unread || (conf->lacks_names && !(place && place->is_path));
 }
 
 void conf_fault(struct conf *conf, const void *value, const char *fmt, ...)

@@ -26,6 +26,7 @@ struct conf_place {
 	const uint8_t *at;
 	size_t len;
 	unsigned line, column;
+	bool is_path;
 };
 
 struct conf_path {
@@ -53,7 +54,8 @@ struct conf {
 	struct conf_path *paths; /* all that are bound */
 	bool no_memory;          /* sticks: the reading ends in -ENOMEM */
 	bool skips_unknown_keys;
-	bool is_unread; /* so much is missing that what later checks find would mislead */
+	bool is_unread;   /* nothing is bound: what later checks find would mislead */
+	bool lacks_names; /* others may refer to what is missing: only findings about files count */
 	struct conf_place damaged[CONF_MAX_ERRORS]; /* sections with an error from binding */
 	size_t n_damaged;
 	/* While binding: */

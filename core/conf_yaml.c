@@ -70,6 +70,10 @@ static const char *syntax_advice(struct span text, size_t line_index)
 	}
 	if (line_has(line, "\t*") || line_has(line, " * \t*") || line_has(line, " \t*"))
 		return "; indent with spaces, not tabs";
+	if (line_has(line, "*\xc2\xa0*"))
+		return "; replace the non-breaking spaces on this line with plain ones";
+	if (line_has(line, "```*"))
+		return "; remove the Markdown fence";
 	if (line_has(line, "*[[ ,]\\*[!a-zA-Z]*") || line_has(line, "* \\*"))
 		return "; put a value that begins with * in quotes, as in \"*.example.com\"";
 	if (line_has(line, "*[[ ,]:[0-9]*") || line_has(line, "*[[ ,]\\[[0-9a-f:]*]:[0-9]*"))

@@ -27,9 +27,9 @@ static void route_note(const struct edge_conf *edge, const struct service_conf *
 	size_t n = 0;
 
 	for (size_t i = 0; i < service->n_guards + route->n_guards && n < GUARD_MAX_CHAIN; i++) {
-		const struct guard_conf *guard =
-			guard_find(edge, i < service->n_guards ? service->guards[i]
-							       : route->guards[i - service->n_guards]);
+		const struct guard_conf *guard = guard_find(
+			edge, i < service->n_guards ? service->guards[i]
+						    : route->guards[i - service->n_guards]);
 		if (!guard)
 			continue;
 		guards[n++] = guard;
@@ -94,19 +94,22 @@ static void limit_key_check(struct conf *conf, const struct limit_conf *limit,
 	for (size_t i = 0; (def = var_at(key, i, &rest)); i++) {
 		if (is_among(def->name, response))
 			conf_warn(conf, &limit->key,
-				  "$%s has no value yet when limits are applied; use variables of the "
+				  "$%s has no value yet when limits are applied; use variables of "
+				  "the "
 				  "request",
 				  def->name);
 		if (!is_after_identity && strcmp(def->name, "map_*") == 0 &&
 		    is_map_of_identity(conf_root(conf), rest))
-			conf_warn(conf, &limit->key,
-				  "$map_%.*s depends on $user or a claim, but this limit runs before "
-				  "authentication; put $user or the claim in the key too",
-				  SPAN_FMT(rest));
+			conf_warn(
+				conf, &limit->key,
+				"$map_%.*s depends on $user or a claim, but this limit runs before "
+				"authentication; put $user or the claim in the key too",
+				SPAN_FMT(rest));
 	}
 	if (is_after_identity && use->is_on_route && !use->has_identity)
 		conf_warn(conf, &limit->key,
-			  "$user and claims are always empty here, and an empty key is not limited; add "
+			  "$user and claims are always empty here, and an empty key is not "
+			  "limited; add "
 			  "`basic`, `jwt` or `ask.user` to a guard of the same route");
 	var_free(key);
 }
@@ -150,7 +153,8 @@ void guard_uses_check(struct conf *conf, const struct edge_conf *edge)
 		guard_use_check(conf, &edge->guards[i], &uses[i]);
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		for (size_t k = 0; k < edge->listeners[i].n_guards; k++) {
-			const struct guard_conf *guard = guard_find(edge, edge->listeners[i].guards[k]);
+			const struct guard_conf *guard =
+				guard_find(edge, edge->listeners[i].guards[k]);
 			if (guard)
 				listener_use_check(conf, guard, &uses[guard - edge->guards]);
 		}

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_scan: one pass over a file records the first line of each finding; they are judged at its end.
+ * waf_scan: one pass over a file records the first line of each finding; they are judged at its
+ * end.
  */
 #include "edge/guard/waf_scan.h"
 
@@ -106,8 +107,8 @@ static void line_scan(const struct waf_scan *scan, struct findings *found, struc
 		for (int crs = WAF_CRS_3; crs <= WAF_CRS_4; crs++) {
 			bool is_set = after(action, variables[i][crs]).at;
 			note(&found->sets[i][crs], is_set, number);
-			note(&found->late_score, is_set && i == VARIABLE_SCORE && !found->is_phase_1,
-			     number);
+			note(&found->late_score,
+			     is_set && i == VARIABLE_SCORE && !found->is_phase_1, number);
 		}
 	}
 }
@@ -120,7 +121,8 @@ static void version_report(const struct waf_scan *scan, const struct findings *f
 
 	if (found->other_setup)
 		guard_warn(scan->warnings, place,
-			   "%s: line %zu: this setup file is not for CRS %s, which ignores some of its "
+			   "%s: line %zu: this setup file is not for CRS %s, which ignores some of "
+			   "its "
 			   "settings; set crs_setup to the file that belongs to the rules",
 			   name, found->other_setup, version);
 	for (size_t i = 0; i < N_VARIABLES; i++) {
@@ -156,24 +158,27 @@ void waf_scan_file(struct waf_scan *scan, enum waf_file kind, const void *place,
 			   "refused; remove the line and use `mode`",
 			   name, found.engine_off);
 	if (found.response_rule)
-		guard_warn(scan->warnings, place,
-			   "%s: line %zu: rules in phases 3 to 5 never run, because responses are not "
-			   "inspected; use phase 1 or 2, or remove them",
-			   name, found.response_rule);
+		guard_warn(
+			scan->warnings, place,
+			"%s: line %zu: rules in phases 3 to 5 never run, because responses are not "
+			"inspected; use phase 1 or 2, or remove them",
+			name, found.response_rule);
 	if (found.late_score && kind == WAF_FILE_AFTER && scan->conf->core_rules)
-		guard_warn(scan->warnings, place,
-			   "%s: line %zu: this anomaly score is added after the CRS has evaluated the "
-			   "total; list the file in `settings`, or use `deny`",
-			   name, found.late_score);
+		guard_warn(
+			scan->warnings, place,
+			"%s: line %zu: this anomaly score is added after the CRS has evaluated the "
+			"total; list the file in `settings`, or use `deny`",
+			name, found.late_score);
 }
 
 void waf_scan_end(const struct waf_scan *scan)
 {
 	for (size_t i = 0; !scan->has_include && i < scan->conf->n_exclude; i++) {
 		if (!scan->is_excluded_found[i])
-			guard_warn(scan->warnings, &scan->conf->exclude[i],
-				   "no loaded rule has the id %u, so nothing is excluded; ids differ "
-				   "between CRS versions, so take the id from the audit log",
-				   scan->conf->exclude[i]);
+			guard_warn(
+				scan->warnings, &scan->conf->exclude[i],
+				"no loaded rule has the id %u, so nothing is excluded; ids differ "
+				"between CRS versions, so take the id from the audit log",
+				scan->conf->exclude[i]);
 	}
 }

@@ -75,7 +75,8 @@ def test_the_package_installs(debian13, quickstart):
 
 def test_arm64_builds_and_serves(debian13, quickstart):
     output = debian13(rf"""dpkg --add-architecture arm64; apt-get update -qq
-        {APT_INSTALL} {TEST_PACKAGES} crossbuild-essential-arm64 qemu-user \
+        # The two architectures of libldns-dev and libpsl-dev differ in files that the build does not use.
+        {APT_INSTALL} -o Dpkg::Options::=--force-overwrite {TEST_PACKAGES} crossbuild-essential-arm64 qemu-user \
             $(awk '$1 == "build" && $2 ~ /^(lib|zlib).*-dev$/ {{ print $2 ":arm64" }}' deploy/packages.txt)
         PKG_CONFIG=aarch64-linux-gnu-pkg-config cmake --preset release -B build/arm64 -DMERIDIAN_WERROR=ON \
             -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR=aarch64 -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc
