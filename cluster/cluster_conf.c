@@ -45,7 +45,7 @@ static const struct conf_key capacity_keys[] = {
 		   "what this member can carry; 0: not said"),
 	CONF_COUNT(struct node_capacity, connections, 0, 100000000, "0",
 		   "with so many of clients open, an edge is full; 0: not said"),
-	{ .name = "cpu", .type = CONF_TYPE_COUNT, .offset = offsetof(struct node_capacity, cpu_pct),
+	{ .name = "cpu", .type = CONF_TYPE_COUNT, .offset = offsetof(struct node_capacity, cpu_pct), .suffix = "%",
 	  .has_range = true, .min = 0, .max = 100, .initial = "0",
 	  .help = "percent of their time that its workers compute when an edge is full; 0: not said" },
 	CONF_SECTION_OPTIONAL(struct node_capacity, metric, &metric_section, "another measure of being full"),
@@ -89,7 +89,7 @@ static const struct conf_key cluster_keys[] = {
 		  "folder made by `meridianctl cluster admit`: this member's own; it must be writable"),
 	CONF_SECTION(struct cluster_conf, timing, &timing_section, CONF_OPTIONAL,
 		     "the numbers by which the group lives"),
-	CONF_SIZE(struct cluster_conf, "latency_budget", latency_bytes_per_s, 1024, 1024 * 1024, "64KiB",
+	CONF_BANDWIDTH(struct cluster_conf, "latency_budget", latency_bytes_per_s, 1024, 1024 * 1024, "64KiB",
 		  "of measured latency, a second: what an edge sends in all, and what a GTM or speaker takes from each edge"),
 	CONF_END
 };

@@ -52,9 +52,10 @@ struct conf_key {
 	enum conf_type type;
 	size_t offset; /* of the value in the struct; for LIST and MAP of the pointer */
 	bool required;
-	bool has_range;                     /* min and max hold */
-	double min, max;                    /* COUNT, REAL, DURATION (ms), SIZE (bytes), RATE */
-	const char *initial;                /* default, as a user would write it; NULL: zero */
+	bool has_range;      /* min and max hold */
+	double min, max;     /* COUNT, REAL, DURATION (ms), SIZE (bytes), RATE */
+	const char *initial; /* default, as a user would write it; NULL: zero */
+	const char *suffix;  /* the value's unit, which may be written after it: "%" */
 	const struct conf_choice *choices;  /* CHOICE; ends with .word NULL */
 	const struct conf_section *section; /* SECTION, LIST and MAP of structs */
 	enum conf_type item; /* LIST of scalars: their type; with a section: CONF_TYPE_SECTION */
@@ -91,6 +92,8 @@ struct conf_section {
 	{ .name = name_, .type = CONF_TYPE_DURATION, CONF_AT(type_, field_), .has_range = true, .min = (min_ms_), .max = (max_ms_), .initial = (initial_), .help = (help_) }
 #define CONF_SIZE(type_, name_, field_, min_, max_, initial_, help_) \
 	{ .name = name_, .type = CONF_TYPE_SIZE, CONF_AT(type_, field_), .has_range = true, .min = (min_), .max = (max_), .initial = (initial_), .help = (help_) }
+#define CONF_BANDWIDTH(type_, name_, field_, min_, max_, initial_, help_) \
+	{ .name = name_, .type = CONF_TYPE_SIZE, CONF_AT(type_, field_), .has_range = true, .min = (min_), .max = (max_), .initial = (initial_), .suffix = "/s", .help = (help_) }
 #define CONF_SCALAR(type_, kind_, field_, required_, help_) /* ADDRESS, IP, PREFIX, ENDPOINT, RATE */ \
 	{ .name = #field_, .type = (kind_), CONF_AT(type_, field_), .required = (required_), .help = (help_) }
 #define CONF_CHOICE(type_, field_, choices_, initial_, help_) \

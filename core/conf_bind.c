@@ -515,6 +515,11 @@ static void bind_list(struct conf *conf, const struct conf_key *key, struct spot
 	} else if (is_single_item(conf, key, spot.node)) {
 		at = items_new(conf, key, spot, 1, base);
 		*n = at ? bind_item(conf, key, spot, at) : 0;
+	} else if (key->section && key->section->keys->name[0]) {
+		fault_at(conf, spot.mark,
+			 "expected a list, found %s; write each item as \"- {%s: ...}\"",
+			 node_found(spot.node, quote), key->section->keys->name);
+		note_unset(conf, key);
 	} else {
 		fault_at(conf, spot.mark,
 			 "expected a list, found %s; write [a, b], or begin each item's line with "

@@ -258,6 +258,8 @@ static bool choice_parse(const struct conf_choice *choices, struct span text, in
 bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_type type,
 		       struct span text, void *at)
 {
+	if (key && span_ends(text, span_str(key->suffix)))
+		text.len -= span_str(key->suffix).len;
 	switch (type) {
 	case CONF_TYPE_STRING:
 		return string_keep(conf, text, at);

@@ -73,7 +73,7 @@ static const struct conf_key cache_keys[] = {
 	{ .name = "stale_if_error", .type = CONF_TYPE_DURATION, CONF_AT(struct cache_rules_conf, sie_ms), .has_range = true, .min = 0, .max = 3650.0 * DAY_MS, .initial = "1h",
 	  .set_offset = offsetof(struct cache_rules_conf, sie_set), .help = "how long a stale response may be served when the origin fails or answers 500, 502, 503 or 504, unless the response has its own `stale-if-error`. The default covers only responses that were once fresh. A value set here also covers those without a lifetime, which may be personal" },
 	CONF_DURATION(struct cache_rules_conf, "pass",  pass_ms,  0, DAY_MS, "10s", "how long it is remembered that a response was not to be stored: until then nobody waits for another's"),
-	{ .name = "heuristic_pct", .type = CONF_TYPE_COUNT, CONF_AT(struct cache_rules_conf, heuristic_pct), .has_range = true, .min = 0, .max = 100, .initial = "10",
+	{ .name = "heuristic_pct", .type = CONF_TYPE_COUNT, CONF_AT(struct cache_rules_conf, heuristic_pct), .suffix = "%", .has_range = true, .min = 0, .max = 100, .initial = "10",
 	  .set_offset = offsetof(struct cache_rules_conf, heuristic_pct_set), .help = "heuristic freshness: the lifetime of a response that states none, as a percentage of the time since its Last-Modified; 0: off. The default applies only to `public` responses. Setting this key or `heuristic_max` applies it to all, and shares them between clients" },
 	{ .name = "heuristic_max", .type = CONF_TYPE_DURATION, CONF_AT(struct cache_rules_conf, heuristic_max_ms), .has_range = true, .min = 0, .max = 3650.0 * DAY_MS, .initial = "1d",
 	  .set_offset = offsetof(struct cache_rules_conf, heuristic_max_set), .help = "the longest heuristic lifetime" },

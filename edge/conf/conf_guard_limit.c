@@ -17,7 +17,7 @@ static const struct conf_key limit_keys[] = {
 	{ .name = "delay_after", .type = CONF_TYPE_COUNT, .offset = offsetof(struct limit_conf, delay_after), .has_range = true, .min = 0, .max = 1000000,
 	  .set_offset = offsetof(struct limit_conf, delays), .help = "of the `burst`, how many pass at once; the others wait until it is time. Not given: all pass at once" },
 	CONF_COUNT (struct limit_conf, concurrent, 1, 1000000, CONF_NO_INITIAL, "how many requests may be in hand at a time"),
-	CONF_SIZE  (struct limit_conf, "bandwidth", bandwidth_bytes, 1, 0x1p40, CONF_NO_INITIAL, "how many bytes of responses' bodies may leave in a second: `512KiB`. Without a `key`: of each response"),
+	CONF_BANDWIDTH(struct limit_conf, "bandwidth", bandwidth_bytes, 1, 0x1p40, CONF_NO_INITIAL, "how many bytes of responses' bodies may leave in a second: `512KiB`. Without a `key`: of each response"),
 	CONF_SIZE  (struct limit_conf, "after", after_bytes, 0, 0x1p50, "0", "with `bandwidth`: so much of each response leaves as fast as it can"),
 	CONF_CHOICE(struct limit_conf, scope, limit_scopes, "edge", "whose limit it is. `region`: that of all edges of the region together, each of which gives out its part of it: for keys whose requests come to all of them, such as an API key's, and not for single clients, whom DNS sends to one edge"),
 	CONF_COUNT (struct limit_conf, status, 400, 599, "429", "of the refusal; with Retry-After"),

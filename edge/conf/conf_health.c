@@ -63,7 +63,7 @@ static const struct conf_key health_check_keys[] = {
 	CONF_DURATION(struct health_check_conf, "interval", interval_ms, 50, DAY_MS, "2s", "between two checks, give or take `jitter`"),
 	CONF_DURATION(struct health_check_conf, "fast_interval", fast_interval_ms, 0, DAY_MS, "0s", "instead, while results speak against what the origin is taken for: it begins to fail, or to come back. 0s: `interval`"),
 	CONF_DURATION(struct health_check_conf, "down_interval", down_interval_ms, 0, DAY_MS, "0s", "instead, while it is down and does not come back. 0s: `interval`"),
-	{ .name = "jitter", .type = CONF_TYPE_COUNT, .offset = offsetof(struct health_check_conf, jitter_pct), .has_range = true, .min = 0, .max = 50, .initial = "10", .help = "percent by which each interval is shorter or longer by chance, so that edges do not ask in step" },
+	{ .name = "jitter", .type = CONF_TYPE_COUNT, .offset = offsetof(struct health_check_conf, jitter_pct), .suffix = "%", .has_range = true, .min = 0, .max = 50, .initial = "10", .help = "percent by which each interval is shorter or longer by chance, so that edges do not ask in step" },
 	CONF_DURATION(struct health_check_conf, "timeout",  timeout_ms,  10, 60 * S, "2s", "for the whole check"),
 	CONF_COUNT   (struct health_check_conf, rise, 1, 100, "2", "checks in a row that make an origin up"),
 	CONF_COUNT   (struct health_check_conf, fall, 1, 100, "3", "checks in a row that make it down"),

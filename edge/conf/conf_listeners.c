@@ -6,7 +6,7 @@
 #include "edge/listen/listener.h"
 
 /* clang-format off */
-const struct conf_choice tls_versions[] = { { "1.2", 0x0303 }, { "1.3", 0x0304 }, { NULL, 0 } };
+const struct conf_choice tls_versions[] = { { "1.2", 0x0303 }, { "1.3", 0x0304 }, { "TLSv1.2", 0x0303 }, { "TLSv1.3", 0x0304 }, { NULL, 0 } };
 
 static const struct conf_key certificate_keys[] = {
 	CONF_PATH(struct certificate_conf, certificate, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM file: the certificate, then those between it and its authority"),

@@ -7,7 +7,7 @@
 /* clang-format off */
 static const struct conf_key rate_keys[] = {
 	CONF_COUNT(struct outlier_rate_conf, factor, 1, 1000, "3", "so many times the median of the pool"),
-	{ .name = "above", .type = CONF_TYPE_COUNT, .offset = offsetof(struct outlier_rate_conf, above_pct), .has_range = true, .min = 1, .max = 99, .initial = "20", .help = "percent of its requests: what fails no more often is never put out for it" },
+	{ .name = "above", .type = CONF_TYPE_COUNT, .offset = offsetof(struct outlier_rate_conf, above_pct), .suffix = "%", .has_range = true, .min = 1, .max = 99, .initial = "20", .help = "percent of its requests: what fails no more often is never put out for it" },
 	CONF_COUNT(struct outlier_rate_conf, min_requests, 1, 1000000, "100", "within a window: who had fewer is not compared"),
 	CONF_END
 };
@@ -36,7 +36,7 @@ static const struct conf_key outliers_keys[] = {
 	CONF_DURATION(struct outliers_conf, "window", window_ms, 1 * S, 600 * S, "10s", "what is compared: the requests of so long. Less than three origins are not compared"),
 	CONF_DURATION(struct outliers_conf, "ejection_time", ejection_time_ms, 100, DAY_MS, "30s", "how long an origin is out; the second time in a row twice as long, and so on. Then one request tries it"),
 	CONF_DURATION(struct outliers_conf, "max_ejection_time", max_ejection_time_ms, 100, DAY_MS, "5m", "and never longer than this"),
-	{ .name = "max_ejected", .type = CONF_TYPE_COUNT, .offset = offsetof(struct outliers_conf, max_ejected_pct), .has_range = true, .min = 1, .max = 100, .initial = "50",
+	{ .name = "max_ejected", .type = CONF_TYPE_COUNT, .offset = offsetof(struct outliers_conf, max_ejected_pct), .suffix = "%", .has_range = true, .min = 1, .max = 100, .initial = "50",
 	  .help = "percent of the pool's origins that may be out at a time; one may always be, and the last that is left never. `max_fails` goes beyond it" },
 	CONF_BOOL(struct outliers_conf, return_on_check, "true", "who is out for want of answers comes back as soon as a health check passes"),
 	CONF_END

@@ -53,7 +53,7 @@ static const struct conf_key pool_keys[] = {
 	CONF_COUNT   (struct pool_conf, max_fails, 0, 100000, "0", "requests without an answer (no connection, silence, a break) within `fail_timeout` that put an origin out for as long; then one request tries it. 0: any number"),
 	CONF_DURATION(struct pool_conf, "fail_timeout", fail_timeout_ms, 100, DAY_MS, "10s", "for `max_fails`"),
 	CONF_SECTION_OPTIONAL(struct pool_conf, outliers, &outliers_section, "which origins are put out because they fail, or dawdle, beside the others"),
-	{ .name = "panic_below", .type = CONF_TYPE_COUNT, .offset = offsetof(struct pool_conf, panic_below_pct), .has_range = true, .min = 0, .max = 100, .initial = "0",
+	{ .name = "panic_below", .type = CONF_TYPE_COUNT, .offset = offsetof(struct pool_conf, panic_below_pct), .suffix = "%", .has_range = true, .min = 0, .max = 100, .initial = "0",
 	  .help = "percent of the pool's weight: while less is up all origins are used, those that are down and those put out, too. 0: never" },
 	CONF_END
 };

@@ -13,7 +13,7 @@
 #define S    INT64_C(1000)
 #define HOUR (3600 * S)
 #define PERCENT(type_, name_, min_, initial_, help_) \
-	{ .name = #name_, .type = CONF_TYPE_COUNT, CONF_AT(type_, name_##_pct), .has_range = true, .min = (min_), .max = 100, .initial = (initial_), .help = (help_) }
+	{ .name = #name_, .type = CONF_TYPE_COUNT, CONF_AT(type_, name_##_pct), .suffix = "%", .has_range = true, .min = (min_), .max = 100, .initial = (initial_), .help = (help_) }
 
 static const struct conf_key health_keys[] = {
 	PERCENT      (struct verdict_conf, min_share, 1, "30", "a region is down for a service that works on fewer percent of its live capacity"),
@@ -43,7 +43,7 @@ static const struct conf_section room_section = {
 };
 
 static const struct conf_key errors_keys[] = {
-	{ .name = "threshold", .type = CONF_TYPE_COUNT, CONF_AT(struct errors_conf, threshold_pct), .has_range = true, .min = 1, .max = 99, .initial = "5",
+	{ .name = "threshold", .type = CONF_TYPE_COUNT, CONF_AT(struct errors_conf, threshold_pct), .suffix = "%", .has_range = true, .min = 1, .max = 99, .initial = "5",
 	  .help = "clients are moved when more than this percentage of a region's requests fail, and other regions do much better" },
 	PERCENT      (struct errors_conf, max_capacity, 0, "50", "failed requests never remove more than this percentage of a service's capacity; 0 turns steering by error rate off"),
 	CONF_DURATION(struct errors_conf, "hold", hold_ms, S, HOUR, "1m", "the wait before the first clients return; up to five times as long after a return has failed"),
@@ -62,7 +62,7 @@ static const struct conf_key latency_keys[] = {
 	CONF_DURATION(struct near_conf, "hold", hold_ms, 0, 24 * HOUR, "5m", "for so long"),
 	CONF_DURATION(struct near_conf, "max_age", max_age_ms, S, 2160 * HOUR, "3d", "a measurement is forgotten so long after its last sample. Edges renew what has not changed once an hour, so it should be two or more"),
 	CONF_DURATION(struct near_conf, "trial", trial_ms, S, HOUR, "1m", "how long a network is sent to a region that may be faster, to learn whether it is; more than the TTL"),
-	{ .name = "trial_share", .type = CONF_TYPE_REAL, CONF_AT(struct near_conf, trial_pct), .has_range = true, .min = 0, .max = 10, .initial = "1",
+	{ .name = "trial_share", .type = CONF_TYPE_REAL, CONF_AT(struct near_conf, trial_pct), .suffix = "%", .has_range = true, .min = 0, .max = 10, .initial = "1",
 	  .help = "for at most so many percent of its day; 0: never" },
 	CONF_COUNT   (struct near_conf, max_networks, 2, 100000000, "1000000", "for so many there is memory, some 250 bytes each"),
 	CONF_END

@@ -164,7 +164,7 @@ def test_an_authority_gets_no_answer_for_a_host_that_was_not_ordered(cluster, ed
     ({}, {"agree_to_terms": False}, "terms of service"),
     ({}, {"directory": "http://localhost/"}, "https://"),
     ({}, {"certificates": [{**WEB, "name": "other"}]}, "no listener serves it"),
-    ({}, {"certificates": [{}]}, 'no "web" in acme.certificates'),
+    ({}, {"certificates": [{**WEB, "name": "other"}]}, 'no "web" in acme.certificates'),
 ])
 def test_what_cannot_work_is_said_at_once(cluster, edge, wanted, acme, said):
     cluster.want(edge, {**WEB, **wanted}, **acme)

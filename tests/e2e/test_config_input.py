@@ -62,6 +62,8 @@ def test_check_says_that_a_file_is_valid(tmp_path):
     ("{prefix: /}", "{prefx: /}", 'did you mean "prefix"'),
     ("[a.test]", "a.test, b.test", "expected a list"),
     ('[{address: "127.0.0.1:9000"}]', "", "expected a list"),
+    ("stores:", "access_log: /var/log/a.log\nstores:", "{file: ...}"),
+    ("32MiB", "32MB/s", "expected a size"),
     ("32MiB", "32Mb", "expected a size"),
 ])
 def test_one_mistake_gives_one_error(tmp_path, old, new, message):
@@ -99,7 +101,8 @@ timeouts: {{keep_alive: 1m30s, client_header: 60.5s}}
 listeners:
   name: http
   address: :{port}
-pools: {{name: app, origins: "{origin.address}"}}
+limits: {{client_rate: 100B/s}}
+pools: {{name: app, panic_below: 50%, origins: "{origin.address}"}}
 services:
   name: web
   hosts: a.test
