@@ -52,10 +52,11 @@ struct conf_key {
 	enum conf_type type;
 	size_t offset; /* of the value in the struct; for LIST and MAP of the pointer */
 	bool required;
-	bool has_range;      /* min and max hold */
-	double min, max;     /* COUNT, REAL, DURATION (ms), SIZE (bytes), RATE */
-	const char *initial; /* default, as a user would write it; NULL: zero */
-	const char *suffix;  /* the value's unit, which may be written after it: "%" */
+	bool has_range;        /* min and max hold */
+	double min, max;       /* COUNT, REAL, DURATION (ms), SIZE (bytes), RATE */
+	const char *initial;   /* default, as a user would write it; NULL: zero */
+	const char *suffix;    /* the value's unit, which may be written after it: "%" */
+	uint16_t default_port; /* LISTEN: for an IP address alone; 0: the port is required */
 	const struct conf_choice *choices;  /* CHOICE; ends with .word NULL */
 	const struct conf_section *section; /* SECTION, LIST and MAP of structs */
 	enum conf_type item; /* LIST of scalars: their type; with a section: CONF_TYPE_SECTION */

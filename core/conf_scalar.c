@@ -193,6 +193,14 @@ static bool address_parse(struct span text, struct addr *ret_addr)
 	return true;
 }
 
+static bool ip_with_port_parse(struct span text, uint16_t port, struct addr *ret_addr)
+{
+	if (!port || !addr_parse_ip(text, ret_addr))
+		return false;
+	addr_set_port(ret_addr, port);
+	return true;
+}
+
 /* `:443`, `*:443` and `443` are all addresses of the host. */
 static bool listen_parse(struct span text, struct addr *ret_addr)
 {
@@ -206,11 +214,15 @@ static bool listen_parse(struct span text, struct addr *ret_addr)
 	return port > 0;
 }
 
-static bool name_server_parse(struct span text, struct addr *ret_addr)
+/* Every product counts a TTL in seconds, so it needs no unit. */
+static bool duration_parse(const struct conf_key *key, struct span text, int64_t *ret_ms)
 {
-	if (!addr_parse_ip(text, ret_addr))
-		return address_parse(text, ret_addr);
-	addr_set_port(ret_addr, DNS_PORT);
+	uint64_t seconds;
+
+	if (!key || !span_ends(span_str(key->name), SPAN_LIT("ttl")) ||
+	    !span_to_u64(text, UINT32_MAX, &seconds))
+		return conf_parse_duration_ms(text, ret_ms);
+	*ret_ms = (int64_t)seconds * 1000;
 	return true;
 }
 
@@ -272,7 +284,7 @@ bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_
 	case CONF_TYPE_REAL:
 		return conf_parse_number(text, at);
 	case CONF_TYPE_DURATION:
-		return conf_parse_duration_ms(text, at);
+		return duration_parse(key, text, at);
 	case CONF_TYPE_SIZE:
 		return conf_parse_size(text, at);
 	case CONF_TYPE_RATE:
@@ -280,9 +292,10 @@ bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_
 	case CONF_TYPE_ADDRESS:
 		return address_parse(text, at);
 	case CONF_TYPE_LISTEN:
-		return listen_parse(text, at);
+		return ip_with_port_parse(text, key ? key->default_port : 0, at) ||
+		       listen_parse(text, at);
 	case CONF_TYPE_NAME_SERVER:
-		return name_server_parse(text, at);
+		return ip_with_port_parse(text, DNS_PORT, at) || address_parse(text, at);
 	case CONF_TYPE_IP:
 		return addr_parse_ip(text, at);
 	case CONF_TYPE_PREFIX:

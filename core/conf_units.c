@@ -19,6 +19,7 @@ struct unit {
 
 /* Largest first. */
 static const struct unit duration_units[] = {
+	{ 31536000000, { "y", "year", "years" }, true },
 	{ 604800000, { "w", "week", "weeks" }, true },
 	{ 86400000, { "d", "day", "days" }, false },
 	{ 3600000, { "h", "hr", "hrs", "hour", "hours" }, false },

@@ -208,7 +208,8 @@ static const struct conf_section query_log_section = {
 };
 
 static const struct conf_key tls_keys[] = {
-	CONF_LIST_OF(struct gtm_tls_conf, listen, n_listen, CONF_TYPE_LISTEN, CONF_REQUIRED, "where they arrive: port 853"),
+	{ .name = "listen", .type = CONF_TYPE_LIST, CONF_AT(struct gtm_tls_conf, listen), .n_offset = offsetof(struct gtm_tls_conf, n_listen), .item = CONF_TYPE_LISTEN, .required = true, .default_port = 853,
+	  .help = "where they arrive: port 853" },
 	CONF_PATH   (struct gtm_tls_conf, certificate, CONF_REQUIRED, CONF_NO_INITIAL, "PEM, the server's own first"),
 	CONF_PATH   (struct gtm_tls_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM; without it, it stands in `certificate`"),
 	CONF_END
@@ -219,7 +220,8 @@ static const struct conf_section tls_section = {
 };
 
 static const struct conf_key dns_keys[] = {
-	CONF_LIST_OF (struct gtm_dns_conf, listen, n_listen, CONF_TYPE_LISTEN, CONF_REQUIRED, "where queries arrive, over UDP and TCP. `:53` is all IPv4 and IPv6 addresses, `0.0.0.0:53` only IPv4, and `[::]:53` only IPv6"),
+	{ .name = "listen", .type = CONF_TYPE_LIST, CONF_AT(struct gtm_dns_conf, listen), .n_offset = offsetof(struct gtm_dns_conf, n_listen), .item = CONF_TYPE_LISTEN, .required = true, .default_port = 53,
+	  .help = "where queries arrive, over UDP and TCP. `:53` is all IPv4 and IPv6 addresses, `0.0.0.0:53` only IPv4, and `[::]:53` only IPv6" },
 	CONF_COUNT   (struct gtm_dns_conf, workers, 0, 512, "auto", "worker threads. `auto` or 0: one for each CPU that the affinity mask and the cgroup's CPU quota allow. A change needs a restart"),
 	CONF_BOOL    (struct gtm_dns_conf, pin_workers, "false", "each worker stays on one processor, and gets the queries that arrive there (SO_INCOMING_CPU). A change needs a restart"),
 	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, tls, &tls_section, "queries over TLS (RFC 7858)"),

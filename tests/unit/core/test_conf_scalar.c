@@ -120,6 +120,22 @@ static void addresses_have_short_forms(void **state)
 	}
 }
 
+static void some_keys_imply_a_unit_or_a_port(void **state)
+{
+	const struct conf_key ttl = { .name = "max_ttl" }, timeout = { .name = "timeout" };
+	const struct conf_key listen = { .default_port = 853 };
+	struct addr addr;
+	int64_t ms;
+
+	(void)state;
+	assert_true(conf_scalar_parse(NULL, &ttl, CONF_TYPE_DURATION, SPAN_LIT("60"), &ms));
+	assert_int_equal(ms, 60000);
+	assert_false(conf_scalar_parse(NULL, &timeout, CONF_TYPE_DURATION, SPAN_LIT("60"), &ms));
+	assert_true(conf_scalar_parse(NULL, &listen, CONF_TYPE_LISTEN, SPAN_LIT("::1"), &addr));
+	assert_int_equal(addr_port(&addr), 853);
+	assert_false(is_value(CONF_TYPE_LISTEN, "::1"));
+}
+
 static void counts_fit_32_bits(void **state)
 {
 	(void)state;
@@ -166,6 +182,7 @@ int main(void)
 		cmocka_unit_test(bools_are_yaml_words),
 		cmocka_unit_test(endpoints_are_hosts_or_addresses_with_a_port),
 		cmocka_unit_test(addresses_have_short_forms),
+		cmocka_unit_test(some_keys_imply_a_unit_or_a_port),
 		cmocka_unit_test(counts_fit_32_bits),
 		cmocka_unit_test(ranges_are_said_in_the_units_of_people),
 	};
