@@ -293,6 +293,7 @@ target_sources(edge-lib PRIVATE
 	http/uri.c
 	http1/h1_body.c
 	http1/h1_client.c
+	http1/h1_disconnect.c
 	http1/h1_fields.c
 	http1/h1_in.c
 	http1/h1_out.c

@@ -655,11 +655,13 @@ void conn_keep_alive(struct conn *conn, int64_t after_ms)
 	setsockopt(conn->fd, IPPROTO_TCP, TCP_KEEPIDLE, &after_s, sizeof(after_s));
 }
 
-bool conn_peer_has_closed(const struct conn *conn)
+enum conn_outcome conn_peer_state(const struct conn *conn)
 {
 	struct pollfd state = { .fd = conn->fd, .events = POLLRDHUP };
 
-	return poll(&state, 1, 0) > 0;
+	if (poll(&state, 1, 0) <= 0)
+		return CONN_OK;
+	return state.revents & (POLLERR | POLLHUP) ? CONN_BROKEN : CONN_EOF;
 }
 
 void conn_finish(struct conn *conn)

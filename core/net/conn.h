@@ -163,8 +163,9 @@ bool conn_covers(struct conn *conn, struct span host);
 const char *conn_reason(const struct conn *conn); /* of CONN_BROKEN and on_failed: "reset", … */
 /* In on_failed: TCP had come to stand, so it is the handshake that failed. */
 bool conn_is_established(const struct conn *conn);
-/* Has the other side sent a FIN or a reset, even behind bytes that were not read? A system call. */
-bool conn_peer_has_closed(const struct conn *conn);
+/* CONN_EOF if the other side has sent a FIN, even behind bytes that were not read; CONN_BROKEN if
+ * it has sent a reset; else CONN_OK. A system call. Not after conn_finish(). */
+enum conn_outcome conn_peer_state(const struct conn *conn);
 /* Bytes written that the other side has not confirmed: what a conn_reset() may lose. */
 size_t conn_unconfirmed(const struct conn *conn);
 

@@ -39,7 +39,7 @@ void retry_check(struct conf *conf, const struct pool_retry_conf *retry)
 	for (size_t i = 0; i < retry->n_on; i++)
 		cause_check(conf, &retry->on[i], &timeout);
 	for (size_t i = 0; i < retry->n_methods; i++) {
-		if (http_method_lookup(span_str(retry->methods[i])) == HTTP_METHOD_OTHER)
+		if (retry_method_parse(span_str(retry->methods[i])) == HTTP_METHOD_OTHER)
 			conf_fault(conf, &retry->methods[i],
 				   "\"%s\" is no method that is known here: expected GET, PUT, …",
 				   retry->methods[i]);

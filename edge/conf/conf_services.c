@@ -58,7 +58,7 @@ static const struct conf_key service_keys[] = {
 	CONF_BOOL   (struct service_conf, error_steering, "true", "report failed requests to the cluster, so that GTMs move clients away from a region that fails while others work; see docs/error-steering.md"),
 	{ .name = "stall_timeout", .type = CONF_TYPE_DURATION, CONF_AT(struct service_conf, stall_timeout_ms), .has_range = true, .min = 0, .max = DAY_MS, .initial = "3s",
 	  .set_offset = offsetof(struct service_conf, stall_timeout_set), .help = "for `error_steering`: a request counts as failed when it has waited this long for a response, and twice as long as its path has recently taken. The request is not aborted. 0s: waiting never counts" },
-	CONF_BOOL   (struct service_conf, allow_half_close, "false", "keep serving an HTTP/1 client that has closed its sending side. By default that cancels its origin request, because a disconnect looks the same. Like nginx's `proxy_ignore_client_abort on`"),
+	CONF_BOOL   (struct service_conf, ignore_client_abort, "false", "let the origin request of an HTTP/1 client that has closed its connection run on, instead of cancelling it. Like nginx's `proxy_ignore_client_abort on`"),
 	CONF_BOOL   (struct service_conf, trace, "false", "hand TRACE on to origins, which may reflect what it carries; else it gets 405"),
 	{ .name = "degraded_below", .type = CONF_TYPE_COUNT, .offset = offsetof(struct service_conf, degraded_below_pct), .suffix = "%", .has_range = true, .min = 0, .max = 100,
 	  .initial = "50", .set_offset = offsetof(struct service_conf, degraded_below_set), .help = "percent of its origins' weight that must be up, or the cluster hears that the service is degraded" },

@@ -94,6 +94,11 @@ static void balance_audit(struct audit *audit, const struct origin_summary *orig
 {
 	const struct pool_conf *pool = audit->pool;
 
+	if (pool->hash.key && !strchr(pool->hash.key, '$'))
+		conf_warn(audit->conf, &pool->hash.key,
+			  "`hash.key` \"%s\" has no variable, so every request gets the same hash; "
+			  "write variables with `$`, as in `$path`",
+			  pool->hash.key);
 	when(audit, pool->balance != POOL_HASH && pool->balance != POOL_CLIENT_HASH,
 	     "without `balance: hash` or `balance: client_hash`; set one, or remove the key");
 	IGNORED(audit, hash.table, "hash.table");

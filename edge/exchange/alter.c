@@ -219,12 +219,20 @@ static struct span url_turn(const struct exchange *x, struct span url, struct ar
 		.prefix = x->route->path,
 		.instead = x->to.instead,
 	};
+	bool lacks_scheme = span_starts(url, SPAN_LIT("//"));
+	const char *scheme = pool_uses_tls(x->world->pools[x->pool].conf) ? "https" : "http";
+	struct span full = lacks_scheme
+				   ? span_str(arena_printf(arena, "%s:%.*s", scheme, SPAN_FMT(url)))
+				   : url;
 
-	if (names_origin(x, url, way.sent))
-		way.sent = turn_back_authority(url);
-	else if (!x->to.instead.at && !x->authority.len)
+	if (!full.at)
+		return full;
+	if (names_origin(x, full, way.sent))
+		way.sent = turn_back_authority(full);
+	else if (lacks_scheme ? !x->authority.len || !span_ieq(turn_back_authority(full), way.sent)
+			      : !x->authority.len && !x->to.instead.at)
 		return url;
-	return turn_back(&way, url, arena);
+	return turn_back(&way, full, arena);
 }
 
 /* Location and Refresh, like nginx's `proxy_redirect default`. */

@@ -691,14 +691,13 @@ static bool waits_for_origin(const struct exchange *x)
 	return x->route && x->route->action == ROUTE_PROXY;
 }
 
-/* A FIN does not show whether the client has disconnected or only half-closed. Nearly always it has
- * disconnected, and its request would occupy an origin for nothing. */
+/* The request of a client that has disconnected would occupy an origin for nothing. */
 static bool on_finished(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
 	outcome_on_client_close(x);
-	return !waits_for_origin(x) || x->service->conf->allow_half_close;
+	return !waits_for_origin(x) || x->service->conf->ignore_client_abort;
 }
 
 static const struct request_events request_events = {

@@ -62,12 +62,21 @@ bool retry_was_unsent(enum close_reason reason)
 /* ---- rules -------------------------------------------------------------------------------------
  */
 
+enum http_method retry_method_parse(struct span word)
+{
+	for (unsigned i = HTTP_METHOD_GET; i <= HTTP_METHOD_CONNECT; i++) {
+		if (span_ieq(word, http_method_text((enum http_method)i)))
+			return (enum http_method)i;
+	}
+	return HTTP_METHOD_OTHER;
+}
+
 static unsigned methods_of(const struct pool_retry_conf *conf)
 {
 	unsigned methods = 0;
 
 	for (size_t i = 0; i < conf->n_methods; i++)
-		methods |= 1u << http_method_lookup(span_str(conf->methods[i]));
+		methods |= 1u << retry_method_parse(span_str(conf->methods[i]));
 	for (unsigned i = HTTP_METHOD_GET; conf->n_methods == 0 && i <= HTTP_METHOD_CONNECT; i++)
 		methods |= http_method_is_idempotent((enum http_method)i) ? 1u << i : 0;
 	return methods & ~(1u << HTTP_METHOD_OTHER);

@@ -33,6 +33,8 @@ enum retry_cause {
 	RETRY_NEVER,          /* what another origin would not do better */
 };
 bool retry_cause_parse(struct span word, enum retry_cause *ret_cause);
+/* In any letter case. HTTP_METHOD_OTHER: it is not known. */
+enum http_method retry_method_parse(struct span word);
 /* Why a try failed. `untouched`: as response_events.on_failed. */
 enum retry_cause retry_cause_of(enum close_reason reason, bool untouched);
 /* Does a fetch end so only when it has found nobody to send the request to? */

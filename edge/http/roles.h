@@ -56,7 +56,7 @@ struct request_events {
 	 * log. The responder is not to be called again. */
 	void (*on_sent)(void *exchange);
 	/* The client has said all that it will. It may wait for the response (RFC 9112 9.6), or
-	 * have gone: false: take it for gone; on_gone follows. NULL: true. */
+	 * have gone: false: find out which; if it has gone, on_gone follows. NULL: true. */
 	bool (*on_finished)(void *exchange);
 };
 

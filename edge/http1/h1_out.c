@@ -205,8 +205,26 @@ static int pipe_flush(struct h1_out *out, struct conn *conn)
 	return outlet_flush(&out->outlet, conn);
 }
 
+int h1_out_send_first_byte(struct h1_out *out, struct conn *conn)
+{
+	uint8_t byte = 'H';
+	const struct iovec iov = { &byte, 1 };
+	size_t n;
+
+	if (out->first_byte_sent || !h1_out_empty(out))
+		return CONN_OK;
+	int r = conn_writev(conn, &iov, 1, &n);
+	out->first_byte_sent = r == CONN_OK;
+	return r;
+}
+
 int h1_out_flush(struct h1_out *out, struct conn *conn, bool last)
 {
+	if (out->first_byte_sent && !outlet_empty(&out->outlet)) {
+		MUST(span_starts(chain_front(&out->outlet.chain), SPAN_LIT("H")));
+		chain_drop(&out->outlet.chain, 1);
+		out->first_byte_sent = false;
+	}
 	int r = last && out->ended ? outlet_flush_last(&out->outlet, conn)
 				   : outlet_flush(&out->outlet, conn);
 

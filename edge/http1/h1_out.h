@@ -21,6 +21,7 @@ struct h1_out {
 	struct splice_pipe *pipe;
 	char line[H1_OUT_CHUNK_LINE]; /* of the chunk that is in it */
 	bool ended;                   /* the message is whole in the outlet, or has left it */
+	bool first_byte_sent; /* by h1_out_send_first_byte(), and not yet dropped from a response */
 };
 
 /* What is composed and not sent is at most this plus one slice; a block's worth while blocks are
@@ -49,6 +50,9 @@ bool h1_out_has_room(const struct h1_out *out);
 /* Writes until all has left (CONN_OK), or CONN_BLOCKED, or CONN_BROKEN. `last`: if the message is
  * whole, the conn is closed when it has left. */
 int h1_out_flush(struct h1_out *out, struct conn *conn, bool last);
+/* Between two responses, interim or final: sends the next one's first byte now, unless that was
+ * done or other output is waiting. Outcomes as above. */
+int h1_out_send_first_byte(struct h1_out *out, struct conn *conn);
 static inline bool h1_out_empty(const struct h1_out *out)
 {
 	return outlet_empty(&out->outlet) && !out->pipe;

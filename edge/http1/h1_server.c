@@ -31,8 +31,6 @@ enum {
 	FAR_MS = 3600 * 1000,
 	/* Until a try to get a block that was not to be had. */
 	SCARCE_MS = 20,
-	/* Between checks whether a client whose input is not being read has disconnected. */
-	CLOSE_CHECK_MS = 500,
 	/* Who takes less than this in limits.pressure_ms holds what others need. */
 	PRESSED_BYTES = 4096,
 };
@@ -75,12 +73,6 @@ static void state_set(struct h1_server *server, enum h1_server_state next)
 
 static bool reads_now(const struct h1_server *server);
 
-/* EXCHANGE: a FIN would go unnoticed behind unread input, such as the body of a queued request. */
-static bool may_miss_close(const struct h1_server *server)
-{
-	return !server->eof && !server->request->tunnel && !reads_now(server);
-}
-
 static void deadline_set(struct h1_server *server)
 {
 	const struct h1_server_limits *limits = &server->servers->limits;
@@ -102,8 +94,7 @@ static void deadline_set(struct h1_server *server)
 			at = mono_min(at, request->read.until);
 		if (!h1_out_empty(&request->out))
 			at = mono_min(at, mono_min(request->write.until, request->look_at));
-		if (may_miss_close(server))
-			at = mono_min(at, in_ms(server, CLOSE_CHECK_MS));
+		at = mono_min(at, h1_disconnect_check_at(request, reads_now(server)));
 		break;
 	case H1_SERVER_DRAIN:
 		at = request->read.until;
@@ -259,6 +250,7 @@ static void exchange_begin(struct h1_server *server, enum close_reason fault)
 
 	state_set(server, H1_SERVER_EXCHANGE);
 	server->used = true;
+	request->received_at = loop_now(maker->loop);
 	request->continue_due = request->head.expects_continue;
 	h1_body_init(&request->in.decoder, request->head.body, request->head.body_length);
 	void *exchange = maker->begin(maker->arg, &request->responder, &request->head, fault,
@@ -449,7 +441,8 @@ static void body_came(struct h1_request *request, size_t n)
 
 	if (request->head_sent)
 		span.min_bytes = 0;
-	progress_note(&request->read, loop_now(servers->maker->loop), span, n);
+	request->received_at = loop_now(servers->maker->loop);
+	progress_note(&request->read, request->received_at, span, n);
 }
 
 /* Hands on what has come of a wanted body. False: the server has ended. */
@@ -667,12 +660,6 @@ static void read_later(struct h1_server *server)
 	deadline_set(server);
 }
 
-/* The client has closed or half-closed. Does its exchange go on? */
-static bool outlives_close(const struct h1_request *request)
-{
-	return !request->events->on_finished || request->events->on_finished(request->exchange);
-}
-
 /* Reading has ended, or failed. */
 static void on_input_end(struct h1_server *server, int r)
 {
@@ -690,7 +677,8 @@ static void on_input_end(struct h1_server *server, int r)
 	}
 	server->eof = true;
 	interest_update(server, false);
-	if (r == CONN_EOF && request->exchange && outlives_close(request)) {
+	if (r == CONN_EOF && request->exchange && !h1_disconnect_on_fin(request)) {
+		deadline_set(server);
 		/* It may have said all and wait for the response (RFC 9112 9.6): what has come
 		 * before the end counts first. */
 		body_deliver(server);
@@ -790,8 +778,7 @@ static void on_exchange_deadline(struct h1_server *server)
 		exchange_break(server, REASON_CLIENT_WRITE_TIMEOUT);
 	else if (!h1_out_empty(&request->out) && !mono_before(now, request->look_at))
 		on_look(server);
-	else if (may_miss_close(server) && conn_peer_has_closed(server->conn) &&
-		 !outlives_close(request))
+	else if (h1_disconnect_check(request, reads_now(server)))
 		exchange_break(server, REASON_CLIENT_GONE);
 	else
 		deadline_set(server);

@@ -70,6 +70,10 @@ struct h1_request {
 	bool continue_due;      /* the client waits for a 100 */
 	bool starved;           /* send_body() left some: on_writable is due */
 	uint32_t dropped_bytes; /* DRAIN */
+	bool has_fin;           /* the client's was seen during this request */
+	bool awaits_reset;      /* after that FIN, a reset cancels the exchange */
+	mono_t received_at;     /* of the request's latest bytes */
+	mono_t reset_check_at;
 	struct progress read, write;
 	mono_t look_at;        /* while output waits: when its pace is looked at */
 	uint64_t looked_bytes; /* n_written at the look before */
@@ -85,6 +89,13 @@ struct span h1_servers_date(struct h1_servers *servers);
  */
 enum close_reason h1_server_rejection(const struct h1_server *server, int outcome,
 				      enum http_fault_kind limit);
+
+/* h1_disconnect.c, during an exchange. True: the client has disconnected. `is_reading`: a FIN would
+ * be read. */
+bool h1_disconnect_on_fin(struct h1_request *request);
+bool h1_disconnect_check(struct h1_request *request, bool is_reading);
+/* When h1_disconnect_check() is due; MONO_NEVER: it is not needed. */
+mono_t h1_disconnect_check_at(const struct h1_request *request, bool is_reading);
 
 /* So many bytes have left; before, nothing waited, or something did. */
 void h1_request_wrote(struct h1_request *request, bool was_empty, uint64_t n);

@@ -32,7 +32,7 @@ struct service_conf {
 	size_t n_guards;
 	struct hsts_conf hsts; /* RFC 6797 */
 	bool https_only;
-	bool allow_half_close; /* an HTTP/1 client's FIN does not cancel its origin request */
+	bool ignore_client_abort; /* an HTTP/1 client's FIN never cancels its origin request */
 	struct service_capacity {
 		uint32_t requests_per_second; /* 0: no limit but the edge's */
 	} capacity;

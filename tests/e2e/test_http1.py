@@ -17,10 +17,8 @@ def edge(tmp_path_factory):
         {"path": {"prefix": "/"}, "proxy": {"pool": "app"}},
         {"path": {"prefix": "/held"}, "proxy": {"pool": "app", "buffer_request": "64KiB"}},
         {"path": {"prefix": "/small"}, "max_body": "1KiB", "proxy": {"pool": "app"}},
-    ], timeouts={"linger": "500ms"})
-    edge.program.config["services"][0]["allow_half_close"] = True
-    edge.program.write_config()
-    yield edge.start()
+    ], timeouts={"linger": "500ms"}).start()
+    yield edge
     edge.stop()
 
 

@@ -79,7 +79,7 @@ class RealOrigins(Site):
                   first_byte_timeout="1h", read_timeout="1h")
         self.route("/cached", cache={"store": "main"})
         self.pool("half", [self.app.address])
-        config["services"][-1]["allow_half_close"] = True
+        config["services"][-1]["ignore_client_abort"] = True
         self.pool("named", [f"app.test:{self.port}"], sticky={"cookie": "where", "ttl": "500ms"})
         self.route("/app/", rewrite={"prefix": "/"})
         self.route("/raw/", rewrite={"prefix": "/", "redirects": False})
@@ -92,7 +92,7 @@ class RealOrigins(Site):
 
         files, tls = pki.issue("origin", "tls.test"), {"ca": str(pki.ca)}
         self.tls, old_tls = TlsOrigin(files), TlsOrigin(files, ssl.TLSVersion.TLSv1_2)
-        self.servers += [self.names, self.h2, self.tls, old_tls]
+        self.servers += [self.h2, self.tls, old_tls]  # not the name server, which is queried until the edge exits
         check = {"path": "/health", "headers": {"User-Agent": "mine"}}
         self.pool("dot", [f"tls.test.:{self.tls.server_port}"], tls=tls, health_check={"http": check, "interval": "1h"})
         self.pool("dot-name", [f"127.0.0.1:{self.tls.server_port}"], tls={**tls, "server_name": "tls.test."},
@@ -194,6 +194,14 @@ def test_the_keep_alive_header_shortens_the_idle_timeout(site):
 
 # -- client disconnects ----------------------------------------------------------------------------
 
+def pass_the_grace_period(site):
+    """A FIN right after a request counts as a half-close. That time is over when a later client is probed."""
+    site.app.answers["/clock"] = Waits()
+    with site.request("hint", "GET /clock") as client:
+        client.sock.shutdown(socket.SHUT_WR)
+        assert client.exactly(1) == b"H"
+
+
 @pytest.mark.parametrize("tls", [False, True])
 @pytest.mark.parametrize("line, body, first", [
     ("GET", b"", b""), ("POST", b"data", b""), ("GET", b"", b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf")])
@@ -204,6 +212,7 @@ def test_a_disconnect_cancels_the_origin_request(site, tls, line, body, first):
         assert waits.began.wait(WAIT_S)
         if first:
             client.until(b"half")
+            pass_the_grace_period(site)
         if tls:  # close_notify, without waiting for the edge's
             client.sock.setblocking(False)
             with contextlib.suppress(ssl.SSLError):
@@ -245,14 +254,46 @@ def test_a_cache_fill_outlives_the_client_that_began_it(site):
     assert len(site.app.requests("/cached/fill")) == 1
 
 
-def test_allow_half_close_keeps_the_request(site):
+@pytest.mark.parametrize("body, interim", [(b"", b""), (b"data", b"HTTP/1.1 103 Early Hints\r\n\r\n")])
+def test_a_half_closed_client_gets_a_slow_response(site, body, interim):
     release = threading.Event()
-    site.app.answers["/half"] = lambda _seen, peer: release.wait(WAIT_S) and peer.sock.sendall(plain("served"))
-    with site.request("half", "GET /half") as client:
+
+    def slow(seen, peer):
+        peer.body(seen.headers)
+        release.wait(WAIT_S)
+        peer.sock.sendall(interim + plain("served"))
+    site.app.answers["/half"] = slow
+    with site.request("one", "POST /half", body) as client:
         client.sock.shutdown(socket.SHUT_WR)
-        assert site.response("half").endswith(b"app"), "the only worker has seen the FIN by now"
+        first = client.exactly(1)  # the probe
         release.set()
-        assert rest(client).endswith(b"served")
+        response = first + rest(client)
+    assert response.startswith(interim + b"HTTP/1.1 200 ") and response.endswith(b"served")
+
+
+def test_a_half_closed_client_keeps_its_place_in_the_queue(site):
+    waits = site.app.answers["/busy"] = Waits()
+    with contextlib.ExitStack() as stack:
+        with site.request("one", "GET /busy"):
+            assert waits.began.wait(WAIT_S)
+            client = stack.enter_context(site.request("one", "POST /", b"x" * 30_000))
+            client.sock.shutdown(socket.SHUT_WR)
+            first = client.exactly(1)
+        response = first + rest(client)
+    assert response.startswith(b"HTTP/1.1 200 ") and response.endswith(b"app")
+
+
+def test_ignore_client_abort_keeps_the_request(site):
+    release, waits = threading.Event(), Waits()
+    site.app.answers["/kept"] = lambda _seen, peer: release.wait(WAIT_S) and peer.sock.sendall(plain(""))
+    site.app.answers["/cancelled"] = waits
+    with site.request("half", "GET /kept"):
+        until(lambda: site.app.requests("/kept"), "the origin has the request", WAIT_S)
+    with site.request("one", "GET /cancelled"):
+        assert waits.began.wait(WAIT_S)
+    assert waits.closed.wait(WAIT_S), "a later disconnect has been noticed by now"
+    release.set()
+    assert "reason=done" in site.log_line("/kept")
 
 
 # -- redirects -------------------------------------------------------------------------------------
@@ -265,6 +306,8 @@ def test_allow_half_close_keeps_the_request(site):
     ("/app/to", "Refresh", "5; URL='http://app.test:PORT/next'", "5; URL='http://PUBLIC/app/next'"),
     ("/app/to", "Refresh", "0;url=/next", "0;url=/app/next"),
     ("/app/to", "Location", "https://PUBLIC/secure", "https://PUBLIC/app/secure"),
+    ("/app/to", "Location", "//127.0.0.1:PORT/login", "http://PUBLIC/app/login"),
+    ("/app/to", "Location", "//other.example/login", None),
     ("/app/to", "Refresh", "5", None),
     ("/to", "Location", "https://PUBLIC/secure", None),
     ("/to", "Location", "https://PUBLIC:PORT/secure", None),

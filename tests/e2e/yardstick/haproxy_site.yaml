@@ -37,3 +37,4 @@ pools:
     name: web
     origins: [{address: "web-1.internal:8080"}]
     health_check: {tcp: {}}
+    queue: {}                                             # no max_connections, so nothing waits

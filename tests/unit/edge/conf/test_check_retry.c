@@ -38,7 +38,8 @@ static void mistakes_are_told_and_nothing_else(void **state)
 		{ "retry: {on: [resets]}", "did you mean \"reset\"" },
 		{ "retry: {on: [200]}", "no error" },
 		{ "retry: {on: [600]}", "expected connect_failure" },
-		{ "retry: {methods: [get]}", "no method" },
+		{ "retry: {methods: [get]}", NULL },
+		{ "retry: {methods: [GOT]}", "no method" },
 		{ "retry: {try_timeout: 1s}", "needs \"timeout\"" },
 	};
 

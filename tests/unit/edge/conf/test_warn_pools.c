@@ -63,6 +63,8 @@ static void settings_of_an_http_pool(void **state)
 	static const struct row rows[] = {
 		{ ONE, NULL },
 		{ NAMED "hash: {table: maglev}", "`hash.table` has no effect without `balance" },
+		{ NAMED "balance: hash, hash: {key: path}", "has no variable" },
+		{ NAMED "balance: hash, hash: {key: $path}", NULL },
 		{ NAMED "hash: {load_factor: 200}", "`hash.load_factor`" },
 		{ NAMED "balance: client_hash, hash: {table: maglev, load_floor: 0}", NULL },
 		{ NAMED "balance: client_hash, hash: {load_factor: 0, load_floor: 1}",
