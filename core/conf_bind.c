@@ -352,7 +352,7 @@ static void bind_absent(struct conf *conf, struct binding *binding, const struct
 
 		bind_value(conf, key, (struct spot){ node, node->start_mark }, binding->at);
 	} else if (!misspelt && key->required) {
-		note_unset(conf, key);
+		conf->lacks_names |= strcmp(key->name, "name") == 0;
 		fault_at(conf, mark, "\"%s\" is missing: %s", key->name,
 			 key->help ? key->help : "it is required");
 	}

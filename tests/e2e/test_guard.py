@@ -118,6 +118,6 @@ def test_what_guards_nothing_is_told_of(tmp_path):
     ]
     edge.program.config["services"][0]["guards"] = ["open"]
     edge.program.write_config()
-    forgotten, harmless = run_tool("meridian-edge", "--check", edge.program.path).splitlines()
+    _valid, forgotten, harmless = run_tool("meridian-edge", "--check", edge.program.path).splitlines()
     assert "warning: no listener, service or route names this guard" in forgotten
     assert "warning: this rule changes nothing" in harmless

@@ -94,4 +94,4 @@ def test_keys_that_everybody_may_read_are_told_of(edge):
     (edge.program.folder / "keys").chmod(0o644)
     assert "everybody may read the secret in" in run_tool("meridian-edge", "--check", edge.program.path)
     (edge.program.folder / "keys").chmod(0o640)
-    assert run_tool("meridian-edge", "--check", edge.program.path) == ""
+    assert run_tool("meridian-edge", "--check", edge.program.path).endswith("is valid\n")

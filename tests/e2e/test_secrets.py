@@ -99,7 +99,7 @@ def test_a_wrong_configuration_is_told_without_them(tmp_path):
     (tmp_path / "token").write_text(SECRET + "\n")
     assert "everybody may read the secret in" in run_tool("meridian-edge", "--check", edge.program.path)
     (tmp_path / "token").chmod(0o640)
-    assert run_tool("meridian-edge", "--check", edge.program.path) == ""
+    assert run_tool("meridian-edge", "--check", edge.program.path).endswith("is valid\n")
 
     pool, route = edge.program.config["pools"][0], edge.program.config["services"][0]["routes"][0]
     pool["health_check"] = {"http": {"path": "/", "headers": {"Authorization": f"Bearer {SECRET}\n\x01"}}}
