@@ -105,10 +105,11 @@ static bool purge_read(const struct admin_request *request, struct edge_purge *r
 static const char *purge_query_fault(const struct admin_request *request,
 				     const struct edge_purge *purge)
 {
-	static const char *const options[] = { "soft", "here", "source", "number" };
+	static const char *const options[] = { "soft", "here", "source", "number", "at" };
 	struct span target = span_str(request->target), pair;
 	struct span rest = span_from(target, span_find(target, '?') + 1);
-	bool has_query = purge->kind == PURGE_URL && span_find(purge->text, '?') < purge->text.len;
+	/* A second literal ? shows that the caller has not encoded the URL. */
+	bool has_query = purge->kind == PURGE_URL && span_find(rest, '?') < rest.len;
 	unsigned n_subjects = 0;
 
 	while (span_cut(&rest, '&', &pair)) {

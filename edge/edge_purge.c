@@ -73,6 +73,23 @@ static bool has_any(struct span text, const char *bytes)
 	return false;
 }
 
+/* Does `separator` stand between `open` and `close`? */
+static bool has_alternatives(struct span text, uint8_t open, uint8_t separator, uint8_t close)
+{
+	struct span inside = span_from(text, span_find(text, open));
+
+	return span_find(inside, close) < inside.len &&
+	       span_find(inside, separator) < span_find(inside, close);
+}
+
+/* `path` has no query, and still has its trailing `*`. */
+static bool is_pattern(struct span path)
+{
+	return span_ends(path, SPAN_LIT("/.*")) || span_ends(path, SPAN_LIT("/.+")) ||
+	       has_any(path, "\\") || has_alternatives(path, '{', ',', '}') ||
+	       has_alternatives(path, '(', '|', ')');
+}
+
 static int tag_check(struct span tag, char *reterr)
 {
 	if (tag.len == 0 || has_any(tag, ", \r\n"))
@@ -100,6 +117,10 @@ int edge_purge_normalize(struct edge_purge *purge, char *reterr)
 	if (purge->kind == PURGE_TAG)
 		return err_pass(tag_check(text, reterr));
 	text = span_first(text, span_find(text, '#')); /* clients do not send the fragment */
+	if (is_pattern(span_first(text, span_find(text, '?'))))
+		return refuse(reterr,
+			      "regular expressions and {a,b} lists are not supported; end the URL "
+			      "in /* to purge a directory, or send one purge for each URL");
 	while (span_ends(text, SPAN_LIT("*"))) {
 		purge->kind = PURGE_PREFIX;
 		text.len--;

@@ -4,6 +4,7 @@
  */
 #include <ctype.h>
 
+#include "core/net/country_map.h"
 #include "edge/conf/check_priv.h"
 
 static void countries_check(struct conf *conf, const struct edge_conf *edge,
@@ -16,6 +17,9 @@ static void countries_check(struct conf *conf, const struct edge_conf *edge,
 				   "\"%s\" is no country: expected two capitals of ISO 3166, as "
 				   "\"IE\", or \"ZZ\"",
 				   code);
+		else if (code && strcmp(code, "ZZ") != 0 && country_code_problem(code))
+			conf_warn(conf, &access->countries[i], "\"%s\" %s", code,
+				  country_code_problem(code));
 	}
 	if (access->n_countries && !edge->geography.database)
 		conf_fault(conf, &access->countries,
@@ -66,6 +70,20 @@ static void names_check(struct conf *conf, const char *const *patterns, size_t n
 				  "themselves; use one *",
 				  pattern);
 	}
+}
+
+/* Accept and its relatives have a literal `*` in their values. */
+static void header_wildcard_check(struct conf *conf, const struct match_value_conf *header)
+{
+	const char *const *value = header->value ? &header->value : &header->prefix;
+	struct span text = span_str(*value);
+
+	if ((span_starts(text, SPAN_LIT("*")) || span_ends(text, SPAN_LIT("*"))) &&
+	    !span_ieq(span_first(span_str(header->name), 6), SPAN_LIT("Accept")))
+		conf_warn(conf, value,
+			  "the * in \"%s\" is not a wildcard and matches only itself; use `regex`, "
+			  "or only `name` to match any value",
+			  *value);
 }
 
 static void action_check(struct conf *conf, const struct access_conf *access)
@@ -127,6 +145,8 @@ void guard_access_check(struct conf *conf, const struct edge_conf *edge,
 			  "no listener asks clients for a certificate, so none ever sends one; set "
 			  "`tls.client_certificate` on the listener");
 	match_values_check(conf, access->headers, access->n_headers);
-	for (size_t i = 0; i < access->n_headers; i++)
+	for (size_t i = 0; i < access->n_headers; i++) {
 		field_name_check(conf, &access->headers[i].name);
+		header_wildcard_check(conf, &access->headers[i]);
+	}
 }

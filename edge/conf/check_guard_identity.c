@@ -35,6 +35,39 @@ static void token_places_check(struct conf *conf, const struct jwt_conf *jwt)
 			  "no query parameter can be named \"%s\"; give only its name", jwt->query);
 }
 
+static void wildcard_check(struct conf *conf, const char *const *value)
+{
+	struct span text = span_str(*value);
+
+	/* "orders:*" is a common literal scope. */
+	if (span_starts(text, SPAN_LIT("*")) ||
+	    (span_ends(text, SPAN_LIT("*")) && !span_ends(text, SPAN_LIT(":*"))))
+		conf_warn(conf, value,
+			  "the * in \"%s\" is not a wildcard and matches only itself; give the "
+			  "exact value",
+			  *value);
+}
+
+static void claims_check(struct conf *conf, const struct jwt_conf *jwt)
+{
+	wildcard_check(conf, &jwt->issuer);
+	for (size_t i = 0; i < jwt->n_audiences; i++)
+		wildcard_check(conf, &jwt->audiences[i]);
+	for (size_t i = 0; i < jwt->n_claims; i++) {
+		const struct jwt_claim_conf *claim = &jwt->claims[i];
+		struct span name = span_str(claim->name);
+		if (span_starts(name, SPAN_LIT("$.")) || span_starts(name, SPAN_LIT("/")) ||
+		    span_find(name, '[') < name.len || span_find(name, '*') < name.len)
+			conf_warn(conf, &claim->name,
+				  "\"%s\" is read as a literal claim name; join nested names with "
+				  "dots only, as in realm_access.roles, which matches any item of "
+				  "a list",
+				  claim->name);
+		if (!span_eq(span_str(claim->value), SPAN_LIT("*")))
+			wildcard_check(conf, &claim->value);
+	}
+}
+
 static void key_source_check(struct conf *conf, const struct jwt_conf *jwt)
 {
 	if (!jwt->keys_url)
@@ -63,6 +96,7 @@ static void jwt_check(struct conf *conf, const struct jwt_conf *jwt)
 		conf_fault(conf, jwt, "expected either `keys` or `keys_url`");
 	token_places_check(conf, jwt);
 	key_source_check(conf, jwt);
+	claims_check(conf, jwt);
 	if (!jwt->n_audiences && conf_is_given(conf, &jwt->audiences))
 		conf_warn(
 			conf, &jwt->audiences,

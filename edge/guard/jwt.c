@@ -171,8 +171,13 @@ static int token_find(const struct jwt_conf *conf, struct http_head *request,
 	struct span token;
 
 	if (conf->cookie && r == CREDENTIALS_NONE &&
-	    http_pairs_find(http_cookie_pairs(request), span_str(conf->cookie), ret_token))
+	    http_pairs_find(http_cookie_pairs(request), span_str(conf->cookie), &token)) {
+		/* A cookie's value may be quoted (RFC 6265 4.1.1). */
+		bool is_quoted =
+			token.len >= 2 && token.at[0] == '"' && token.at[token.len - 1] == '"';
+		*ret_token = is_quoted ? span_of(token.at + 1, token.len - 2) : token;
 		r = CREDENTIALS_THERE;
+	}
 	if (conf->query &&
 	    http_pairs_find(http_query_pairs(request->query), span_str(conf->query), &token)) {
 		if (http_query_drop(request, span_str(conf->query)) < 0)

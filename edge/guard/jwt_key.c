@@ -100,7 +100,8 @@ static int key_take(EVP_PKEY *pkey, enum jwt_alg alg, struct jwt_key *ret_key, c
 	key.alg = pkey ? alg_choose(alg, pkey) : JWT_ALG_NONE;
 	const char *fault = NULL;
 	if (!pkey)
-		fault = "a key that is none";
+		fault = "an invalid key; expected kty RSA (n, e), EC (crv, x, y) or OKP (crv "
+			"Ed25519, x)";
 	else if (key.alg == JWT_ALG_NONE)
 		fault = "a key that does not fit its algorithm, or is of a kind that has none here";
 	else if (algs[key.alg].pkey == EVP_PKEY_RSA && (bits < MIN_RSA_BITS || bits > MAX_RSA_BITS))

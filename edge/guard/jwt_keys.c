@@ -166,9 +166,14 @@ static int text_read(struct jwt_keys *keys, struct span text, enum jwt_alg alg, 
 		return err_new(-EINVAL);
 	}
 	struct span content = without_whitespace(text);
-	if (!span_starts(content, SPAN_LIT("{")) && memmem(text.at, text.len, "-----BEGIN", 10))
+	if (span_starts(content, SPAN_LIT("{")))
+		return err_pass(json_read(keys, lines_skip_bom(text), alg, reterr));
+	if (memmem(text.at, text.len, "-----BEGIN", 10))
 		return err_pass(jwt_keys_from_pem(content, alg, key_add, keys, reterr));
-	return err_pass(json_read(keys, lines_skip_bom(text), alg, reterr));
+	/* Not the JSON parser's message: it would quote a part of a secret. */
+	snprintf(reterr, KEPT_ERROR_BYTES,
+		 "neither a JWK set nor PEM; if it is a shared secret, set `algorithm: HS256`");
+	return err_new(-EINVAL);
 }
 
 int jwt_keys_read(struct span text, int alg, struct kept_text **ret_made, char *reterr)

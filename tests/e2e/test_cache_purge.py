@@ -190,6 +190,15 @@ def test_a_trailing_star_purges_the_prefix(cache_edge, site):
 
 @pytest.mark.parametrize("query, status", [
     ("tag=a&tag=b", 400), ("tag=a,b", 400), ("all=0", 400), (f"url=//{WWW}/*.css", 400), (f"url=//{WWW}/a+b", 400),
-    (f"url=//{WWW}/a?b=1&c=2", 400), (f"url=//{WWW}/a%3Fb=1%26c=2&soft=1", 200)])
+    (f"url=//{WWW}/a?b=1&c=2", 400), (f"url=//{WWW}/a%3Fb=1%26c=2&soft=1", 200),
+    (f"url=//{WWW}/a%3Fb=1&unknown=1", 200), (f"url=//{WWW}/a?b=1&at=%40edge", 200)])
 def test_the_api_refuses_a_purge_that_it_would_misread(cache_edge, query, status):
     assert cache_edge.call(query, Authorization=f"Bearer {TOKEN}") == status
+
+
+@pytest.mark.parametrize("options", [[], ["--here"]])
+def test_meridianctl_purges_a_url_with_a_query(cache_edge, site, options):
+    path = site.says(ok(), more=f"/{len(options)}") + "?b=c&d=e"
+    stored(site, path)
+    cache_edge.purge(url(path), *options)
+    assert site.get(path).cache == "miss"

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`--check` names every guard setting, and every line in a guard's files, that would have no effect."""
 import json
+import pathlib
 import re
 
 import pytest
@@ -37,6 +38,8 @@ ROWS = [
     (access(**NET, max_held=5), "`max_held` has no effect"),
     (access(**NET, action="allow", dry_run=True), "really lets clients in"),
     (access(clients=[], action="allow"), "an empty `clients`"),
+    (access(headers=[{"name": "User-Agent", "value": "*curl*"}]), "not a wildcard"),
+    (access(headers=[{"name": "Accept", "value": "*/*"}]), None),
     (access(), "never reached"),
     (access(dry_run=True), None),
     (access(certificate={}), "no listener asks clients for a certificate"),
@@ -67,6 +70,10 @@ ROWS = [
     ({"jwt": URL | {"keys_ca": "missing"}}, "missing or unreadable"),
     ({"jwt": {"keys_url": "https://login.example/.well-known/openid-configuration"}}, "jwks_uri"),
     ({"jwt": URL | {"audiences": []}}, "an empty `audiences`"),
+    ({"jwt": URL | {"claims": {"email": "*@a.example"}}}, "not a wildcard"),
+    ({"jwt": URL | {"claims": {"$.realm_access.roles": "admin"}}}, "a literal claim name"),
+    ({"jwt": URL | {"claims": {"realm_access.roles[0]": "admin"}}}, "a literal claim name"),
+    ({"jwt": URL | {"claims": {"exp": "*", "scope": "orders:*", "https://a.example/roles": "admin"}}}, None),
     ({"jwt": URL | {"cookie": "a=b"}}, "no cookie can be named"),
     ({"jwt": URL | {"query": "?token"}}, "no query parameter can be named"),
     ({"signed_url": {"keys": "colon"}}, "line 1: the secret ends at the second colon"),
@@ -84,7 +91,7 @@ WAF_ROWS = [
 ]
 
 
-def warnings_by_guard(directory, guards: list[dict], on_listener: bool = False) -> list[str]:
+def warnings_by_guard(directory, guards: list[dict], on_listener: bool = False, **sections: dict) -> list[str]:
     """Guard i is on line i + 2 of the file."""
     for name, text in (FILES | {"rules": 'SecRule ARGS "@rx x" "id:1,phase:2,deny"\n'}).items():
         (directory / name).write_bytes(text.encode())
@@ -95,7 +102,7 @@ def warnings_by_guard(directory, guards: list[dict], on_listener: bool = False) 
             "listeners": [{"name": "http", "address": "127.0.0.1:8080", "guards": names if on_listener else []}],
             "pools": [{"name": "app", "origins": [{"address": "127.0.0.1:81"}]}],
             "maps": [{"name": "tier", "from": "$user", "exact": {"alice": "gold"}}],
-            "services": [{"name": "web", "hosts": ["*"], "routes": routes}]}
+            "services": [{"name": "web", "hosts": ["*"], "routes": routes}]} | sections
     lines = ["guards:", *(f"  - {json.dumps({'name': name} | guard)}" for name, guard in zip(names, guards)),
              *(f"{key}: {json.dumps(value)}" for key, value in rest.items())]
     (directory / "edge.yaml").write_text("\n".join(lines) + "\n")
@@ -103,7 +110,7 @@ def warnings_by_guard(directory, guards: list[dict], on_listener: bool = False) 
     return ["\n".join(re.findall(rf"edge\.yaml:{i + 2}:\d+: warning: (.*)", text)) for i in range(len(guards))]
 
 
-@pytest.mark.parametrize("rows", [ROWS[:22], ROWS[22:], WAF_ROWS], ids=["access-and-limits", "identity", "waf"])
+@pytest.mark.parametrize("rows", [ROWS, WAF_ROWS], ids=["guards", "waf"])
 def test_what_has_no_effect_is_named(tmp_path, rows):
     found = warnings_by_guard(tmp_path, [guard for guard, _ in rows])
     assert [(guard, text) for (guard, words), text in zip(rows, found) if (words not in text if words else text)] == []
@@ -111,3 +118,10 @@ def test_what_has_no_effect_is_named(tmp_path, rows):
 
 def test_a_listener_cannot_tarpit(tmp_path):
     assert "cannot tarpit" in warnings_by_guard(tmp_path, [access(**NET, action="tarpit")], on_listener=True)[0]
+
+
+def test_a_code_that_no_country_has_is_named(tmp_path):
+    database = pathlib.Path(__file__).parents[2] / "deploy/geo/country.mmdb"
+    good, bad = warnings_by_guard(tmp_path, [access(countries=["GB", "XK", "ZZ"]), access(countries=["UK"])],
+                                  geography={"database": str(database)})
+    assert good == "" and "the United Kingdom is GB" in bad

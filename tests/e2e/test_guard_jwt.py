@@ -253,7 +253,7 @@ def test_keys_are_fetched_and_followed(edge, issuer):
 
 @pytest.mark.parametrize("change, text", [
     ({"keys": "rsa.pem", "algorithm": "HS256"}, "a public key is no secret"),
-    ({"keys": "secret"}, "line 1"), ({"keys": None}, "either `keys` or `keys_url`"),
+    ({"keys": "secret"}, "set `algorithm: HS256`"), ({"keys": None}, "either `keys` or `keys_url`"),
     ({"keys": "rsa.pem", "algorithm": "ES256"}, "does not fit its algorithm"),
     ({"keys": None, "keys_url": "https://login.example.com/keys", "algorithm": "HS256"}, "the secret in a file"),
     ({"keys": "keys.json", "algorithm": "HS256"}, "a public key is no secret"),

@@ -111,7 +111,7 @@ def test_the_custom_header_replaces_authorization(edge):
     good = token()
     assert status(edge, "/header/bare", f"{HEADER}: {good}", "cf_access_jwt_assertion: other") == 200
     assert status(edge, "/header/own", f"{HEADER.lower()}: Bearer {good}", "Authorization: Bearer for-the-origin") == 200
-    assert status(edge, "/header/cookie", f"Cookie: session={good}") == 200
+    assert status(edge, "/header/cookie", f'Cookie: session="{good}"') == 200
     assert status(edge, "/hidden/a", f"{HEADER}: {good}", "Authorization: Bearer for-the-origin") == 200
     assert status(edge, "/header/no", f"Authorization: Bearer {good}") == 401
     assert status(edge, "/header/no", f"{HEADER}: {good}", f"{HEADER}: {good}") == 400

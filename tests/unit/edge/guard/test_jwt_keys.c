@@ -81,15 +81,15 @@ static void what_is_no_key_is_refused(void **state)
 		const char *says;
 	} rows[] = {
 		{ "", JWT_ALG_NONE, "expected keys" },
-		{ "{}", JWT_ALG_NONE, "a key that is none" },
+		{ "{}", JWT_ALG_NONE, "an invalid key" },
 		{ "{\"keys\":[]}", JWT_ALG_NONE, "expected keys" },
 		{ "{\"keys\":[{\"kty\":\"oct\",\"k\":\"YSBzZWNyZXQ\"}]}", JWT_ALG_NONE,
-		  "a key that is none" },
+		  "an invalid key" },
 		{ "{\"kty\":\"RSA\",\"n\":\"AQAB\",\"e\":\"AQAB\"}", JWT_ALG_NONE, "2048" },
 		{ "{\"kty\":\"EC\",\"crv\":\"P-256\",\"x\":\"bkj7k7L4PMeo-"
 		  "wUm40hpZ6nl3AUqZ6We04xhvu8gd_U\",\"y\":\"bkj7k7L4PMeo-"
 		  "wUm40hpZ6nl3AUqZ6We04xhvu8gd_U\"}",
-		  JWT_ALG_NONE, "a key that is none" }, /* a point beside the curve */
+		  JWT_ALG_NONE, "an invalid key" }, /* a point beside the curve */
 		{ p256_pem, JWT_ES384, "does not fit its algorithm" },
 		{ p256_pem, JWT_HS256, "a public key is no secret" },
 		{ set, JWT_HS256, "a public key is no secret" },
