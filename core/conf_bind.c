@@ -352,9 +352,14 @@ static void bind_absent(struct conf *conf, struct binding *binding, const struct
 
 		bind_value(conf, key, (struct spot){ node, node->start_mark }, binding->at);
 	} else if (!misspelt && key->required) {
+		const struct conf_place section = conf->current;
+
+		/* The keys that are there can still be checked. */
+		conf->current = (struct conf_place){ .at = section.at + key->offset, .len = 1 };
 		conf->lacks_names |= strcmp(key->name, "name") == 0;
 		fault_at(conf, mark, "\"%s\" is missing: %s", key->name,
 			 key->help ? key->help : "it is required");
+		conf->current = section;
 	}
 }
 

@@ -493,11 +493,10 @@ static int plan_fill(struct edge_plan *plan, const struct edge_plan *before,
 		r = brownouts_new(plan->edge->n_services, &plan->brownouts);
 	if (r == 0 && conf_n_errors(plan->conf) == 0)
 		r = services_make(plan);
-	if (r == 0 && plan->services)
-		r = services_warn(plan);
-	if (r == 0 && plan->services)
-		edge_certs_warn(plan->conf, plan->certs);
-	return err_pass(r);
+	if (r < 0 || !plan->services)
+		return err_pass(r);
+	edge_certs_warn(plan->conf, plan->certs);
+	return err_pass(services_warn(plan));
 }
 
 static int tickets_make(struct edge_plan *plan, const struct edge_plan *before)
