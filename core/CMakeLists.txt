@@ -10,6 +10,7 @@ target_sources(core PRIVATE
 	buf.c
 	chain.c
 	common_conf.c
+	path_check.c
 	conf.c
 	conf_bind.c
 	conf_errors.c

@@ -6,6 +6,7 @@
 
 #include "core/error.h"
 #include "core/obj.h"
+#include "core/path_check.h"
 #include "core/rights.h"
 #include "core/sandbox.h"
 #include "core/small_file.h"
@@ -151,6 +152,7 @@ void log_section_check(struct conf *conf, const struct log_section *log)
 	if (log->target != LOG_TARGET_SYSLOG && log->syslog.set)
 		conf_fault(conf, &log->syslog,
 			   "a server is given, but \"target\" is not \"syslog\"");
+	path_output_warn(conf, &log->file, "log");
 	syslog_section_check(conf, &log->syslog.conf);
 }
 
@@ -194,6 +196,8 @@ static void admin_files_check(struct conf *conf, const struct admin_section *adm
 			conf_warn(conf, paths[i], "cannot start without %s, which does not exist",
 				  *paths[i]);
 	}
+	path_output_warn(conf, &admin->socket, "socket");
+	path_output_warn(conf, &admin->audit_log, "audit_log");
 	secret_file_check(conf, &admin->token_file);
 	secret_file_check(conf, &admin->tls.key);
 }
@@ -233,6 +237,8 @@ void process_section_check(struct conf *conf, const struct process_section *proc
 		conf_fault(conf, &process->takeover,
 			   "longer than %d bytes, which is the most for a unix socket: %s",
 			   MAX_PATH_BYTES, process->takeover);
+	path_output_warn(conf, &process->pid_file, "pid_file");
+	path_output_warn(conf, &process->takeover, "takeover");
 	if (process->user && rights_user_find(process->user, &user) == -ENOENT)
 		conf_warn(conf, &process->user, "cannot start as user \"%s\", which does not exist",
 			  process->user);

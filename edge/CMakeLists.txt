@@ -94,6 +94,7 @@ target_sources(edge-lib PRIVATE
 	conf/warn_cache.c
 	conf/warn_headers.c
 	conf/warn_listeners.c
+	conf/warn_names.c
 	conf/warn_routes.c
 	conf/warn_services.c
 	conf/warn_unused.c

@@ -217,18 +217,21 @@ static bool has_field(const struct http_head *request, struct span name)
 	return false;
 }
 
-static void cookie_put(struct writer *writer, const struct http_head *request, struct span name)
+static void cookie_put(struct writer *writer, const struct http_head *request, const char *pattern)
 {
+	/* What a final "*" matches goes into the key with the value. */
+	size_t fixed_len = strlen(pattern) - span_ends(span_str(pattern), SPAN_LIT("*"));
+
 	for (uint16_t i = 0; i < request->n_fields; i++) {
 		struct span rest = request->fields[i].value, pair;
 		if (request->fields[i].id != HTTP_NAME_COOKIE)
 			continue;
 		while (span_cut(&rest, ';', &pair)) {
 			pair = span_trim(pair);
-			if (!span_eq(span_first(pair, span_find(pair, '=')), name))
+			if (!name_fits(span_first(pair, span_find(pair, '=')), &pattern, 1))
 				continue;
 			put(writer, SPAN_LIT(";"));
-			put(writer, span_from(pair, name.len));
+			put(writer, span_from(pair, fixed_len));
 		}
 	}
 }
@@ -257,7 +260,7 @@ static void key_put(struct writer *writer, const void *what)
 		struct span name = span_str(conf->cookies[i]);
 		put(writer, SPAN_LIT("\nc"));
 		put(writer, name);
-		cookie_put(writer, question->request, name);
+		cookie_put(writer, question->request, conf->cookies[i]);
 	}
 }
 

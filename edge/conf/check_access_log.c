@@ -3,6 +3,7 @@
  * check_access_log: one place to write to, and services that there are.
  */
 #include "core/net/status_set.h"
+#include "core/path_check.h"
 #include "edge/conf/check_priv.h"
 
 static bool has_service(const struct edge_conf *edge, const char *name)
@@ -24,6 +25,7 @@ static void access_log_check(struct conf *conf, const struct edge_conf *edge,
 			conf_fault(conf, &log->services[i], "there is no service \"%s\"",
 				   log->services[i]);
 	}
+	path_output_warn(conf, &log->target.file, "access_log");
 	template_check(conf, &log->template);
 	statuses_check(conf, log->sample.always, log->sample.n_always);
 }

@@ -14,8 +14,10 @@ void template_check(struct conf *conf, const char *const *text)
 	struct var_template *template = NULL;
 	char reterr[FIELDS_TEXT] = "out of memory";
 
-	if (*text && var_compile(edge_vars, span_str(*text), &template, reterr) < 0)
+	if (*text && var_compile(edge_vars, span_str(*text), &template, reterr) < 0) {
+		(void)unknown_variable_explain(reterr, true);
 		conf_fault(conf, text, "%s", reterr);
+	}
 	if (template)
 		map_names_check(conf, template, text, edge->n_maps);
 	var_free(template);
@@ -66,8 +68,10 @@ static void value_template_check(struct conf *conf, const struct field_conf *fie
 		template_check(conf, &field->value);
 	else if (field->value &&
 		 var_compile(edge_vars, span_str(field->value), &template, reterr) < 0)
-		conf_fault(conf, &field->value,
-			   "a \"$\" that begins no variable: a dollar sign is \"$$\"");
+		conf_fault(conf, &field->value, "%s",
+			   unknown_variable_explain(reterr, false)
+				   ? reterr
+				   : "a \"$\" that begins no variable: a dollar sign is \"$$\"");
 	if (template)
 		variables_warn(conf, template, &field->value);
 	var_free(template);

@@ -2,15 +2,11 @@
  *
  * check_guard_waf: `guards[].waf`. Whether its rules compile is seen when it is made.
  */
-#include <unistd.h>
-
-#include "core/small_file.h"
+#include "core/path_check.h"
 #include "edge/conf/check_priv.h"
 
 static void ignored_check(struct conf *conf, const struct waf_conf *waf)
 {
-	char directory[SMALL_FILE_PATH_MAX];
-
 	if (!waf->core_rules) {
 		guard_ignored_warn(conf, &waf->crs_directory, "crs_directory", "`core_rules`");
 		guard_ignored_warn(conf, &waf->crs_setup, "crs_setup", "`core_rules`");
@@ -19,16 +15,9 @@ static void ignored_check(struct conf *conf, const struct waf_conf *waf)
 	}
 	if (!waf->max_body_bytes && waf->large_body == WAF_REFUSE)
 		guard_ignored_warn(conf, &waf->large_body, "large_body", "a `max_body` above 0");
-	if (!waf->audit_log) {
+	if (!waf->audit_log)
 		guard_ignored_warn(conf, &waf->masked, "masked", "`audit_log`");
-		return;
-	}
-	snprintf(directory, sizeof(directory), "%.*s.",
-		 (int)(basename(waf->audit_log) - waf->audit_log), waf->audit_log);
-	if (access(directory, F_OK) < 0)
-		conf_warn(conf, &waf->audit_log,
-			  "the directory of %s does not exist, so nothing is logged; create it",
-			  waf->audit_log);
+	path_output_warn(conf, &waf->audit_log, "audit_log");
 }
 
 void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name **rules)

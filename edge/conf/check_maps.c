@@ -45,8 +45,8 @@ static void entries_check(struct conf *conf, const struct map_entry_conf *entrie
 	}
 }
 
-void map_names_check(struct conf *conf, const struct var_template *template, const void *place,
-		     size_t n_known)
+void map_names_check(struct conf *conf, const struct var_template *template,
+		     const char *const *place, size_t n_known)
 {
 	const struct edge_conf *edge = conf_root(conf);
 	const struct var_def *def;
@@ -69,8 +69,10 @@ static void from_check(struct conf *conf, const struct edge_conf *edge, size_t i
 	struct var_template *template = NULL;
 	char reterr[REGEX_TEXT] = "out of memory";
 
-	if (*from && var_compile(edge_vars, span_str(*from), &template, reterr) < 0)
+	if (*from && var_compile(edge_vars, span_str(*from), &template, reterr) < 0) {
+		(void)unknown_variable_explain(reterr, false);
 		conf_fault(conf, from, "%s", reterr);
+	}
 	if (template)
 		map_names_check(conf, template, from, i);
 	var_free(template);

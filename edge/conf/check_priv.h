@@ -32,8 +32,8 @@ void tcp_check(struct conf *conf, const struct edge_conf *edge, const struct tcp
 /* A template of the edge's variables. */
 void template_check(struct conf *conf, const char *const *text);
 /* Of maps it names only the first `n_known`. */
-void map_names_check(struct conf *conf, const struct var_template *template, const void *place,
-		     size_t n_known);
+void map_names_check(struct conf *conf, const struct var_template *template,
+		     const char *const *place, size_t n_known);
 void maps_check(struct conf *conf, const struct edge_conf *edge);
 /* A name that a request's fields can have here. */
 void field_name_check(struct conf *conf, const char *const *name);

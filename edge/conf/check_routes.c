@@ -4,6 +4,7 @@
  */
 #include "edge/conf/check_priv.h"
 #include "edge/conf/spelling.h"
+#include "edge/conf/warn.h"
 #include "edge/http/field_rules.h"
 
 /* ---- which requests ----------------------------------------------------------------------------
@@ -24,6 +25,8 @@ static void regex_check(struct conf *conf, const char *const *text)
 
 	if (*text && regex_new(span_str(*text), &regex, reterr) < 0)
 		conf_fault(conf, text, "%s", reterr);
+	if (*text)
+		regex_syntax_warn(conf, text);
 	regex_free(regex);
 }
 

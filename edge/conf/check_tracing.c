@@ -3,9 +3,12 @@
  * check_tracing: the `tracing` section. No message quotes a header's value, or an invalid name,
  * which may be a whole "name=secret" pair.
  */
+#include <ctype.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include "core/error.h"
+#include "core/url_user.h"
 #include "edge/conf/check_priv.h"
 #include "edge/http/field_rules.h"
 #include "edge/trace/export_headers.h"
@@ -42,6 +45,20 @@ static void value_file_check(struct conf *conf, const char *const *path)
 	secret_file_check(conf, path);
 }
 
+/* ${NAME}, Caddy's {env.NAME}, or a last word $NAME or $name. A token with a dollar sign in it is
+ * none of these. */
+static bool has_placeholder(const char *value)
+{
+	const char *word = strrchr(value, ' ');
+
+	word = word ? word + 1 : value;
+	if ((strstr(value, "${") || strstr(value, "{env.")) && strchr(value, '}'))
+		return true;
+	return word[0] == '$' && isalpha((unsigned char)word[1]) &&
+	       (!word[1 + strspn(word + 1, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789")] ||
+		!word[1 + strspn(word + 1, "abcdefghijklmnopqrstuvwxyz_")]);
+}
+
 static void header_check(struct conf *conf, const struct trace_conf *tracing,
 			 const struct trace_header_conf *header)
 {
@@ -72,6 +89,13 @@ static void header_check(struct conf *conf, const struct trace_conf *tracing,
 			   "invalid value for the header %s: expected `{file: PATH}`, or 1 to %d "
 			   "bytes without control characters or surrounding spaces",
 			   header->name, EXPORT_MAX_VALUE_BYTES);
+	if (header->value && has_placeholder(header->value))
+		conf_warn(
+			conf, &header->name,
+			"the value of the header %s is sent literally, because neither environment "
+			"nor request variables are expanded: write the value itself, or "
+			"`{file: PATH}`",
+			header->name);
 	value_file_check(conf, &header->file);
 }
 
@@ -111,6 +135,19 @@ static void no_endpoint_check(struct conf *conf, const struct trace_conf *tracin
 		    &tracing->service_name, "service_name");
 }
 
+/* The message leaves out the password and the query, which may hold a key. */
+static void endpoint_path_warn(struct conf *conf, const char *const *endpoint)
+{
+	char url[200];
+
+	snprintf(url, sizeof(url), "%s", *endpoint);
+	url[url_users_hide(url, strlen(url), strlen(*endpoint) >= sizeof(url))] = '\0';
+	conf_warn(conf, endpoint,
+		  "`tracing.endpoint` \"%.*s\" is used as the complete URL, and most collectors "
+		  "expect /v1/traces: append that path",
+		  (int)strcspn(url, "?"), url);
+}
+
 static void endpoint_check(struct conf *conf, const struct trace_conf *tracing)
 {
 	struct span url = span_str(tracing->endpoint);
@@ -119,8 +156,7 @@ static void endpoint_check(struct conf *conf, const struct trace_conf *tracing)
 	if (!is_https && !span_starts(url, SPAN_LIT("http://")))
 		conf_fault(conf, &tracing->endpoint, "expected a URL: http://HOST:4318/v1/traces");
 	else if (!strstr(tracing->endpoint, "/v1/traces"))
-		conf_warn(conf, &tracing->endpoint,
-			  "nothing is added to it, and most collectors expect /v1/traces");
+		endpoint_path_warn(conf, &tracing->endpoint);
 	if (strstr(tracing->endpoint, ":4317/") || span_ends(url, SPAN_LIT(":4317")))
 		conf_warn(conf, &tracing->endpoint,
 			  "4317 is the port of OTLP over gRPC, but the edge sends OTLP over HTTP: "

@@ -37,7 +37,7 @@ static const struct conf_key cache_key_keys[] = {
 	CONF_LIST_OF(struct cache_key_conf, query_only, n_query_only, CONF_TYPE_STRING, CONF_OPTIONAL, "the parameters that count, `name` or `begin*`; the others do not reach the origin"),
 	CONF_LIST_OF(struct cache_key_conf, query_except, n_query_except, CONF_TYPE_STRING, CONF_OPTIONAL, "the parameters that do not count, and do not reach the origin: `[utm_*, fbclid]`"),
 	CONF_LIST_OF(struct cache_key_conf, headers, n_headers, CONF_TYPE_STRING, CONF_OPTIONAL, "fields of the request that count"),
-	CONF_LIST_OF(struct cache_key_conf, cookies, n_cookies, CONF_TYPE_STRING, CONF_OPTIONAL, "cookies that count"),
+	CONF_LIST_OF(struct cache_key_conf, cookies, n_cookies, CONF_TYPE_STRING, CONF_OPTIONAL, "cookies that are part of the key: `name`, or `prefix*` for all whose name begins with the prefix"),
 	CONF_END
 };
 static const struct conf_section cache_key_section = {

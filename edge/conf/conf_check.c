@@ -5,6 +5,7 @@
  */
 #include <ctype.h>
 
+#include "core/path_check.h"
 #include "edge/conf/check_priv.h"
 #include "edge/conf/warn.h"
 #include "edge/http/field_rules.h"
@@ -73,6 +74,7 @@ void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 	admin_section_check(conf, &edge->admin);
 	log_section_check(conf, &edge->log);
 	process_section_check(conf, &edge->process);
+	path_directory_warn(conf, &edge->state_folder);
 	listeners_check(conf, edge);
 	acme_check(conf, edge);
 	maps_check(conf, edge);

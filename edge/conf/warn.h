@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * warn: warnings about settings that are valid but have no effect, or not the intended one. Each
- * names the cause and the remedy. Except for variables_warn(), they need a configuration without
+ * names the cause and the remedy. Those that take a whole section need a configuration without
  * errors.
  */
 #pragma once
@@ -27,7 +27,15 @@ void polish_warn(struct conf *conf, const struct listener_summary *listeners,
 		 const struct polish_conf *polish);
 void maps_warn(struct conf *conf, const struct edge_conf *edge);
 /* Variables that are always empty. Also marks the maps that the template uses. */
-void variables_warn(struct conf *conf, const struct var_template *template, const void *place);
+void variables_warn(struct conf *conf, const struct var_template *template,
+		    const char *const *text);
+/* Variables whose name is probably longer than the template's syntax allows. */
+void variable_names_warn(struct conf *conf, const char *const *text);
+/* If this error of var_compile() is about one of nginx's variables, adds the remedy to it.
+ * `has_captures`: $1 stands for a group of the route's path. */
+bool unknown_variable_explain(char *error, bool has_captures);
+/* A regular expression with nginx's operator, or with the delimiters of Perl or JavaScript. */
+void regex_syntax_warn(struct conf *conf, const char *const *regex);
 /* The same for the variables that depend on the route. */
 void route_variables_warn(struct conf *conf, const struct route_conf *route);
 /* Pools, stores and maps that nothing refers to. After maps_warn(). */

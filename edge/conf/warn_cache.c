@@ -52,16 +52,47 @@ static void ignore_warn(struct conf *conf, const char *const *name)
 		  *name, remedy);
 }
 
+/* A name may begin with "$", as OData's $filter does. */
+static void key_parameters_warn(struct conf *conf, const char *const *names, size_t n)
+{
+	wildcards_warn(conf, names, n);
+	for (size_t i = 0; i < n; i++) {
+		struct span name = span_str(names[i]);
+
+		if (strpbrk(names[i], "?&= ") || span_starts(name, SPAN_LIT("$query_")) ||
+		    span_starts(name, SPAN_LIT("$arg_")))
+			conf_warn(conf, &names[i],
+				  "no query parameter is named \"%.80s\": list each name as it is "
+				  "sent, such as page",
+				  names[i]);
+	}
+}
+
+static void key_name_warn(struct conf *conf, const char *const *name, const char *foreign,
+			  const char *kind, const char *example)
+{
+	/* "_.*" is a regular expression, whereas ".AspNetCore.*" is a prefix. */
+	if (strpbrk(*name, foreign) || strspn(*name, "$~^") || strstr(*name, "_.*"))
+		conf_warn(conf, name,
+			  "no %s is named \"%.80s\", so clients that differ in it share cached "
+			  "responses: list each name as it is sent, such as %s",
+			  kind, *name, example);
+}
+
 static void key_warn(struct conf *conf, const struct cache_key_conf *key)
 {
-	wildcards_warn(conf, key->query_only, key->n_query_only);
-	wildcards_warn(conf, key->query_except, key->n_query_except);
+	key_parameters_warn(conf, key->query_only, key->n_query_only);
+	key_parameters_warn(conf, key->query_except, key->n_query_except);
+	wildcards_warn(conf, key->cookies, key->n_cookies);
+	for (size_t i = 0; i < key->n_cookies; i++)
+		key_name_warn(conf, &key->cookies[i], "=;, |", "cookie", "session_id");
 	if (key->query == CACHE_QUERY_NONE && (key->n_query_only || key->n_query_except))
 		conf_warn(conf, &key->query,
 			  "`query: none` drops all parameters, so `%s` has no effect: remove "
 			  "`query`",
 			  key->n_query_only ? "query_only" : "query_except");
 	for (size_t i = 0; i < key->n_headers; i++) {
+		key_name_warn(conf, &key->headers[i], "*|", "header", "X-Tenant");
 		if (!key->host && strcasecmp(key->headers[i], "Host") == 0)
 			conf_warn(conf, &key->headers[i],
 				  "Host has no effect in `headers`: set `host: true`");

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * warn_listeners: `listeners`, `tls` and `forwarded`.
+ * warn_listeners: `listeners`, `tls`, `limits` and `forwarded`.
  */
+#include "core/path_check.h"
 #include "edge/conf/warn.h"
 #include "edge/listen/listener.h"
 
@@ -69,6 +70,8 @@ static void listener_warn(struct conf *conf, const struct listener_section *list
 {
 	const struct listener_tls_conf *tls = &listener->tls;
 
+	if (listener->address.any.sa_family == AF_UNIX && listener->address.un.sun_path[0] == '/')
+		path_parent_warn(conf, &listener->address, listener->address.un.sun_path);
 	if (listener->tcp.set)
 		tcp_warn(conf, listener);
 	if (listener->proxy_protocol.set && listener->proxy_protocol.n_trusted == 0)
@@ -88,19 +91,40 @@ static void listener_warn(struct conf *conf, const struct listener_section *list
 static void forwarded_warn(struct conf *conf, const struct edge_conf *edge)
 {
 	const struct client_conf *client = &edge->forwarded.client;
+	const char *via = edge->forwarded.via;
 	bool has_own_header =
 		http_name_lookup(span_str(client->request_id_header)) != HTTP_NAME_X_REQUEST_ID;
 
+	if (via && (word_means_off(via) || word_means_on(via)))
+		conf_warn(conf, &edge->forwarded.via,
+			  "\"%s\" is not a keyword here, but the name that is sent in Via: write "
+			  "`via: \"\"` to send no Via, or remove `via` for the default name",
+			  via);
+	if (word_means_off(client->request_id_header))
+		conf_warn(conf, &client->request_id_header,
+			  "\"%s\" is not a keyword here, but the header's name: remove "
+			  "`request_id_header` and `request_id` to send no request ID",
+			  client->request_id_header);
+	else if (!client->request_id && has_own_header)
+		conf_warn(conf, &client->request_id_header,
+			  "`request_id_header` has no effect without `request_id: true`: add it");
 	if (client->from != CLIENT_FROM_ANY && client->n_trusted == 0)
 		conf_warn(conf, &client->from,
 			  "`client_from` has no effect without `forwarded.trusted`: list the "
 			  "prefixes of the proxies there");
-	if (!client->request_id && has_own_header)
-		conf_warn(conf, &client->request_id_header,
-			  "`request_id_header` has no effect without `request_id: true`: add it");
 	if (!client->request_id && client->request_id_accept != REQUEST_ID_TRUSTED)
 		conf_warn(conf, &client->request_id_accept,
 			  "`request_id_accept` has no effect without `request_id: true`: add it");
+}
+
+static void limits_warn(struct conf *conf, const struct limits_conf *limits)
+{
+	if (conf_is_given(conf, &limits->request_line_bytes) &&
+	    limits->request_line_bytes > limits->request_head_bytes)
+		conf_warn(conf, &limits->request_line_bytes,
+			  "`request_line` has no effect above `request_head` (%zu bytes), which "
+			  "includes the request line: raise `request_head` to at least %zu bytes",
+			  (size_t)limits->request_head_bytes, (size_t)limits->request_line_bytes);
 }
 
 void listeners_warn(struct conf *conf, const struct edge_conf *edge)
@@ -108,6 +132,8 @@ void listeners_warn(struct conf *conf, const struct edge_conf *edge)
 	for (size_t i = 0; i < edge->n_listeners; i++)
 		listener_warn(conf, &edge->listeners[i]);
 	forwarded_warn(conf, edge);
+	limits_warn(conf, &edge->limits);
+	path_output_warn(conf, &edge->tls.key_log, "key_log");
 	seconds_warn(conf, &edge->tls.session_timeout_ms);
 	if (edge->tls.session_timeout_ms > N_TICKET_KEYS * edge->tls.ticket_rotation_ms)
 		conf_warn(conf, &edge->tls.session_timeout_ms,

@@ -39,6 +39,46 @@ static bool has_literal_question_mark(const char *regex)
 	return false;
 }
 
+static bool has_nginx_operator(struct span regex)
+{
+	static const char *const operators[] = {
+		"~ ", "~*", "~^", "~/", "~\\.", "^~ ", "= /", "!~"
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(operators); i++) {
+		if (span_starts(regex, span_str(operators[i])))
+			return true;
+	}
+	return false;
+}
+
+/* A slash is also how paths begin and end, so it takes an anchor inside the delimiters, or a flag
+ * after an expression with escapes. */
+static bool has_delimiters(const char *regex)
+{
+	if (!regex[0] || !strchr("/#@!~\"'", regex[0]))
+		return false;
+	const char *last = strrchr(regex, regex[0]);
+	if (last == regex || last[1 + strspn(last + 1, "gimsux")])
+		return false;
+	return regex[1] == '^' || (last[-1] == '$' && last[-2] != '\\') ||
+	       (strcmp(last + 1, "i") == 0 && strchr(regex, '\\'));
+}
+
+void regex_syntax_warn(struct conf *conf, const char *const *regex)
+{
+	if (has_delimiters(*regex))
+		conf_warn(conf, regex,
+			  "the delimiters of \"%.80s\" are part of the regular expression: remove "
+			  "them and any flags; \"(?i)\" at the start ignores case",
+			  *regex);
+	else if (has_nginx_operator(span_str(*regex)))
+		conf_warn(conf, regex,
+			  "the nginx operator at the start of \"%.80s\" is part of the regular "
+			  "expression: remove it; nginx's \"~*\" is \"(?i)\"",
+			  *regex);
+}
+
 static bool serves_files(const struct service_conf *service)
 {
 	for (size_t i = 0; i < service->n_routes; i++) {
@@ -142,6 +182,36 @@ static void redirect_target_warn(struct conf *conf, const struct route_redirect_
 			  "with \"https://\"");
 }
 
+static bool has_location(const struct field_conf *fields, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (strcasecmp(fields[i].name, "Location") == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool sets_location(const struct fields_conf *headers)
+{
+	return has_location(headers->set, headers->n_set) ||
+	       has_location(headers->add, headers->n_add) ||
+	       has_location(headers->append, headers->n_append);
+}
+
+static void respond_warn(struct conf *conf, const struct service_conf *service,
+			 const struct route_conf *route)
+{
+	uint32_t status = route->respond.status;
+	bool is_redirect = (status >= 301 && status <= 303) || status == 307 || status == 308;
+
+	if (route->respond.set && is_redirect && !sets_location(&route->response_headers) &&
+	    !sets_location(&service->response_headers))
+		conf_warn(conf, &route->respond.status,
+			  "`respond` sends status %u without a Location header, so clients are not "
+			  "redirected: use `redirect: {status: %u, location: URL}`",
+			  status, status);
+}
+
 static void file_types_warn(struct conf *conf, const struct files_conf *files)
 {
 	for (size_t i = 0; i < files->n_types; i++) {
@@ -225,6 +295,7 @@ void route_warn(struct conf *conf, const struct listener_summary *listeners,
 	match_warn(conf, &route->match);
 	scheme_warn(conf, listeners, service, route);
 	redirect_target_warn(conf, &route->redirect);
+	respond_warn(conf, service, route);
 	wildcards_warn(conf, route->rewrite.query.remove, route->rewrite.query.n_remove);
 	headers_warn(conf, &route->request_headers);
 	headers_warn(conf, &route->response_headers);

@@ -3,6 +3,7 @@
  * warn_unused: pools, stores and maps that are defined and never used.
  */
 #include "core/obj.h"
+#include "core/path_check.h"
 #include "edge/conf/warn.h"
 
 static void use(struct conf *conf, struct name **used, const char *name)
@@ -40,6 +41,8 @@ static void stores_warn(struct conf *conf, const struct edge_conf *edge, struct 
 				"the store \"%s\" is never used: name it in a route's `cache`, or "
 				"remove it",
 				store->name);
+		if (store->disk.set)
+			path_parent_warn(conf, &store->disk.path, store->disk.path);
 		if (store->disk.set && !name_add(conf, &paths, span_str(store->disk.path)))
 			conf_warn(conf, &store->disk.path,
 				  "another store uses this directory, so this one gets no disk: "

@@ -56,20 +56,21 @@ static bool map_mark_used(const struct edge_conf *edge, struct span name)
 	return false;
 }
 
-void variables_warn(struct conf *conf, const struct var_template *template, const void *place)
+void variables_warn(struct conf *conf, const struct var_template *template, const char *const *text)
 {
 	const struct edge_conf *edge = conf_root(conf);
 	const struct var_def *def;
 	struct span rest;
 
+	variable_names_warn(conf, text);
 	for (size_t i = 0; (def = var_at(template, i, &rest)); i++) {
 		const char *cause = empty_cause(edge, span_str(def->name), rest);
 
 		if (cause)
-			empty_warn(conf, place, def, rest, cause);
+			empty_warn(conf, text, def, rest, cause);
 		if (strcmp(def->name, "map_*") == 0 && !map_mark_used(edge, rest) &&
 		    conf_n_errors(conf) == 0)
-			conf_warn(conf, place,
+			conf_warn(conf, text,
 				  "this value names a map that is not in `maps`: add it");
 	}
 }
@@ -188,11 +189,13 @@ static void value_warn(struct conf *conf, const struct map_conf *map, const char
 	    (pattern && regex_new(span_str(pattern), &regex, reterr) < 0))
 		return;
 	if (map_value_compile(edge->maps, (size_t)(map - edge->maps), regex, *value, &template,
-			      reterr) == -EINVAL)
+			      reterr) == -EINVAL) {
+		(void)unknown_variable_explain(reterr, false);
 		conf_warn(conf, value,
 			  "this value is used as literal text (%s): correct the variable, or write "
 			  "\"$$\" for a dollar sign",
 			  reterr);
+	}
 	if (template)
 		variables_warn(conf, template, value);
 	var_free(template);
@@ -247,6 +250,8 @@ void maps_warn(struct conf *conf, const struct edge_conf *edge)
 				conf_warn(conf, &entry->key,
 					  "the leading \"~\" is part of the regular expression: "
 					  "remove it; nginx's \"~*\" is \"(?i)\"");
+			else
+				regex_syntax_warn(conf, &entry->key);
 		}
 	}
 }

@@ -333,6 +333,17 @@ static bool name_fits(struct span name, struct span asked)
 	return true;
 }
 
+/* Variable names have no punctuation: $claim_realm_access_roles is realm_access.roles. */
+static bool name_is_similar(struct span name, struct span asked)
+{
+	for (size_t i = 0; name.len == asked.len && i < name.len; i++) {
+		if (tolower(name.at[i]) != asked.at[i] &&
+		    !(ispunct(name.at[i]) && asked.at[i] == '_'))
+			return false;
+	}
+	return name.len == asked.len;
+}
+
 static struct span field_of(const struct facts *facts, const struct http_head *head,
 			    struct span name, struct arena *arena)
 {
@@ -385,11 +396,27 @@ static struct span get_query_parameter(void *subject, struct span rest, struct a
 	return pair_of(facts, http_query_pairs(facts->request->query), rest, arena);
 }
 
+/* The exact name wins. "__" matches only itself, or a cookie named "..Host-id" could pass for
+ * "__Host-id", which browsers protect. */
 static struct span get_cookie(void *subject, struct span rest, struct arena *arena)
 {
 	const struct facts *facts = subject;
+	struct http_pairs pairs = http_cookie_pairs(facts->request);
+	struct http_pair pair, similar = { 0 };
+	bool has_prefix = span_starts(rest, SPAN_LIT("__"));
 
-	return pair_of(facts, http_cookie_pairs(facts->request), rest, arena);
+	while (http_pairs_next(&pairs, &pair)) {
+		if (span_ieq(pair.name, rest))
+			return named(facts, rest, pair.value, arena);
+		if (!similar.name.at && name_is_similar(pair.name, rest) &&
+		    (!has_prefix || span_starts(pair.name, SPAN_LIT("__"))))
+			similar = pair;
+	}
+	if (!similar.name.at)
+		return SPAN_NONE;
+	/* `secrets` may list either spelling. */
+	bool is_secret = facts->scrub && scrub_hides(facts->scrub, rest);
+	return named(facts, is_secret ? rest : similar.name, similar.value, arena);
 }
 
 /* A number, or a name whose letters' case does not count, as that of no variable does. */
@@ -535,17 +562,6 @@ static struct span claim_text(struct span value, struct arena *arena)
 	return span_of(text, text ? value.len : 0);
 }
 
-/* Variable names have no punctuation: $claim_realm_access_roles is realm_access.roles. */
-static bool claim_name_fits(struct span name, struct span asked)
-{
-	for (size_t i = 0; name.len == asked.len && i < name.len; i++) {
-		if (tolower(name.at[i]) != asked.at[i] &&
-		    !(ispunct(name.at[i]) && asked.at[i] == '_'))
-			return false;
-	}
-	return name.len == asked.len;
-}
-
 static struct span get_claim(void *subject, struct span rest, struct arena *arena)
 {
 	const struct facts *facts = subject;
@@ -555,7 +571,7 @@ static struct span get_claim(void *subject, struct span rest, struct arena *aren
 	while (span_cut(&claims, '\0', &name) && span_cut(&claims, '\0', &value)) {
 		if (name_fits(name, rest))
 			return foreign(facts, claim_text(value, arena), arena);
-		if (!similar.at && claim_name_fits(name, rest))
+		if (!similar.at && name_is_similar(name, rest))
 			similar = value;
 	}
 	return similar.at ? foreign(facts, claim_text(similar, arena), arena) : SPAN_NONE;
@@ -670,7 +686,7 @@ const struct var_def edge_vars[] = {
 	{ "header_*",             get_header,          "the first field of that name of the request: $header_user_agent" },
 	{ "response_header_*",    get_response_header, "the first field of that name of the response" },
 	{ "query_*",              get_query_parameter, "the first parameter of that name of the query, as it came, whatever its letters' case: $query_page" },
-	{ "cookie_*",             get_cookie,          "the first cookie of that name, likewise" },
+	{ "cookie_*",             get_cookie,          "the first cookie of that name, likewise. If there is none, `_` stands for any punctuation: $cookie_my_id finds `my-id`" },
 	{ "capture_*",            get_capture,         "what a group of the route's expression for the path has captured, by its number: $capture_1 ($capture_0: all that fitted); or what a group of any of the route's expressions has, by its name: $capture_user" },
 	{ "map_*",                get_map,             "what `maps` says: a variable of your own" },
 	{ "status",               get_status,          "the status that the client got; 0: none" },

@@ -180,7 +180,7 @@ static void what_counts_of_a_query_is_in_the_key_and_reaches_the_origin(void **s
 
 static void the_fields_and_cookies_that_are_named_count(void **state)
 {
-	static const char *headers[] = { "X-A", "X-B" }, *cookies[] = { "s", "t" };
+	static const char *headers[] = { "X-A", "X-B" }, *cookies[] = { "s", "t", "u*" };
 	static const struct {
 		size_t n_headers, n_cookies;
 		bool method;
@@ -207,6 +207,7 @@ static void the_fields_and_cookies_that_are_named_count(void **state)
 		{ 0, 1, false, { "Cookie: s=1; s=2" }, "\ncs;=1;=2" },
 		{ 0, 1, false, { "Cookie: s=1", "cookie: s=2" }, "\ncs;=1;=2" },
 		{ 0, 1, false, { "Cookie: S=1" }, "\ncs" },
+		{ 0, 3, false, { "Cookie: u1=a; xu=b; u=c" }, "\ncs\nct\ncu*;1=a;=c" },
 		{ 1, 1, true, { "Cookie: s=1", "X-A: 1" }, "\nmGET\nhx-a:1\ncs;=1" },
 		/* clang-format on */
 	};

@@ -13,7 +13,7 @@ static void hosts_that_a_ca_refuses_are_reported(void **state)
 	};
 
 	reports_assert(
-		"state_folder: /state\nlisteners: [{name: https, address: '127.0.0.1:443', tls: "
+		"state_folder: /\nlisteners: [{name: https, address: '127.0.0.1:443', tls: "
 		"{certificates: [{acme: w}]}}]\n"
 		"acme: {directory: 'https://ca/', agree_to_terms: true, certificates: [{name: w, ",
 		"}]}", rows, ARRAY_LEN(rows));
@@ -34,7 +34,7 @@ static void account_and_timing_settings_are_checked(void **state)
 		{ "external_account: {key_id: k}", "hmac_key_file", true },
 	};
 
-	reports_assert("state_folder: /state\nlisteners: [{name: https, address: '127.0.0.1:443', "
+	reports_assert("state_folder: /\nlisteners: [{name: https, address: '127.0.0.1:443', "
 		       "tls: {certificates: [{acme: w}]}}, {name: http, address: '127.0.0.1:80'}]\n"
 		       "acme: {directory: 'https://ca/', agree_to_terms: true, certificates: "
 		       "[{name: w, hosts: [a.test]}], ",

@@ -194,6 +194,88 @@ static const struct {
 	  "http1", "both", "`http` has no effect" },
 	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app}, proxy_protocol: {trusted: [@]}}]",
 	  "", "10.0.0.0/8", "no PROXY header" },
+	{ "guards: [{name: g, limits: [{name: l, rate: 1/s, key: @}]}]\n" SERVICE("guards: [g], ", "{path: {prefix: /}, respond: {}}"),
+	  "$header_x-api-key", "$header_x_api_key", "write $header_x_api_key for the whole name, or ${header_x}-api-key to" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, bypass: ['@']}}"),
+	  "$header_x-refresh", "${header_x-refresh}", "$header_x_refresh" },
+	{ ROUTE("{path: {prefix: /}, respond: {body: '@'}}"),
+	  "$cookie_my-id", "${cookie_my}-id $$cookie_my-id $cookie_a-$cookie_b $host-a", "${cookie_my-id}" },
+	{ ROUTE("{path: {prefix: /}, respond: {body: '@'}}"),
+	  "id=$cookie_connect.sid;", "/$cookie_theme-logo.png Hello $cookie_name.", "$cookie_connect_sid" },
+	{ ROUTE("{path: {prefix: /}, respond: {body: '@'}}"),
+	  "$claim_realm_access.roles", "$claim_tenant.example.com $claim_sub.json $claim_a.b.de", "$claim_realm_access_roles" },
+	{ ROUTE("{path: {prefix: /}, respond: {body: '@'}}"),
+	  "$claim_cognito:groups", "$claim_sub:read", "$claim_cognito_groups" },
+	{ ROUTE("{path: {prefix: /}, respond: {body: '@'}}"),
+	  "$header_x-tenant.a.test", "$header_x_tenant-api.a.test", "$header_x_tenant " },
+	{ ROUTE("{path: {prefix: /}, respond: {body: '@'}}"),
+	  "$header_x_api-key", "/$header_x_tenant-prod/", "$header_x_api_key" },
+	{ ROUTE("{path: {prefix: /}, respond: {body: '@'}}"),
+	  "$query_page-size", "$query_id-small.jpg", "${query_page-size}" },
+	{ ROUTE("{path: {prefix: /}, respond: {body: '@'}}"),
+	  "$query_string", "$query ${query_string}", "write $query " },
+	{ "maps: [{name: m, from: $path, default: @}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
+	  "$remote_addr", "$client_address", "use $client_address" },
+	{ "maps: [{name: m, from: $path, regex: {'@': b}}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
+	  "/^a/", "^/a/", "delimiters" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, key: {headers: ['@']}}}"),
+	  "$header_x_tenant", "X-Tenant", "share cached" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, key: {headers: ['@']}}}"),
+	  "X-*", "X_A", "share cached" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, key: {cookies: ['@']}}}"),
+	  "$cookie_a", "sess*", "share cached" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, key: {cookies: ['@']}}}"),
+	  "a=b", "a[b].c", "share cached" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, key: {cookies: ['@']}}}"),
+	  "wp_.*", ".AspNetCore.*", "share cached" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, key: {cookies: ['@']}}}"),
+	  "*_id", "*", "only at the end" },
+	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, key: {query_only: ['@']}}}"),
+	  "$arg_page", "$filter", "no query parameter" },
+	{ ROUTE("{path: {regex: '@'}, respond: {}}"),
+	  "~* \\.php$", "(?i)\\.php$", "nginx operator" },
+	{ ROUTE("{path: {regex: '@'}, respond: {}}"),
+	  "~ ^/a", "~$", "nginx operator" },
+	{ ROUTE("{path: {regex: '@'}, respond: {}}"),
+	  "/\\.env$/", "/\\.git/", "delimiters" },
+	{ ROUTE("{path: {regex: '@'}, respond: {}}"),
+	  "/\\.php/i", "/api/i", "delimiters" },
+	{ ROUTE("{path: {regex: '@'}, respond: {}}"),
+	  "#/a$#", "/a\\$/", "delimiters" },
+	{ ROUTE("{path: {prefix: /}, respond: {}, match: {headers: [{name: A, regex: '@'}]}}"),
+	  "~*bot", "bot", "nginx operator" },
+	{ ROUTE("{path: {prefix: /}, respond: {status: 301, body: 'https://b.test'}, @}"),
+	  "", "response_headers: {set: {location: /b}}", "redirect: {status: 301" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nforwarded: {via: @}",
+	  "off", "''", "to send no Via" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nforwarded: {request_id: true, request_id_header: @}",
+	  "off", "X-Id", "not a keyword" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\naccess_log: {file: @}",
+	  "off", "./off", "remove `access_log`" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\naccess_log: {file: @}",
+	  "stdout", "/dev/stdout", "write /dev/stdout" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\naccess_log: {file: @}",
+	  "syslog", "a.log", "`access_log.syslog`" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\naccess_log: {file: @}",
+	  "true", "/a.log", "write a path" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\naccess_log: {file: @}",
+	  "/nonexistent/a.log", "/var/log/meridian-edge/a.log", "the directory /nonexistent does not exist" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\naccess_log: {file: @}",
+	  "/var/log/meridian-edge/none/a.log", "/var/lib/meridian-edge/a.log", "does not exist" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nlog: {target: file, file: @}",
+	  "/dev/null/a", "/dev/null", "does not exist" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nprocess: {pid_file: @/pid}",
+	  "/nonexistent", "/run/meridian-edge", "does not exist" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nadmin: {socket: @/a.sock}",
+	  "/nonexistent", "/run/meridian-edge", "does not exist" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nstate_folder: @",
+	  "/nonexistent", "/var/lib/meridian-edge/", "does not exist" },
+	{ "stores: [{name: s, disk: {path: @, size: 1GiB}}]\n" POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s}}"),
+	  "/nonexistent/a/", "/var/cache/meridian-edge/a", "does not exist" },
+	{ POOL "listeners: [{name: t, address: 'unix:@/a.sock', tcp: {pool: app}}]",
+	  "/nonexistent", "/run/meridian-edge", "does not exist" },
+	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nlimits: {@}",
+	  "request_line: 64KiB", "request_head: 4KiB", "raise `request_head`" },
 };
 /* clang-format on */
 
@@ -251,12 +333,32 @@ static void invalid_host_gets_a_remedy(void **state)
 	check(text, "'*.'", EDGE_PLAN_WRONG, "is no host");
 }
 
+static void nginx_variable_gets_its_replacement(void **state)
+{
+	static const char text[] = POOL ROUTE("{path: {regex: '(a)'}, proxy: {pool: app}, @}");
+	static const char *const cases[][2] = {
+		{ "request_headers: {set: {A: $remote_addr}}",
+		  "\"$remote_addr\": use $client_address\n" },
+		{ "request_headers: {set: {A: $http_host}}", "use $authority\n" },
+		{ "request_headers: {set: {A: $arg_page}}", "use $query_page\n" },
+		{ "request_headers: {set: {A: $proxy_add_x_forwarded_for}}", "by default" },
+		{ "request_headers: {set: {Authorization: $http_x_a}}", "use $header_x_a\n" },
+		{ "request_headers: {set: {Authorization: pa$1word}}", "begins no variable" },
+		{ "rewrite: {path: /b/$1}", "use ${capture_1}" },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+		check(text, cases[i][0], EDGE_PLAN_WRONG, cases[i][1]);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(ignored_setting_gets_one_warning),
 		cmocka_unit_test(corrected_setting_gets_no_warning),
 		cmocka_unit_test(invalid_host_gets_a_remedy),
+		cmocka_unit_test(nginx_variable_gets_its_replacement),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

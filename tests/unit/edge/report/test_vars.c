@@ -123,6 +123,11 @@ static void parameters_and_cookies_are_told_whatever_their_case(void **state)
 		http_head_add(&sample.request, HTTP_NAME_COOKIE, SPAN_LIT("lang=de; s-id=7")), 0);
 	expect(&sample, FACTS_ESCAPE_NONE, "$query_page $query_q [$query_none]", "2 %22 []");
 	expect(&sample, FACTS_ESCAPE_NONE, "$cookie_lang ${cookie_s-id} [$cookie_la]", "de 7 []");
+	assert_int_equal(http_head_add(&sample.request, HTTP_NAME_COOKIE,
+				       SPAN_LIT("a-b=1; a_b=2; c.sid=3; ..Host-x=4; __Host-y.z=5")),
+			 0);
+	expect(&sample, FACTS_ESCAPE_NONE, "$cookie_s_id $cookie_a_b $cookie_c_sid", "7 2 3");
+	expect(&sample, FACTS_ESCAPE_NONE, "[${cookie___host-x}] ${cookie___host-y_z}", "[] 5");
 	facts_sample_drop(&sample);
 	arena_fini(&arena);
 }
