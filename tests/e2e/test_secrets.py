@@ -108,4 +108,4 @@ def test_a_wrong_configuration_is_told_without_them(tmp_path):
     route["request_headers"] = {"set": {"Authorization": f"Basic ${SECRET}"}}
     edge.program.write_config()
     out = run_tool("meridian-edge", "--check", edge.program.path, status=78)
-    assert "5 errors" in out and "***@127.0.0.1:1/x" in out and SECRET[:7] not in out, out
+    assert "6 errors" in out and "***@127.0.0.1:1/x" in out and SECRET[:7] not in out, out
