@@ -185,11 +185,13 @@ static int run(struct ctl *ctl, int argc, char **argv)
 		{ .name = NULL },
 	};
 
-	if (n_subject_options(argc, argv) > 1)
-		return command_fail(ctl, COMMAND_USAGE,
-				    "purge takes one --tag or --prefix; run it once for each");
+	unsigned n_subjects = n_subject_options(argc, argv);
+
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
+	if (n_subjects > 1)
+		return command_fail(ctl, COMMAND_USAGE,
+				    "purge takes one --tag or --prefix; run it once for each");
 	if (argc == 2)
 		wish.url = argv[1];
 	if (argc > 2 || n_said(&wish) != 1 || !wish.source != !wish.number ||

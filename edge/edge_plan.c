@@ -400,6 +400,10 @@ static int countries_make(struct edge_plan *plan, const struct edge_plan *before
 	int r = country_map_new(conf, before ? before->countries : NULL, &plan->countries, &why);
 	if (r < 0 && r != -ENOMEM)
 		conf_fault(plan->conf, &conf->database, "%s: %s", conf->database, why);
+	if (r == 0 && conf->n_country_path && !country_map_has_countries(plan->countries))
+		conf_warn(plan->conf, &conf->country_path,
+			  "no record of the database has a country code at `country_path`: correct "
+			  "it, or remove it to use the common layouts");
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 

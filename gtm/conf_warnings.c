@@ -4,9 +4,12 @@
  */
 #include "gtm/conf_warnings.h"
 
+#include <unistd.h>
+
 #include "core/error.h"
 #include "core/obj.h"
 #include "gtm/gtm_signing.h"
+#include "gtm/steer/table.h"
 
 enum { MAX_DNSTAP_IDENTITY = 255, SAFE_WEIGHT_SHARE = 25 /* a weight above 1/25 has clients */ };
 
@@ -25,6 +28,22 @@ static void warn_unix(struct conf *conf, const struct addr *addr)
 	if (!addr_ip(addr).len)
 		conf_warn(conf, addr, "%s cannot be used for DNS: give an IP address and a port",
 			  addr_text(addr, text));
+}
+
+static void warn_not_unicast(struct conf *conf, const struct addr *list, size_t n)
+{
+	char text[ADDR_TEXT_MAX];
+
+	for (const struct addr *addr = list; n > 0; n--, addr++) {
+		struct span ip = addr_ip(addr);
+		bool is_multicast = ip.len == 4 ? ip.at[0] >> 4 == 0xe : ip.len && ip.at[0] == 0xff;
+
+		if (is_multicast || addr_is_any(addr) || span_eq(ip, SPAN_LIT("\xff\xff\xff\xff")))
+			conf_warn(conf, addr,
+				  "%s is not a unicast address, so clients that get it cannot "
+				  "connect: give the server's public address",
+				  addr_ip_text(addr, text));
+	}
 }
 
 /* ---- overrides and pins --------------------------------------------------------------------- */
@@ -69,6 +88,22 @@ static bool has_country(const struct steer_override *list, size_t n, country_cod
 	return false;
 }
 
+/* Do the rules have both 0.0.0.0/0 and ::/0? */
+static bool match_all_clients(const struct steer_override *list, size_t n)
+{
+	bool has_v4 = false, has_v6 = false;
+
+	for (size_t i = 0; i < n; i++) {
+		for (size_t k = 0; k < list[i].n_clients; k++) {
+			const struct prefix *prefix = &list[i].clients[k];
+
+			has_v4 |= prefix->bits == 0 && prefix->len == 4;
+			has_v6 |= prefix->bits == 0 && prefix->len == 16;
+		}
+	}
+	return has_v4 && has_v6;
+}
+
 static void warn_covered_places(struct conf *conf, const struct gtm_override_conf *override,
 				const struct steer_override *earlier, size_t n_earlier)
 {
@@ -78,7 +113,8 @@ static void warn_covered_places(struct conf *conf, const struct gtm_override_con
 			is_country ? &override->countries[i]
 				   : &override->continents[i - override->n_countries];
 
-		if (has_country(earlier, n_earlier,
+		if (match_all_clients(earlier, n_earlier) ||
+		    has_country(earlier, n_earlier,
 				is_country ? country_code_of(*code)
 					   : country_code_of_continent(*code)))
 			conf_warn(
@@ -155,7 +191,7 @@ static void warn_weights(struct conf *conf, const struct gtm_steer_conf *steer,
 	for (size_t i = 0; i < steer->n_weights; i++) {
 		const struct gtm_weight_conf *weight = &steer->weights[i];
 
-		if ((uint64_t)weight->weight * SAFE_WEIGHT_SHARE < sum &&
+		if (weight->weight && (uint64_t)weight->weight * SAFE_WEIGHT_SHARE < sum &&
 		    !steer_weight_has_clients(all, name, i))
 			conf_warn(conf, &weight->weight,
 				  "\"%s\" gets no clients while the other regions are up: clients "
@@ -164,39 +200,95 @@ static void warn_weights(struct conf *conf, const struct gtm_steer_conf *steer,
 	}
 }
 
-static bool may_have_ipv4(const struct steer_region_conf *region)
-{
-	bool has = false;
-
-	for (size_t i = 0; !has && i < region->n_addresses; i++)
-		has = region->addresses[i].len == 4;
-	for (size_t i = 0; !has && i < region->n_static_addresses; i++)
-		has = addr_ip(&region->static_addresses[i]).len == 4;
-	return has;
-}
-
 static void warn_ipv6_only(struct conf *conf, const struct gtm_steer_conf *steer,
 			   const struct steer_conf *all, const struct steer_name_conf *name)
 {
 	const char *without = NULL;
 	bool any_has = false;
 
-	if (name->policy == STEER_NEAREST || name->policy == STEER_ALL)
-		return;
 	for (size_t i = 0; i < name->n_regions; i++) {
 		const struct steer_region_conf *region = &all->regions[name->regions[i]];
 
-		if (may_have_ipv4(region))
+		if (steer_region_may_have(region, STEER_A))
 			any_has = true;
 		else
 			without = region->name;
 	}
-	if (without && any_has)
+	if (!without || !any_has)
+		return;
+	if (name->policy == STEER_NEAREST || name->policy == STEER_ALL)
+		conf_warn(conf, &steer->policy,
+			  "region \"%s\" has no IPv4 address, so IPv4-only clients cannot reach %s "
+			  "while only such regions are up: add one",
+			  without, name->name);
+	else
 		conf_warn(
 			conf, &steer->policy,
 			"region \"%s\" has no IPv4 address, so IPv4-only clients that are steered "
-			"there cannot reach %s: add one, or use `policy: nearest`",
+			"there cannot reach %s: add one",
 			without, name->name);
+}
+
+static void warn_alpn(struct conf *conf, const char *const *id)
+{
+	if (strpbrk(*id, ", "))
+		conf_warn(conf, id,
+			  "\"%s\" is published as one protocol: write a list, such as [h2, h3]",
+			  *id);
+	else if (strcmp(*id, "h2") != 0 && strcmp(*id, "h3") != 0 && strncmp(*id, "h3-", 3) != 0 &&
+		 strcmp(*id, "http/1.1") != 0)
+		conf_warn(conf, id,
+			  "browsers ignore the ALPN ID \"%s\": write h2, h3 or http/1.1, in lower "
+			  "case",
+			  *id);
+}
+
+static bool is_probed(const struct gtm_conf *gtm, const char *service)
+{
+	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
+		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++) {
+			const struct gtm_steer_conf *steer = &gtm->dns.zones[i].steer[k];
+
+			if (steer->probe.set && strcmp(steer->service, service) == 0)
+				return true;
+		}
+	}
+	return false;
+}
+
+static void warn_health(struct conf *conf, const struct gtm_conf *gtm,
+			const struct gtm_steer_conf *steer)
+{
+	const struct probe_conf *probe = &steer->probe;
+
+	for (size_t i = 0; !gtm->cluster.set && i < steer->n_needs; i++) {
+		if (!is_probed(gtm, steer->needs[i]))
+			conf_warn(
+				conf, &steer->needs[i],
+				"`needs` has no effect for \"%s\": without `cluster`, only a "
+				"`probe` reports the health of a service. Add one, or remove this",
+				steer->needs[i]);
+	}
+	if (probe->set && probe->scheme != PROBE_HTTPS && conf_is_given(conf, &probe->verify))
+		conf_warn(conf, &probe->verify,
+			  "`verify` has no effect without TLS: use `scheme: https`, or remove it");
+}
+
+static void warn_fallback(struct conf *conf, const struct gtm_conf *gtm,
+			  const struct steer_conf *all, const struct steer_name_conf *name)
+{
+	const struct gtm_fallback_conf *fallback = gtm_fallback_of(gtm, name->name);
+	bool is_missed = false;
+
+	for (size_t i = 0; fallback && i < name->n_regions; i++)
+		is_missed |= steer_region_may_have(&all->regions[name->regions[i]], STEER_A);
+	for (size_t i = 0; fallback && i < fallback->n_addresses; i++)
+		is_missed &= addr_ip(&fallback->addresses[i]).len != 4;
+	if (is_missed)
+		conf_warn(conf, &fallback->addresses,
+			  "the `fallback` of %s has no IPv4 address, so the zone's secondaries "
+			  "answer A queries with NODATA: add one",
+			  name->name);
 }
 
 static void warn_steer(struct conf *conf, const struct gtm_conf *gtm,
@@ -223,13 +315,8 @@ static void warn_steer(struct conf *conf, const struct gtm_conf *gtm,
 		conf_warn(conf, &steer->policy,
 			  "`policy: latency` needs the measurements of edges: without `cluster`, "
 			  "clients get the regions in their configured order");
-	for (size_t i = 0; i < steer->https.n_alpn; i++) {
-		if (strpbrk(steer->https.alpn[i], ", "))
-			conf_warn(conf, &steer->https.alpn[i],
-				  "\"%s\" is published as one protocol: write a list, such as [h2, "
-				  "h3]",
-				  steer->https.alpn[i]);
-	}
+	for (size_t i = 0; i < steer->https.n_alpn; i++)
+		warn_alpn(conf, &steer->https.alpn[i]);
 }
 
 /* ---- zones ---------------------------------------------------------------------------------- */
@@ -297,6 +384,53 @@ static void warn_zone(struct conf *conf, const struct gtm_conf *gtm,
 		warn_acme(conf, gtm, &zone->acme[i], ground);
 }
 
+/* ---- geography ------------------------------------------------------------------------------ */
+
+static void warn_database(struct conf *conf, const struct gtm_conf *gtm,
+			  const struct gtm_steering *steering)
+{
+	const struct geography_conf *geography = &gtm->geography;
+
+	if (!geography->database || !gtm->n_regions)
+		return;
+	if (geography->n_country_path && steering->countries &&
+	    !country_map_has_countries(steering->countries))
+		conf_warn(conf, &geography->country_path,
+			  "no record of the database has a country code at `country_path`: correct "
+			  "it, or remove it to use the common layouts");
+	else if (!steering->geo && access(geography->database, R_OK) < 0)
+		conf_warn(conf, &geography->database,
+			  "clients are not located, because %s cannot be read: %s",
+			  geography->database, err_text(-errno));
+	else if (!steering->geo)
+		conf_warn(conf, &geography->database,
+			  "%s is damaged, is not a MaxMind DB file or has no locations, so clients "
+			  "are not located: replace it with an uncompressed .mmdb file",
+			  geography->database);
+}
+
+/* True if it has warned. `nearest` also works by measured latency and by pins, so geography counts
+ * as intended only if half of it is configured, or if there is nothing else. */
+static bool warn_nearest(struct conf *conf, const struct gtm_conf *gtm,
+			 const struct gtm_steer_conf *steer, const struct steer_name_conf *name)
+{
+	bool has_database = gtm->geography.database != NULL, has_location = false;
+
+	if (name->policy != STEER_NEAREST || name->n_regions < 2)
+		return false;
+	for (size_t i = 0; i < name->n_regions; i++)
+		has_location |= gtm->regions[name->regions[i]].location.set;
+	if (has_database == has_location &&
+	    (has_database || gtm->cluster.set || gtm->steering.n_pins))
+		return false;
+	conf_warn(conf, &steer->policy,
+		  "`policy: nearest` cannot rank regions by distance without %s, so clients get "
+		  "them in the configured order%s: add it, or choose another policy",
+		  has_database ? "`regions[].location`" : "`geography.database`",
+		  gtm->cluster.set ? " until their latency is measured" : "");
+	return true;
+}
+
 /* ---- the rest ------------------------------------------------------------------------------- */
 
 static void warn_dns(struct conf *conf, const struct gtm_conf *gtm)
@@ -317,6 +451,19 @@ static void warn_dns(struct conf *conf, const struct gtm_conf *gtm)
 	if (dns->n_notify_source && !has_secondaries)
 		conf_warn(conf, &dns->notify_source,
 			  "`notify_source` has no effect: no zone has `secondaries`");
+	for (size_t i = 0; has_secondaries && i < dns->n_notify_source; i++) {
+		const struct addr *source = &dns->notify_source[i], *first = dns->notify_source;
+		char text[ADDR_TEXT_MAX];
+
+		while (first->any.sa_family != source->any.sa_family)
+			first++;
+		if (first != source)
+			conf_warn(conf, source,
+				  "`notify_source` has an earlier address of this family, so %s is "
+				  "used only if the routing table selects it: keep one for each "
+				  "family",
+				  addr_ip_text(source, text));
+	}
 	if (dns->has_signed_denials && !gtm_signs_online(gtm))
 		conf_warn(conf, &dns->signed_denials_per_s,
 			  "`signed_denials` has no effect: no zone has `dnssec.denial` minimal or "
@@ -359,12 +506,38 @@ static void warn_regions(struct conf *conf, const struct gtm_conf *gtm)
 				"`addresses` has no effect without `cluster`: it only limits what "
 				"edges may publish. List fixed servers in `static_addresses`");
 	}
+	for (size_t i = 0; i < gtm->n_regions; i++)
+		warn_not_unicast(conf, gtm->regions[i].static_addresses,
+				 gtm->regions[i].n_static_addresses);
+	for (size_t i = 0; i < gtm->n_fallback; i++)
+		warn_not_unicast(conf, gtm->fallback[i].addresses, gtm->fallback[i].n_addresses);
 	if (gtm->geography.n_country_path && !gtm->geography.database)
 		conf_warn(conf, &gtm->geography.country_path,
 			  "`country_path` has no effect without `database`");
 	if (gtm->geography.database && !gtm->n_regions)
 		conf_warn(conf, &gtm->geography.database,
 			  "the database is not used without `regions`");
+}
+
+/* These sections of `steering` act on what edges report. */
+static void warn_rules_without_cluster(struct conf *conf, const struct steer_rules *rules)
+{
+	for (const struct conf_key *part = steer_rules_section.keys; part->type; part++) {
+		const void *base = (const char *)rules + part->offset;
+
+		if (base != &rules->room && base != &rules->errors && base != &rules->latency)
+			continue;
+		for (const struct conf_key *key = part->section->keys; key->type; key++) {
+			const void *value = (const char *)base + key->offset;
+
+			if (conf_is_given(conf, value))
+				conf_warn(
+					conf, value,
+					"`steering.%s.%s` has no effect without `cluster`, because "
+					"it needs the measurements of edges: remove it",
+					part->name, key->name);
+		}
+	}
 }
 
 static void warn_node(struct conf *conf, const struct node_conf *node)
@@ -386,11 +559,15 @@ int conf_warnings_add(struct conf *conf, const struct gtm_conf *gtm,
 {
 	const struct steer_name_conf *name = steering->conf.names;
 	int r = warn_pins(conf, gtm, &steering->conf);
+	bool has_warned_of_nearest = false;
 
 	warn_node(conf, &gtm->node);
 	warn_dns(conf, gtm);
 	warn_repeated_names(conf, gtm);
 	warn_regions(conf, gtm);
+	warn_database(conf, gtm, steering);
+	if (!gtm->cluster.set)
+		warn_rules_without_cluster(conf, &gtm->steering);
 	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
 		const struct gtm_zone_conf *zone = &gtm->dns.zones[i];
 
@@ -399,6 +576,12 @@ int conf_warnings_add(struct conf *conf, const struct gtm_conf *gtm,
 			warn_steer(conf, gtm, zone, &zone->steer[k]);
 			warn_weights(conf, &zone->steer[k], &steering->conf, name);
 			warn_ipv6_only(conf, &zone->steer[k], &steering->conf, name);
+			warn_health(conf, gtm, &zone->steer[k]);
+			if (zone->n_secondaries)
+				warn_fallback(conf, gtm, &steering->conf, name);
+			if (!has_warned_of_nearest)
+				has_warned_of_nearest =
+					warn_nearest(conf, gtm, &zone->steer[k], name);
 			r = warn_overrides(conf, &zone->steer[k], name, steering->countries);
 		}
 	}

@@ -32,6 +32,7 @@ static void run_reload(struct errand *errand)
 	struct control_reload *reload = CONTAINER_OF(errand, struct control_reload, errand);
 	const struct gtm_plan *before = reload->before;
 	const struct gtm_plan_served served = {
+		.gtm = before->gtm,
 		.zones = reload->zones_before,
 		.ending = &reload->control->ending,
 		.has_geography = before->steering.geo != NULL,

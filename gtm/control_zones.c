@@ -49,6 +49,7 @@ static void on_zones(struct zone_set *zones, void *arg)
 			  kv_str("then", "the last versions stay in use"));
 	else
 		tell_secondaries(control, zone_set_of(old));
+	signed_zones_save(control->first->gtm, control->plan); /* a KSK may have rolled over */
 	snapshot_unref(old);
 }
 

@@ -72,6 +72,23 @@ static bool find_name(const struct steer_conf *steer, const char *name, size_t *
 	return false;
 }
 
+/* As a query finds it, so a name that exists in the zone hides the wildcard. */
+static bool find_wildcard(const struct zone_set *zones, const char *text, size_t *ret_index)
+{
+	uint8_t wire[ZONE_MAX_NAME];
+	struct span name = span_of(wire, zone_name_from_text(text, wire));
+	const struct zone *zone = name.len ? zone_set_find(zones, name) : NULL;
+	const struct zone_node *node;
+
+	if (!zone || zone_is_absent(zone))
+		return false;
+	const struct zone_seek seek = zone_seek(zone, name);
+	if (zone_lookup(&seek, &node) != ZONE_FOUND_WILDCARD || node->steer == ZONE_NO_STEER)
+		return false;
+	*ret_index = (size_t)node->steer;
+	return true;
+}
+
 static void fail_unknown(struct admin_request *request, const struct steer_conf *steer,
 			 const char *name)
 {
@@ -118,7 +135,8 @@ static void on_explain(struct admin_request *request, void *arg)
 		admin_fail(request, 400, "expected ?name=NAME&client=PREFIX, such as 192.0.2.0/24");
 		return;
 	}
-	if (!find_name(steer, name, &index)) {
+	if (!find_name(steer, name, &index) &&
+	    !find_wildcard(control_plan(control)->zones, name, &index)) {
 		fail_unknown(request, steer, name);
 		return;
 	}

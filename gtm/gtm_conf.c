@@ -4,6 +4,7 @@
  */
 #include "gtm/gtm_conf.h"
 
+#include <ctype.h>
 #include <sys/stat.h>
 
 #include "core/obj.h"
@@ -25,8 +26,8 @@ static const struct conf_choice policies[] = {
 };
 
 static const struct conf_key weight_keys[] = {
-	{ .name = "", .type = CONF_TYPE_COUNT, .offset = offsetof(struct gtm_weight_conf, weight), .has_range = true, .min = 1, .max = 1000000, .required = true,
-	  .help = "its part of the clients, among the sum of all" },
+	{ .name = "", .type = CONF_TYPE_COUNT, .offset = offsetof(struct gtm_weight_conf, weight), .has_range = true, .min = 0, .max = 1000000, .required = true,
+	  .help = "its share of the clients, relative to the sum of all weights; with 0 it gets clients only when the other regions are down or full" },
 	CONF_END
 };
 static const struct conf_section weight_section = {
@@ -86,7 +87,7 @@ static const struct conf_choice denials[] = {
 static const struct conf_choice key_policies[] = {
 	{ "files", GTM_POLICY_FILES }, { "csk", GTM_POLICY_CSK }, { "ksk-and-zsk", GTM_POLICY_KSK_AND_ZSK }, { NULL, 0 }
 };
-static const struct conf_choice key_algorithms[] = { { "ecdsap256sha256", DNSKEY_ECDSA_P256 }, { "ed25519", DNSKEY_ED25519 }, { NULL, 0 } };
+static const struct conf_choice key_algorithms[] = { { "ecdsap256sha256", DNSKEY_ECDSA_P256 }, { "ed25519", DNSKEY_ED25519 }, { "13", DNSKEY_ECDSA_P256 }, { "15", DNSKEY_ED25519 }, { NULL, 0 } };
 
 static const struct conf_key dnssec_keys[] = {
 	CONF_PATH    (struct gtm_dnssec_conf, keys,   CONF_REQUIRED, CONF_NO_INITIAL, "the folder with the zone's keys, named as BIND and ldns name them: K<zone>.+013+<tag>.key and .private"),
@@ -331,11 +332,29 @@ static void normalize_name(struct conf *conf, const char **name)
 	*name = text;
 }
 
+/* Codes of countries and continents. Other text stays as it is, for the message. */
+static void capitalize_codes(struct conf *conf, const char **codes, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		char *code = codes[i] && strlen(codes[i]) == 2 ? conf_alloc(conf, 3) : NULL;
+
+		for (size_t k = 0; code && k < 3; k++)
+			code[k] = (char)toupper((uint8_t)codes[i][k]);
+		codes[i] = code ? code : codes[i];
+	}
+}
+
 static void normalize_zone(struct conf *conf, const struct gtm_zone_conf *zone)
 {
 	for (size_t i = 0; i < zone->n_steer; i++) {
 		normalize_name(conf, &zone->steer[i].name);
 		normalize_name(conf, &zone->steer[i].probe.host);
+		for (size_t k = 0; k < zone->steer[i].n_overrides; k++) {
+			const struct gtm_override_conf *override = &zone->steer[i].overrides[k];
+
+			capitalize_codes(conf, override->countries, override->n_countries);
+			capitalize_codes(conf, override->continents, override->n_continents);
+		}
 	}
 	for (size_t i = 0; i < zone->n_secondaries; i++)
 		normalize_name(conf, &zone->secondaries[i].key);
@@ -500,6 +519,19 @@ static void check_address_count(struct conf *conf, struct addr *const *place, si
 			  MAX(n_v4, n - n_v4), max);
 }
 
+static void check_listeners(struct conf *conf, const struct addr *listen, size_t n)
+{
+	char text[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; i < n; i++) {
+		if (listen[i].any.sa_family == AF_UNIX)
+			conf_fault(conf, &listen[i],
+				   "DNS cannot be served on the Unix socket %s: give an IP address "
+				   "and a port, such as 127.0.0.1:53",
+				   addr_text(&listen[i], text));
+	}
+}
+
 void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 {
 	bool has_valid_names = true;
@@ -510,6 +542,7 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 		cluster_section_check(conf, &gtm->cluster.conf);
 		cluster_credentials_check(conf, &gtm->node, &gtm->cluster.conf, ROLE_GTM);
 	}
+	check_listeners(conf, gtm->dns.listen, gtm->dns.n_listen);
 	drills_section_check(conf, &gtm->drills, gtm->cluster.set);
 	log_section_check(conf, &gtm->log);
 	admin_section_check(conf, &gtm->admin);

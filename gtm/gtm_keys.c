@@ -108,6 +108,16 @@ static bool has_secret(const struct dnskeys *keys)
 	return false;
 }
 
+static const char *missing_key_remedy(const struct gtm_zone_conf *zone, const struct dnskeys *keys)
+{
+	if (has_secret(keys))
+		return "; check the Publish, Activate and Delete times of the keys";
+	if (zone->dnssec.policy == GTM_POLICY_FILES)
+		return "; or a `policy` that makes it";
+	return ". The zone is signed already, and new keys would not match the parent's DS record: "
+	       "restore the key files. If the parent has no DS, a restart makes new keys";
+}
+
 int gtm_keys_read(const struct gtm_zone_conf *zone, const struct gtm_keys *before, int64_t now_s,
 		  struct buf *errors, struct gtm_keys *ret_keys)
 {
@@ -123,10 +133,9 @@ int gtm_keys_read(const struct gtm_zone_conf *zone, const struct gtm_keys *befor
 	if (!assign(zone, now_s, ret_keys)) {
 		char prefix[DNSKEY_PREFIX_MAX];
 
-		buf_printf(errors,
-			   "%s: expected a key that can sign now: %s013+*.key and .private; or "
-			   "a `policy` that makes it\n",
-			   zone->dnssec.keys, dnskey_file_prefix(name_of(zone, wire), prefix));
+		buf_printf(errors, "%s: expected a key that can sign now: %s*.key and .private%s\n",
+			   zone->dnssec.keys, dnskey_file_prefix(name_of(zone, wire), prefix),
+			   missing_key_remedy(zone, &ret_keys->keys));
 		return err_new(-EINVAL);
 	}
 	log_waits(zone, &ret_keys->keys, now_s, policy.key_spread_s);

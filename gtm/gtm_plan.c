@@ -343,7 +343,7 @@ static int fill(struct gtm_plan *plan, const struct gtm_plan_served *served,
 		return err_pass(r);
 	gtm_acme_check(plan->conf, &plan->gtm->dns, plan->zones);
 	zone_checks_run(plan, served);
-	signed_zones_check(plan, served->zones);
+	signed_zones_check(plan, served);
 	r = gtm_steering_read(plan->conf, plan->gtm, &plan->steering);
 	if (r == 0 && served->has_geography && plan->gtm->geography.database &&
 	    plan->gtm->n_regions && !plan->steering.geo)

@@ -38,6 +38,7 @@ enum gtm_plan_outcome {
 
 /* Of who serves already while he reads another plan; borrowed for as long. */
 struct gtm_plan_served {
+	const struct gtm_conf *gtm;   /* the configuration of `zones` */
 	const struct zone_set *zones; /* whose signatures may be good still */
 	const _Atomic bool *ending;   /* he ends, and nobody needs another plan */
 	bool has_geography;

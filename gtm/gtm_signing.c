@@ -155,6 +155,24 @@ static void log_changes(const char *zone, const struct dnskeys *before, const st
 	}
 }
 
+static void log_lost_ksks(const char *zone, const struct dnskeys *before, const struct dnskeys *now)
+{
+	for (size_t i = 0; i < now->n; i++) {
+		const struct dnskey *old = dnskeys_find(before, &now->keys[i]);
+		if (old && old->signs_keys && now->keys[i].signs_keys)
+			return;
+	}
+	for (size_t i = 0; i < before->n; i++) {
+		if (before->keys[i].signs_keys)
+			LOG_WARN("dnssec.ksk_lost", kv_str("zone", zone),
+				 kv_uint("key", before->keys[i].tag),
+				 kv_str("msg",
+					"every KSK was replaced at once, which breaks the zone "
+					"while the parent's DS record points to this key; "
+					"restore it, or replace the DS"));
+	}
+}
+
 /* Once for each key: then it is on the page, too. */
 static void log_awaited_ds(const char *zone, const struct gtm_signing *before,
 			   const struct gtm_signing *now)
@@ -183,6 +201,7 @@ void gtm_signing_follow(const struct gtm_conf *gtm, size_t i, const struct zone 
 	signing->signer.stop = NULL;
 	if (r == 0) {
 		log_changes(conf->name, &before->keys.keys, &signing->keys.keys);
+		log_lost_ksks(conf->name, &before->keys.keys, &signing->keys.keys);
 		if (conf->dnssec.policy != GTM_POLICY_FILES)
 			log_awaited_ds(conf->name, before, signing);
 		zone_attach(*ret_fresh, &signing->snapshot);

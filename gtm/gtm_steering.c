@@ -327,6 +327,11 @@ static int load_geography(struct conf *conf, const struct geography_conf *geogra
 		path[i] = geography->country_path[i];
 	int r = geo_ranking_new(&geo, ground->places, ground->n_regions, &steering->geo);
 	ground->geo = steering->geo;
+	if (r != -ENOMEM && geography->n_country_path && !steering->countries) {
+		const char *why; /* the map shows whether `country_path` finds any country */
+
+		r = country_map_new(geography, NULL, &steering->countries, &why);
+	}
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 

@@ -11,6 +11,7 @@
 #include "core/log.h"
 #include "core/obj.h"
 #include "gtm/sign/ledger.h"
+#include "gtm/zone/wire.h"
 
 enum { MAX_FILE_BYTES = 64 << 20, FILE_MODE = 0644 };
 
@@ -21,6 +22,80 @@ bool zone_is_signed(const struct zone *zone)
 	const struct zone_node *apex = zone_first(zone);
 	return zone_node_signatures(apex, zone_node_set(apex, DNS_TYPE_SOA)) != NULL;
 }
+
+/* ---- key-signing keys ----------------------------------------------------------------------- */
+
+struct key_tags {
+	uint16_t at[DNSKEYS_MAX];
+	size_t n;
+};
+
+/* Takes the data of the record at *at. False at the end of the set, which may be NULL. */
+static bool next_record(const struct rr_image *set, size_t *at, struct span *ret_data)
+{
+	if (!set || *at >= set->len)
+		return false;
+	*ret_data = image_record_data(set->bytes + *at);
+	*at += IMAGE_RECORD_HEAD + ret_data->len;
+	return true;
+}
+
+static bool has_sep_flag(const struct rr_image *keys, uint16_t tag)
+{
+	struct span key;
+
+	for (size_t at = 0; next_record(keys, &at, &key);) {
+		if (key.len > 4 && wire_get_u16(key.at) & DNSKEY_SEP && dnskey_tag(key) == tag)
+			return true;
+	}
+	return false;
+}
+
+/* The keys that sign the DNSKEY RRset. Some signers add the ZSK, so the SEP flag decides if any of
+ * them has it. */
+static struct key_tags find_ksks(const struct zone *zone)
+{
+	const struct rr_image *keys = zone_node_set(zone_first(zone), DNS_TYPE_DNSKEY);
+	const struct rr_image *rrsigs = keys ? zone_node_signatures(zone_first(zone), keys) : NULL;
+	struct key_tags all = { 0 }, flagged = { 0 };
+	struct span rrsig;
+
+	for (size_t at = 0; all.n < DNSKEYS_MAX && next_record(rrsigs, &at, &rrsig);) {
+		if (rrsig.len < RRSIG_HEAD)
+			continue;
+		uint16_t tag = wire_get_u16(rrsig.at + RRSIG_TAG_AT);
+		all.at[all.n++] = tag;
+		if (has_sep_flag(keys, tag))
+			flagged.at[flagged.n++] = tag;
+	}
+	return flagged.n ? flagged : all;
+}
+
+static bool share_a_tag(const struct key_tags *a, const struct key_tags *b)
+{
+	for (size_t i = 0; i < a->n; i++) {
+		for (size_t k = 0; k < b->n; k++) {
+			if (a->at[i] == b->at[k])
+				return true;
+		}
+	}
+	return false;
+}
+
+enum { TAGS_TEXT = DNSKEYS_MAX * 6 + 1 };
+
+/* Each tag follows a space. */
+static const char *tags_text(const struct key_tags *tags, char text[TAGS_TEXT])
+{
+	size_t len = 0;
+
+	text[0] = '\0';
+	for (size_t i = 0; i < tags->n; i++)
+		len += (size_t)snprintf(text + len, TAGS_TEXT - len, " %u", tags->at[i]);
+	return text;
+}
+
+/* ---- the file ------------------------------------------------------------------------------- */
 
 /* False: this GTM has no place for state. */
 static bool find_path(const struct gtm_conf *gtm, char path[SMALL_FILE_PATH_MAX])
@@ -42,13 +117,20 @@ static int read_list(const char *path, struct buf *list)
 
 /* ---- checking ------------------------------------------------------------------------------- */
 
-/* The zone's configuration if the plan serves it unsigned without permission; else NULL. */
-static const struct gtm_zone_conf *find_unsigned(const struct gtm_plan *plan, struct span name)
+/* NULL: the plan has no data for a zone of that name. */
+static const struct zone *find_zone(const struct gtm_plan *plan, struct span name)
 {
 	const struct zone *zone = name.len ? zone_set_find(plan->zones, name) : NULL;
 
-	if (!zone || !span_eq(zone_name(zone), name) || zone_is_absent(zone) ||
-	    zone_is_signed(zone))
+	return zone && span_eq(zone_name(zone), name) && !zone_is_absent(zone) ? zone : NULL;
+}
+
+/* The zone's configuration if the plan serves it unsigned without permission; else NULL. */
+static const struct gtm_zone_conf *find_unsigned(const struct gtm_plan *plan, struct span name)
+{
+	const struct zone *zone = find_zone(plan, name);
+
+	if (!zone || zone_is_signed(zone))
 		return NULL;
 	const struct gtm_zone_conf *conf = &plan->gtm->dns.zones[zone_index(zone)];
 	return conf->allow_unsigned ? NULL : conf;
@@ -63,15 +145,53 @@ static void refuse(struct conf *conf, const struct gtm_zone_conf *zone)
 		   zone->name);
 }
 
-static void check_served(const struct gtm_plan *plan, const struct zone_set *served)
+static const char *key_directory(const struct gtm_zone_conf *zone)
 {
-	for (size_t i = 0; i < zone_set_n_zones(served); i++) {
-		const struct zone *old = zone_set_at(served, i);
-		const struct gtm_zone_conf *zone =
-			zone_is_signed(old) ? find_unsigned(plan, zone_name(old)) : NULL;
+	return zone->dnssec.set ? zone->dnssec.keys : "";
+}
+
+/* `before` is NULL in a new process. Only a reload that takes the keys from another place is
+ * refused: replacing them in place may be a double-DS rollover, or the response to a compromise. */
+static void check_ksks(const struct gtm_plan *plan, struct span name, const struct key_tags *old,
+		       const struct gtm_zone_conf *before)
+{
+	const struct zone *zone = find_zone(plan, name);
+	char text[TAGS_TEXT];
+
+	if (!old->n || !zone || !zone_is_signed(zone))
+		return;
+	const struct gtm_zone_conf *conf = &plan->gtm->dns.zones[zone_index(zone)];
+	const struct key_tags ksks = find_ksks(zone);
+
+	if (conf->n_primaries || share_a_tag(old, &ksks))
+		return;
+	if (before && strcmp(key_directory(before), key_directory(conf)) != 0)
+		conf_fault(plan->conf, &conf->name,
+			   "zone %s would lose every KSK (key tag%s), which breaks it while the "
+			   "parent's DS record points there. Keep the old key until the new DS is "
+			   "published. If no DS points to it, restart instead of reloading",
+			   conf->name, tags_text(old, text));
+	else
+		conf_warn(plan->conf, &conf->name,
+			  "zone %s loses every KSK (key tag%s), which breaks it while the parent's "
+			  "DS record points there: restore the old key, or replace the DS",
+			  conf->name, tags_text(old, text));
+}
+
+static void check_served(const struct gtm_plan *plan, const struct gtm_plan_served *served)
+{
+	for (size_t i = 0; i < zone_set_n_zones(served->zones); i++) {
+		const struct zone *old = zone_set_at(served->zones, i);
+
+		if (!zone_is_signed(old))
+			continue;
+		const struct gtm_zone_conf *zone = find_unsigned(plan, zone_name(old));
+		const struct key_tags ksks = find_ksks(old);
 
 		if (zone && (!zone->n_primaries || gtm_signing_of(old)))
 			refuse(plan->conf, zone);
+		check_ksks(plan, zone_name(old), &ksks,
+			   served->gtm ? &served->gtm->dns.zones[i] : NULL);
 	}
 }
 
@@ -79,14 +199,24 @@ static void check_list(const struct gtm_plan *plan, struct span list)
 {
 	char text[ZONE_MAX_NAME + 1];
 	uint8_t wire[ZONE_MAX_NAME];
-	struct span line;
+	struct span line, word;
 
 	while (span_cut(&list, '\n', &line)) {
-		snprintf(text, sizeof(text), "%.*s", SPAN_FMT(line));
-		const struct gtm_zone_conf *zone =
-			find_unsigned(plan, span_of(wire, zone_name_from_text(text, wire)));
+		struct key_tags ksks = { 0 };
+		uint64_t tag;
+
+		if (!span_cut(&line, ' ', &word))
+			continue;
+		snprintf(text, sizeof(text), "%.*s", SPAN_FMT(word));
+		while (ksks.n < DNSKEYS_MAX && span_cut(&line, ' ', &word) &&
+		       span_to_u64(word, UINT16_MAX, &tag))
+			ksks.at[ksks.n++] = (uint16_t)tag;
+		struct span name = span_of(wire, zone_name_from_text(text, wire));
+		const struct gtm_zone_conf *zone = find_unsigned(plan, name);
+
 		if (zone && !zone->n_primaries)
 			refuse(plan->conf, zone);
+		check_ksks(plan, name, &ksks, NULL);
 	}
 }
 
@@ -108,13 +238,13 @@ static void check_stored_signatures(const struct gtm_plan *plan)
 	}
 }
 
-void signed_zones_check(const struct gtm_plan *plan, const struct zone_set *served)
+void signed_zones_check(const struct gtm_plan *plan, const struct gtm_plan_served *served)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	CLEANUP(buf_fini) struct buf list;
 
 	buf_init(&list, MAX_FILE_BYTES);
-	if (served)
+	if (served->zones)
 		check_served(plan, served);
 	else if (find_path(plan->gtm, path) && read_list(path, &list) == 0)
 		check_list(plan, buf_span(&list));
@@ -126,7 +256,7 @@ void signed_zones_check(const struct gtm_plan *plan, const struct zone_set *serv
 
 void signed_zones_save(const struct gtm_conf *first, const struct gtm_plan *plan)
 {
-	char path[SMALL_FILE_PATH_MAX], name[ZONE_MAX_NAME + 1];
+	char path[SMALL_FILE_PATH_MAX], name[ZONE_MAX_NAME + 1], tags[TAGS_TEXT];
 	CLEANUP(buf_fini) struct buf list;
 	CLEANUP(buf_fini) struct buf saved;
 
@@ -136,9 +266,11 @@ void signed_zones_save(const struct gtm_conf *first, const struct gtm_plan *plan
 		return;
 	for (size_t i = 0; i < zone_set_n_zones(plan->zones); i++) {
 		const struct zone *zone = zone_set_at(plan->zones, i);
-		if (zone_is_signed(zone) && !plan->gtm->dns.zones[i].n_primaries)
-			buf_printf(&list, "%s\n",
-				   zone_name_to_text(zone_name(zone), name, sizeof(name)));
+		if (!zone_is_signed(zone) || plan->gtm->dns.zones[i].n_primaries)
+			continue;
+		const struct key_tags ksks = find_ksks(zone);
+		buf_printf(&list, "%s%s\n", zone_name_to_text(zone_name(zone), name, sizeof(name)),
+			   tags_text(&ksks, tags));
 	}
 	(void)read_list(path, &saved); /* a missing file is an empty list */
 	if (span_eq(buf_span(&list), buf_span(&saved)))

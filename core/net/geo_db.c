@@ -18,12 +18,14 @@
 #include "core/obj.h"
 #include "core/table.h"
 
-enum { MAX_DEPTH = 128, MAX_TREE_NODES = 64 * 1024 * 1024 };
+enum { MAX_DEPTH = 128, MAX_KEYS = 16, MAX_TREE_NODES = 64 * 1024 * 1024 };
 
 struct geo_db {
 	uint32_t kind;
 	MMDB_s mmdb;
-	const char *const *country_path; /* borrowed; NULL: the usual places */
+	const char *const *country_path;       /* borrowed; NULL: the usual places */
+	char *dotted;                          /* owned; a copy of a path like "country.iso_code" */
+	const char *dotted_keys[MAX_KEYS + 1]; /* its parts */
 };
 
 #define DB_KIND OBJ_KIND('m', 'm', 'd', 'b')
@@ -39,6 +41,19 @@ static bool part_from_file(const MMDB_s *mmdb, const char *path)
 			MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_POPULATE, -1, 0);
 
 	return fd >= 0 && at != MAP_FAILED && read(fd, at, len) == (ssize_t)len;
+}
+
+/* False: out of memory. */
+static bool split_dotted(struct geo_db *db)
+{
+	const char *const *path = db->country_path;
+
+	if (!path || !path[0] || path[1] || !strchr(path[0], '.'))
+		return true;
+	char *rest = db->dotted = strdup(path[0]);
+	for (size_t i = 0; rest && i < MAX_KEYS; i++)
+		db->dotted_keys[i] = strsep(&rest, ".");
+	return db->dotted != NULL;
 }
 
 int geo_db_open(const char *path, const char *const *country_path, struct geo_db **ret_db,
@@ -60,6 +75,11 @@ int geo_db_open(const char *path, const char *const *country_path, struct geo_db
 		return err_new(-EINVAL);
 	}
 	db->country_path = country_path;
+	if (!split_dotted(db)) {
+		*ret_why = "out of memory";
+		geo_db_close(db);
+		return err_new(-ENOMEM);
+	}
 	*ret_db = db;
 	return 0;
 }
@@ -69,6 +89,7 @@ void geo_db_close(struct geo_db *db)
 	if (!db)
 		return;
 	MMDB_close(&db->mmdb);
+	free(db->dotted);
 	OBJ_FREE(db);
 }
 
@@ -164,8 +185,8 @@ static bool read_coordinates(MMDB_entry_s *entry, field_path paths[2], struct ge
 static void read_record(const struct geo_db *db, MMDB_entry_s entry, struct geo_record *record)
 {
 	*record = (struct geo_record){ 0 };
-	if (db->country_path)
-		read_code(&entry, db->country_path, record->country);
+	if (db->country_path && !read_code(&entry, db->country_path, record->country) && db->dotted)
+		read_code(&entry, db->dotted_keys, record->country);
 	for (size_t i = 0; !db->country_path && !record->country[0] && i < ARRAY_LEN(country_paths);
 	     i++)
 		read_code(&entry, country_paths[i], record->country);

@@ -82,8 +82,9 @@ static void add_expected(struct flow *flow, const struct steer_conf *conf,
 	for (size_t i = 0; seconds && i < name->n_regions; i++) {
 		const uint8_t two[] = { home, name->regions[i] };
 
-		if (seconds & region_bit(two[1]))
-			add_kind(flow, regions, span_of(two, 2), configured, name->weights[i]);
+		if (seconds & region_bit(two[1])) /* weight 0 counts if there is no other */
+			add_kind(flow, regions, span_of(two, 2), configured,
+				 MAX((double)name->weights[i], 1e-6));
 		seconds &= ~region_bit(two[1]);
 	}
 }

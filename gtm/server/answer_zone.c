@@ -20,6 +20,10 @@ struct step {
 	const struct zone_node *aliases[MAX_ALIASES]; /* CNAMEs and DNAMEs that were followed */
 	unsigned n_aliases;
 	const struct zone_node *denier; /* of a steered name's addresses; NULL: the zone's own */
+	struct {
+		size_t at;      /* of the authority section */
+		uint32_t ttl_s; /* UINT32_MAX: no limit */
+	} nodata;               /* of a steered name: it ends with a failover, like an address */
 	struct proofs proofs;
 	struct {
 		const struct rr_image *set; /* whose names' addresses go with it; NULL: none */
@@ -131,13 +135,16 @@ static struct client_net client_of(const struct answer *a)
 		       : client_net_of_addr(a->from);
 }
 
-/* Lowers the TTL of the records from `at` on, whose owners are compression pointers. */
+/* Lowers the TTL of the records from `at` on, whose owners end in compression pointers. */
 static void cap_ttls(struct answer *a, size_t at, uint32_t ttl_s)
 {
-	enum { TTL_AT = 6, RDLENGTH_AT = 10 };
+	enum { TTL_AT = 6, RDLENGTH_AT = 10, MAX_LABEL = 63 };
 
-	for (; at < a->len; at += IMAGE_RECORD_HEAD + wire_get_u16(a->out + at + RDLENGTH_AT))
+	for (; at < a->len; at += IMAGE_RECORD_HEAD + wire_get_u16(a->out + at + RDLENGTH_AT)) {
+		while (a->out[at] <= MAX_LABEL)
+			at += a->out[at] + 1u;
 		wire_put_u32(a->out + at + TTL_AT, MIN(wire_get_u32(a->out + at + TTL_AT), ttl_s));
+	}
 }
 
 static void answer_steered(struct answer *a, struct step *step, uint16_t type)
@@ -163,10 +170,9 @@ static void answer_steered(struct answer *a, struct step *step, uint16_t type)
 	step->denier = chosen.denier;
 	if (chosen.n_images > 0)
 		return;
-	size_t soa_at = a->len;
+	step->nodata.at = a->len;
+	step->nodata.ttl_s = chosen.ttl_s;
 	deny(a, step, false);
-	if (chosen.region >= 0) /* this NODATA ends with a failover, like an address */
-		cap_ttls(a, soa_at, chosen.ttl_s);
 }
 
 /* ---- aliases ------------------------------------------------------------------------------- */
@@ -354,6 +360,8 @@ void answer_from_zone(struct answer *a)
 	step.at = IMAGE_QUESTION_AT;
 	step.n_aliases = 0;
 	step.denier = NULL;
+	step.nodata.at = 0;
+	step.nodata.ttl_s = UINT32_MAX;
 	step.named.set = NULL;
 	step.named.cut = NULL;
 	proofs_init(&step.proofs, a, step.seek.zone);
@@ -361,6 +369,8 @@ void answer_from_zone(struct answer *a)
 		continue;
 	if ((step.proofs.n || step.proofs.is_missing) && !proofs_write(&step.proofs, a, zone_at(a)))
 		return;
+	if (step.nodata.ttl_s != UINT32_MAX) /* resolvers reuse the proofs too (RFC 8198) */
+		cap_ttls(a, step.nodata.at, step.nodata.ttl_s);
 	if (step.named.set)
 		add_additionals(a, &step);
 }

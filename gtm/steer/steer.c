@@ -70,6 +70,8 @@ int steer_choose(const struct steer_table *table, size_t name, uint16_t type,
 	answer->region = -1;
 	if (type == DNS_TYPE_HTTPS)
 		return choose_hints(table, name, client, answer);
+	if (!row->may_have[family])
+		answer->ttl_s = UINT32_MAX;
 	if (!row->known)
 		return choose_fallback(row, family, answer);
 

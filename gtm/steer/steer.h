@@ -53,7 +53,7 @@ struct steer_answer {
 	size_t n_images;
 	const struct rr_image *signatures; /* of them all; NULL: the zone is not signed */
 	const struct zone_node *denier;    /* without images; NULL: the zone's own */
-	uint32_t ttl_s;
+	uint32_t ttl_s; /* limits a NODATA too; UINT32_MAX if the name can never have the type */
 	uint8_t scope_bits; /* ECS scope, in the family's own counting (RFC 7871 7.2.1) */
 	int region; /* index in the configuration; their number: all of them; -1: fallback */
 };

@@ -20,6 +20,18 @@ static bool is_allowed(const struct steer_region_conf *region, const struct addr
 	return prefixes_have(region->addresses, region->n_addresses, addr);
 }
 
+bool steer_region_may_have(const struct steer_region_conf *region, enum steer_family family)
+{
+	size_t len = family == STEER_A ? 4 : 16;
+	bool has = false;
+
+	for (size_t i = 0; !has && i < region->n_addresses; i++)
+		has = region->addresses[i].len == len;
+	for (size_t i = 0; !has && i < region->n_static_addresses; i++)
+		has = addr_ip(&region->static_addresses[i]).len == len;
+	return has;
+}
+
 /* Whose addresses are answered: each is tried when the one before has left nobody. */
 enum muster {
 	MUSTER_SERVING,
@@ -284,15 +296,17 @@ static int make_buckets(struct steer_site_family *family, unsigned n_answers,
 
 /* ---- which region comes first in a bucket -------------------------------------------------- */
 
-/* The shares of those that are down go to the others as their weights are. */
+/* The shares of those that are down go to the others as their weights are. Regions of weight 0 get
+ * negative scores: they come last, and share their clients equally. */
 static void fill_order(const struct steer_conf *conf, const struct steer_name_conf *name,
 		       unsigned bucket, uint8_t *order)
 {
 	double scores[STEER_MAX_REGIONS];
 
 	for (size_t i = 0; i < name->n_regions; i++) {
-		double mine =
-			score(name->weights[i], conf->regions[name->regions[i]].name_hash, bucket);
+		uint64_t hash = conf->regions[name->regions[i]].name_hash;
+		double mine = name->weights[i] ? score(name->weights[i], hash, bucket)
+					       : -score(1, hash, bucket);
 		size_t at = i;
 		for (; at > 0 && scores[at - 1] < mine; at--) {
 			scores[at] = scores[at - 1];
@@ -441,6 +455,18 @@ static void sum_up(const struct steer_table *table, struct steer_row *row,
 	row->ttl_s = steer_name_ttl_s(name, any_down || table->course->is_cut_off);
 }
 
+static void note_families(const struct steer_conf *conf, const struct steer_name_conf *name,
+			  struct steer_row *row)
+{
+	for (enum steer_family family = STEER_A; family <= STEER_AAAA; family++) {
+		bool has = row->n_fallback[family] > 0;
+
+		for (size_t i = 0; !has && i < name->n_regions; i++)
+			has = steer_region_may_have(&conf->regions[name->regions[i]], family);
+		row->may_have[family] = has;
+	}
+}
+
 static int make_row(struct steer_table *table, size_t index, const struct steer_row *before)
 {
 	const struct steer_name_conf *name = &table->conf->names[index];
@@ -451,6 +477,7 @@ static int make_row(struct steer_table *table, size_t index, const struct steer_
 		return err_new(-ENOMEM);
 	sum_up(table, row, name);
 	int r = make_fallback(row, name);
+	note_families(table->conf, name, row);
 	if (r == 0)
 		r = make_orders(table->conf, name, row);
 	if (r == 0)

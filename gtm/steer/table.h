@@ -60,9 +60,10 @@ struct steer_row {                /* one steered name */
 	const struct rr_image *fallback_signatures[STEER_N_FAMILIES];
 	struct steer_signed fallback_hints; /* of these; also when no region has an address */
 	const struct zone_node *deniers[STEER_N_FAMILIES]; /* the keeper's; NULL: the zone's own */
-	region_set known; /* those of its regions that have the service */
-	bool is_spilled;  /* some region admits only a part of those who come */
-	bool fail_open;   /* no region was up: all count as up */
+	bool may_have[STEER_N_FAMILIES]; /* by the configuration, whatever is up */
+	region_set known;                /* those of its regions that have the service */
+	bool is_spilled;                 /* some region admits only a part of those who come */
+	bool fail_open;                  /* no region was up: all count as up */
 };
 
 struct steer_table {
@@ -81,6 +82,9 @@ static inline size_t steer_site_n_edges(const struct steer_site *site)
 {
 	return site->families[STEER_A].n_edges + site->families[STEER_AAAA].n_edges;
 }
+
+/* Does the configuration give the region an address of that family, or allow its edges one? */
+bool steer_region_may_have(const struct steer_region_conf *region, enum steer_family family);
 
 /* The HTTPS records of a row whose sites are filled. Errors: -ENOMEM. */
 int steer_hints_make(const struct steer_table *table, size_t name);

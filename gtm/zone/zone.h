@@ -157,7 +157,7 @@ struct zone_steered {
 	/* What it may ever have: a signed zone says so. */
 	bool has_a, has_aaaa, has_https;
 };
-/* `why` is static text. */
+/* `why` is valid during the call. */
 typedef void (*zone_fault_fn)(struct zone_place place, const char *why, void *arg);
 
 /* `apex` in wire form, lower case, copied. */

@@ -20,6 +20,7 @@
 #include "gtm/zone/zone_generate.h"
 #include "gtm/zone/zone_rdata.h"
 #include "gtm/zone/zone_text.h"
+#include "gtm/zone/zone_types.h"
 
 enum {
 	MAX_FAULTS = 50,
@@ -62,7 +63,14 @@ struct loader {
 	size_t open_files[MAX_DEPTH + 1]; /* in `files`, by depth */
 	struct zone_place place;
 	struct name origin, owner;
-	uint32_t ttl_s, last_ttl_s; /* the default; of the record before */
+	struct misplaced {
+		struct zone_place place;
+		struct name name;
+	} relative_origin,
+		stray_soa; /* the last $ORIGIN without a final dot; the first SOA below the apex */
+	bool has_apex_soa;
+	const struct zone_entry *entry; /* the record that is being read; else NULL */
+	uint32_t ttl_s, last_ttl_s;     /* the default; of the record before */
 	bool has_ttl, has_last_ttl, has_soa;
 	bool is_ttl_settled;     /* $TTL was seen, or its absence was reported */
 	bool has_warned_of_text; /* in the current $GENERATE */
@@ -81,8 +89,11 @@ static void fault_at(struct zone_place place, const char *why, void *arg)
 		buf_printf(loader->errors, "%s: %s\n", loader->files[place.file].path, why);
 }
 
+static const char *misread_line(const struct zone_entry *entry);
+
 __attribute__((format(printf, 2, 3))) static void fault(struct loader *loader, const char *fmt, ...)
 {
+	const char *cause = loader->entry ? misread_line(loader->entry) : NULL;
 	char text[MAX_MESSAGE];
 	va_list args;
 
@@ -90,7 +101,7 @@ __attribute__((format(printf, 2, 3))) static void fault(struct loader *loader, c
 	// NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it was started the line before
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	fault_at(loader->place, text, loader);
+	fault_at(loader->place, cause ? cause : text, loader);
 }
 
 static void warn_at(struct zone_place place, const char *why, void *arg)
@@ -195,6 +206,35 @@ static int parse_class(struct span word)
 	return NO_CLASS;
 }
 
+static bool is_ttl_or_class(struct span word)
+{
+	uint32_t ttl_s;
+
+	return zone_text_seconds(word, &ttl_s) || parse_class(word) != NO_CLASS;
+}
+
+/* For an invalid record: the cause, if the line is a foreign comment or has an indented name. */
+static const char *misread_line(const struct zone_entry *entry)
+{
+	struct span rest = entry->text, word;
+	uint16_t type;
+
+	if (!zone_text_word(&rest, &word))
+		return NULL;
+	if (word.at[0] == '#' || span_starts(word, SPAN_LIT("//")))
+		return "a comment starts with \";\" in a zone file, not with \"#\" or \"//\"";
+	if (entry->has_owner || word.at[0] == '$' || is_ttl_or_class(word) ||
+	    zone_type_parse(word, &type))
+		return NULL;
+	while (zone_text_word(&rest, &word) && is_ttl_or_class(word))
+		continue;
+	if (zone_type_parse(word, &type) && zone_text_word(&rest, &word))
+		return "the name must start in the first column, because an indented record has "
+		       "the "
+		       "previous name; remove the indentation";
+	return NULL;
+}
+
 /* TTL and class in either order (RFC 1035 5.1), then the type; false: it was said what is wrong. */
 static bool read_head(struct loader *loader, struct span *rest, struct record_head *head)
 {
@@ -254,6 +294,32 @@ static uint32_t default_ttl(struct loader *loader)
 	return ttl_s;
 }
 
+static void note_soa(struct loader *loader)
+{
+	struct span owner = name_span(&loader->owner);
+
+	loader->has_soa = true;
+	if (span_eq(owner, zone_builder_apex(loader->builder)))
+		loader->has_apex_soa = true;
+	else if (!loader->stray_soa.name.len)
+		loader->stray_soa = span_eq(owner, name_span(&loader->relative_origin.name))
+					    ? loader->relative_origin
+					    : (struct misplaced){ loader->place, loader->owner };
+}
+
+/* For a zone whose only SOA is below the apex. */
+static void report_stray_soa(struct loader *loader)
+{
+	char name[ZONE_MAX_NAME + 1], apex[ZONE_MAX_NAME + 1];
+
+	loader->place = loader->stray_soa.place;
+	fault(loader,
+	      "this line puts the SOA at %s, but the zone is %s; a name without a final dot is "
+	      "relative to the origin: add a final dot, or correct the name",
+	      zone_name_to_text(name_span(&loader->stray_soa.name), name, sizeof(name)),
+	      zone_name_to_text(zone_builder_apex(loader->builder), apex, sizeof(apex)));
+}
+
 static int add_record(struct loader *loader, uint32_t ttl_s)
 {
 	const struct zone_record record = { .name = name_span(&loader->owner),
@@ -265,7 +331,8 @@ static int add_record(struct loader *loader, uint32_t ttl_s)
 	int r = zone_builder_add(loader->builder, &record);
 
 	if (r != -ERANGE) {
-		loader->has_soa |= record.type == DNS_TYPE_SOA;
+		if (record.type == DNS_TYPE_SOA)
+			note_soa(loader);
 		return err_pass(r);
 	}
 	const char *name_text = zone_name_to_text(record.name, name, sizeof(name));
@@ -510,7 +577,10 @@ static int read_directive(struct loader *loader, struct span rest)
 	} else if (!zone_text_word(&rest, &word)) {
 		fault(loader, "%s: expected a value", directive);
 	} else if (!is_ttl) {
-		read_name(loader, directive, word, &loader->origin);
+		if (read_name(loader, directive, word, &loader->origin) &&
+		    !span_ends(zone_text_unquote(word), SPAN_LIT(".")))
+			loader->relative_origin =
+				(struct misplaced){ loader->place, loader->origin };
 	} else if (zone_text_seconds(word, &loader->ttl_s)) {
 		loader->ttl_s = limit_ttl(loader, loader->ttl_s);
 		loader->has_ttl = loader->is_ttl_settled = true;
@@ -524,6 +594,14 @@ static int read_directive(struct loader *loader, struct span rest)
 }
 
 /* ---- files --------------------------------------------------------------------------------- */
+
+static int read_record_entry(struct loader *loader, const struct zone_entry *entry)
+{
+	loader->entry = entry;
+	int r = read_record(loader, entry->text, entry->has_owner, NULL);
+	loader->entry = NULL;
+	return err_pass(r);
+}
 
 static int read_entries(struct loader *loader, struct span file)
 {
@@ -545,7 +623,7 @@ static int read_entries(struct loader *loader, struct span file)
 		else if (entry.has_owner && entry.text.at[0] == '$')
 			r = read_directive(loader, entry.text);
 		else if (!loader->is_dry_run)
-			r = read_record(loader, entry.text, entry.has_owner, NULL);
+			r = read_record_entry(loader, &entry);
 	}
 	zone_text_fini(&text);
 	return err_pass(r);
@@ -655,6 +733,8 @@ static int load(struct loader *loader, const struct zone_source *source, struct 
 		r = add_steered(loader, source);
 	if (r < 0)
 		return err_pass(r);
+	if (!loader->n_faults && !loader->has_apex_soa && loader->stray_soa.name.len)
+		report_stray_soa(loader);
 	loader->place = (struct zone_place){ 0 };
 	zone_builder_sign_by(loader->builder, source->sign, source->signer);
 	zone_builder_warn_by(loader->builder, warn_at);

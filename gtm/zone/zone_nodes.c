@@ -5,6 +5,8 @@
  * so names that are only on the way to others are seen as they are missed; they become empty nodes,
  * so that they are NODATA and not NXDOMAIN (RFC 8020).
  */
+#include <stdio.h>
+
 #include "gtm/zone/zone_build.h"
 
 enum { SOA_TAIL = 20, SERIAL_AT = 0, MINIMUM_AT = 16, MAX_RECORDS = 4096 };
@@ -40,6 +42,34 @@ static bool differs(const struct zone_item *a, const struct zone_item *b)
 	return a->type == b->type && !span_eq(zone_item_rdata(a), zone_item_rdata(b));
 }
 
+/* Reports "NAME problem". A steered name's own item has no line. */
+static void fault_of_name(struct pass *pass, const struct zone_item *item, const char *problem)
+{
+	uint8_t wire[ZONE_MAX_NAME];
+	char name[ZONE_MAX_NAME + 1], text[2 * sizeof(name)];
+	struct span apex = zone_name(pass->zone);
+	size_t len = zone_key_read(zone_item_key(item), wire);
+
+	memcpy(wire + len, apex.at, apex.len);
+	snprintf(text, sizeof(text), "%s %s",
+		 zone_name_to_text(span_of(wire, len + apex.len), name, sizeof(name)), problem);
+	zone_fault(pass->faults, item, text);
+}
+
+static const char *cname_problem(const struct zone_item *other)
+{
+	if (other->type == ZONE_STEERED)
+		return "is steered and cannot have a CNAME; remove the CNAME, or the name from "
+		       "`steer`";
+	if (other->key_len == 0)
+		return "is the zone's apex and cannot have a CNAME; use A and AAAA records, or "
+		       "steer "
+		       "the name";
+	if (other->type == DNS_TYPE_CNAME)
+		return "has more than one CNAME; keep one, or steer the name";
+	return "has a CNAME and other records; remove the CNAME or the others";
+}
+
 static void check_cname(struct pass *pass, const struct zone_item *run, size_t n)
 {
 	const struct zone_item *cname = find_type(run, n, DNS_TYPE_CNAME);
@@ -47,7 +77,7 @@ static void check_cname(struct pass *pass, const struct zone_item *run, size_t n
 	for (size_t i = 0; cname && i < n; i++) {
 		if (stands_beside_cname(run[i].type) && !differs(&run[i], cname))
 			continue;
-		zone_fault(pass->faults, cname, "a CNAME stands beside other records of its name");
+		fault_of_name(pass, cname, cname_problem(&run[i]));
 		return;
 	}
 }
@@ -67,16 +97,20 @@ static void check_run(struct pass *pass, const struct zone_item *run, size_t n)
 	if (!address)
 		address = find_type(run, n, DNS_TYPE_AAAA);
 	if (address)
-		zone_fault(pass->faults, address,
-			   "a steered name has addresses in the zone file too");
+		fault_of_name(pass, address,
+			      "is steered and cannot have A or AAAA records in the zone file; "
+			      "move the addresses to `static_addresses` or `fallback`");
 	struct zone_steered steered;
 	memcpy(&steered, run[0].rdata, sizeof(steered));
 	const struct zone_item *https = find_type(run, n, DNS_TYPE_HTTPS);
 	if (https && steered.has_https)
-		zone_fault(pass->faults, https,
-			   "a steered name has an HTTPS record in the zone file too");
+		fault_of_name(pass, https,
+			      "is steered with `https` and has an HTTPS record in the zone file; "
+			      "remove one of the two");
 	if (pass->hides && zone_key_is_below(zone_item_key(run), pass->hider))
-		zone_fault(pass->faults, NULL, "a steered name is below a delegation or a DNAME");
+		fault_of_name(pass, run,
+			      "is below a delegation or a DNAME and cannot be steered; remove that "
+			      "NS or DNAME record, or the name from `steer`");
 }
 
 static void check_apex(struct pass *pass, const struct zone_item *run, size_t n)

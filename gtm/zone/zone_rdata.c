@@ -98,6 +98,17 @@ static bool read_fields(struct field_parser *parser, uint16_t type)
 			  zone_text_show(word, shown), parser->field);
 }
 
+static const char *unknown_type_problem(struct span type)
+{
+	/* Exports from Route 53 write "AWS ALIAS". */
+	if (span_ieq(type, SPAN_LIT("ALIAS")) || span_ieq(type, SPAN_LIT("ANAME")) ||
+	    span_ieq(type, SPAN_LIT("AWS")))
+		return "alias records are a feature of DNS providers, not a record type; use a "
+		       "CNAME "
+		       "below the apex, A and AAAA records, or a steered name";
+	return "no such type; check the spelling, or use the generic form: TYPE65280 \\# 2 abcd";
+}
+
 static bool read_strictly(struct zone_rdata *reader, struct span type, struct span text,
 			  struct span origin)
 {
@@ -109,8 +120,7 @@ static bool read_strictly(struct zone_rdata *reader, struct span type, struct sp
 	buf_empty(&parser->out);
 	buf_empty(&parser->scratch);
 	if (!zone_type_parse(type, &reader->type))
-		return field_fail(parser, "no such type; check the spelling, or use the generic "
-					  "form: TYPE65280 \\# 2 abcd");
+		return field_fail(parser, "%s", unknown_type_problem(type));
 	if (!is_data_type(reader->type))
 		return field_fail(
 			parser,

@@ -10,7 +10,9 @@ import pytest
 
 from clients import dig
 from mmdb import Float, write_mmdb
+from program import run_tool
 from signed_site import ZONE, SignedSite
+from wait import until
 
 EAST, WEST, WEST_V6, EU, ONLY_V6 = "127.1.0.1", "127.2.0.1", "fd00:2::1", "127.3.0.1", "fd00:4::1"
 IN_WEST, IN_EUROPE, UNKNOWN = "127.0.7.1", "127.0.8.1", "127.0.0.1"  # resolvers
@@ -36,9 +38,14 @@ NAMES = {
     "weighted": {"policy": "weighted", "weights": {"east": 1, "west": 1}},
     "override": {"overrides": [{"clients": ["10.7.0.0/16"], "regions": ["west"]},
                                {"countries": ["AS"], "regions": ["west"]},
-                               {"continents": ["EU"], "regions": ["east", "west"]}]},
-    "all": {"policy": "all", "answers": 8, "overrides": [{"countries": ["DE"], "regions": ["eu"]}]},
+                               {"continents": "eu", "regions": ["east", "west"]}]},
+    "all": {"policy": "all", "answers": 8, "overrides": [{"countries": ["de"], "regions": ["eu"]}]},
     "twice": {"policy": "failover", "regions": ["east", "east"], "answers": 2},
+    "drained": {"policy": "weighted", "weights": {"west": 0, "east": 1}},
+    "zeros": {"policy": "weighted", "weights": {"east": 0, "eu": 0}},
+    "*.wild": {"policy": "failover", "regions": ["east", "west"]},
+    "pooled": {"policy": "all", "regions": ["east", "west"]},
+    "closest": {"regions": ["east", "west"]},
 }
 
 
@@ -60,6 +67,7 @@ def site(tmp_path_factory):
                  {"name": "west", "location": {"latitude": 37.4, "longitude": -122}, "static_addresses": [WEST, WEST_V6]},
                  {"name": "eu", "location": {"latitude": 53.3, "longitude": -6.3}, "static_addresses": [EU]},
                  {"name": "six", "static_addresses": [ONLY_V6]}])
+    site.gtm.config["admin"]["socket"] = str(folder / "admin.sock")
     site.gtm.write_config()
     yield site.start()
     site.stop()
@@ -91,6 +99,7 @@ def explain(site, name: str, subnet: str) -> dict:
     ("near", AMERICAN, {EAST, WEST_V6}),
     ("near", "10.8.0.0/24", {EU}),
     ("all", GERMAN, {EU}),
+    ("a.b.wild", AMERICAN, {EAST}),
     ("all", AMERICAN, {EAST, WEST, WEST_V6, EU, ONLY_V6}),
 ])
 def test_both_families_come_from_the_chosen_region_and_explain_agrees(site, name, subnet, expected):
@@ -103,6 +112,16 @@ def test_weights_choose_one_region_for_both_families(site):
     assert answers == {frozenset([EAST]), frozenset([WEST, WEST_V6])}
 
 
+def override(site, region: str, state: str) -> None:
+    run_tool("meridianctl", "override", region, state, "--admin", f"unix:{site.gtm.config['admin']['socket']}")
+
+
+def test_weight_0_gets_no_clients_unless_all_weights_are_0(site):
+    subnets = [f"83.0.{i}.0/24" for i in range(24)]
+    assert {ask(site, "drained", "A", subnet).answer[0][0].address for subnet in subnets} == {EAST}
+    assert {ask(site, "zeros", "A", subnet).answer[0][0].address for subnet in subnets} == {EAST, EU}
+
+
 def test_a_repeated_region_is_answered_once(site):
     assert dig(site.server, f"twice.{ZONE}", "A", "+time=15").addresses == [EAST]
 
@@ -112,6 +131,10 @@ def test_nodata_of_one_region_validates_and_expires_with_the_addresses(site, nam
     assert "negative response, fully validated" in site.delv(f"{name}.{ZONE}", rdtype)
     assert [rrset.ttl for rrset in ask(site, name, rdtype).authority] == [30]
     assert f"{rdtype}: NODATA" in str(explain(site, name, AMERICAN)["steps"])
+
+
+def test_nodata_that_no_failover_can_end_has_the_soa_minimum(site):
+    assert [rrset.ttl for rrset in ask(site, "twice", "AAAA").authority] == [3600]
 
 
 def test_https_hints_have_no_address_of_the_standby(site):
@@ -149,3 +172,18 @@ def test_the_resolver_does_not_replace_a_known_or_routable_subnet(site, name, su
 @pytest.mark.parametrize("name, n_records", [("a.loop", 2), ("a.grow", 2), ("a.ping", 4)])
 def test_a_dname_loop_is_written_once(site, name, n_records):
     assert f"ANSWER: {n_records}," in dig(site.server, f"{name}.{ZONE}", "A", "+noedns", "+ignore", "+time=15").text
+
+
+def test_an_outage_is_not_cached_for_the_soa_minimum(site):
+    """The last test of the file, because it leaves regions down."""
+    override(site, "west", "down")
+    until(lambda: not ask(site, "pooled", "AAAA").answer, "the override applies", 60)
+    for name in ("failover", "pooled", "closest", "drained", "a.wild"):
+        query = dns.message.make_query(f"{name}.{ZONE}", "AAAA", want_dnssec=True)
+        authority = dns.query.udp(query, "127.0.0.1", port=site.port, timeout=60).authority
+        assert len(authority) >= 4 and {rrset.ttl for rrset in authority} == {10}, "the SOA, the NSEC and their RRSIGs"
+    assert "negative response, fully validated" in site.delv(f"pooled.{ZONE}", "AAAA")
+
+    override(site, "west", "up")
+    override(site, "east", "down")
+    until(lambda: addresses(site, "drained", AMERICAN) == {WEST, WEST_V6}, "the region of weight 0 takes over", 60)

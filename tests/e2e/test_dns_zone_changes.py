@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Changes to a zone that is being served: losing signatures, serials, NOTIFY and included files."""
+import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -9,6 +11,7 @@ import dns.rcode
 import pytest
 
 from clients import dig
+from mmdb import write_mmdb
 from ports import free_port
 from program import Program, run_tool
 from wait import until
@@ -42,9 +45,11 @@ class Gtm(Program):
         return "RRSIG" in dig(self.server, self.zone["name"], "SOA", "+dnssec", "+time=15").text
 
 
-def make_key(gtm: Gtm) -> None:
-    subprocess.run(["dnssec-keygen", "-q", "-a", "13", "-f", "KSK", gtm.zone["name"]], cwd=gtm.folder, check=True,
-                   stdout=subprocess.DEVNULL)
+def make_key(gtm: Gtm, directory: str = ".") -> int:
+    """Returns the key tag."""
+    (gtm.folder / directory).mkdir(exist_ok=True)
+    return int(subprocess.check_output(["dnssec-keygen", "-q", "-a", "13", "-f", "KSK", gtm.zone["name"]],
+                                       cwd=gtm.folder / directory, text=True).split("+")[-1])
 
 
 @pytest.mark.parametrize("config, list_file", [({"state_folder": "."}, "signed-zones"),
@@ -69,6 +74,51 @@ def test_a_signed_zone_becomes_unsigned_only_with_allow_unsigned(tmp_path, confi
     gtm.shut_down()
 
 
+def test_replacing_every_ksk_is_refused_or_warned_of(tmp_path):
+    gtm = Gtm(tmp_path, {"dnssec": {"keys": "keys", "dnskey_ttl": "1s", "propagation_delay": "0s"}}, state_folder=".")
+    old, new = make_key(gtm, "old"), make_key(gtm, "new")
+    (gtm.folder / "keys").symlink_to("old")
+    os.utime(gtm.folder / "old", (1, 1))  # the GTM notices a change by the directory's time
+    gtm.start()
+    gtm.zone["dnssec"]["keys"] = "new"
+    assert f"would lose every KSK (key tag {old})" in gtm.reload("config.kept")
+    assert f"loses every KSK (key tag {old})" in run_tool("meridian-gtm", "--check", gtm.path)
+
+    (gtm.folder / "empty").mkdir()
+    gtm.zone["dnssec"].update(keys="empty", policy="csk")
+    assert "The zone is signed already" in gtm.reload("config.kept")
+    assert f"loses every KSK (key tag {old})" in run_tool("meridian-gtm", "--check", gtm.path)
+
+    (gtm.folder / "next").symlink_to("new")
+    (gtm.folder / "next").rename(gtm.folder / "keys")
+    until(lambda: (gtm.folder / "signed-zones").read_text() == f"{ZONE}. {new}\n", "the new key is recorded", DEADLINE_S)
+    until(lambda: f"dnssec.ksk_lost zone={ZONE} key={old}" in gtm.log(), "the warning", DEADLINE_S)
+
+    shutil.copytree(gtm.folder / "new", gtm.folder / "copy")
+    gtm.zone["dnssec"] = {"keys": "copy"}
+    assert "KSK" not in gtm.reload(), "another directory that has the current key"
+    gtm.shut_down()
+
+
+def test_check_reads_the_database_and_the_listeners(tmp_path):
+    def check(status: int = 0) -> str:
+        gtm.write_config()
+        return run_tool("meridian-gtm", "--check", gtm.path, status=status)
+
+    steer = {"name": f"www.{ZONE}", "service": "web", "overrides": [{"countries": "gb", "regions": "here"}]}
+    gtm = Gtm(tmp_path, {"steer": [steer]}, regions=[{"name": "here", "static_addresses": ["127.1.0.1"]}],
+              geography={"database": "geo.mmdb", "country_path": "place.iso_code"})
+    write_mmdb(gtm.folder / "geo.mmdb", {"81.0.0.0/24": {"place": {"iso_code": "GB"}}})
+    assert "warning" not in check()
+    steer["overrides"].insert(0, {"clients": ["0.0.0.0/0", "::/0"], "regions": "here"})
+    assert "GB never matches" in check()
+    del steer["overrides"]
+    gtm.config["geography"]["country_path"] = "place.name"
+    assert "has a country code at `country_path`" in check()
+    gtm.config["dns"]["listen"] = f"unix:{tmp_path}/dns"
+    assert "cannot be served on the Unix socket" in check(EXIT_CONFIG)
+
+
 def test_a_presigned_zone_keeps_its_signatures_and_cannot_be_steered(tmp_path):
     gtm = Gtm(tmp_path, {}, regions=[{"name": "here", "static_addresses": ["127.1.0.1"]}])
     make_key(gtm)
@@ -76,6 +126,7 @@ def test_a_presigned_zone_keeps_its_signatures_and_cannot_be_steered(tmp_path):
                    stdout=subprocess.DEVNULL)
     (gtm.folder / "zone.signed").rename(gtm.zone_file)
     gtm.start()
+    assert "pre-signed" not in gtm.log()
     gtm.zone["steer"] = [{"name": f"www.{ZONE}", "service": "web"}]
     assert "cannot be steered in a pre-signed zone" in gtm.reload("config.kept")
     del gtm.zone["steer"]

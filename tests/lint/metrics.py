@@ -18,7 +18,7 @@ LABELS = {
     "_acme_": "name",
     "_build_info": "program version",
     "_cache_disk_": "store",
-    "meridian_certificate_": "name",
+    "meridian_certificate_(expiry|lifetime)_": "name",
     "_cluster_rejected_": "reason",
     "_edge_(guard|limit|waf)_": "guard rule",
     "_edge_pool_": "pool",

@@ -66,8 +66,15 @@ static void every_fault_is_told_with_its_line(void **state)
 		{ "$INCLUDE /dev/zero", "/dev/zero cannot be read" },
 		{ "$GENERATE 9 a A 192.0.2.$", ":4: $GENERATE: expected a range" },
 		{ "$GENERATE 1-2 a$ A 192.0.2.${", ":4: $GENERATE: " },
-		{ "a CNAME b\na A 192.0.2.1", ":4: a CNAME stands beside" },
-		{ "a CNAME b\na CNAME c", ":4: a CNAME stands beside" },
+		{ "a CNAME b\na A 192.0.2.1", ":4: a.example.test. has a CNAME and other records" },
+		{ "@ CNAME b", ":4: example.test. is the zone's apex" },
+		{ "@ 60 IN ALIAS lb.example.net.", ":4: ALIAS: alias records are" },
+		{ "# comment", ":4: a comment starts with" },
+		{ "  //comment", ":4: a comment starts with" },
+		{ "  www A 192.0.2.1", ":4: the name must start in the first column" },
+		{ "  _dmarc 60 IN TXT a", ":4: the name must start in the first column" },
+		{ "  CNMAE a", ":4: CNMAE: no such type" },
+		{ "a CNAME b\na CNAME c", ":4: a.example.test. has more than one CNAME" },
 		{ "a DNAME b\na DNAME c", ":5: there is more than one DNAME" },
 		{ "@ SOA a b 1 1 1 1 1", ": there is more than one SOA" },
 		{ "a TXT (\nb A 192.0.2.1", ":4: a parenthesis is not closed" },
@@ -100,6 +107,25 @@ static void it_goes_on_after_a_fault(void **state)
 	assert_int_equal(load("example.net. SOA a b 1 1 1 1 1\n", &errors, &zone), -EINVAL);
 	assert_non_null(strstr(buf_text(&errors), "the SOA is for example.net., but the zone is"));
 	buf_fini(&errors);
+}
+
+static void a_missing_final_dot_is_reported_at_its_line(void **state)
+{
+	static const char *const texts[] = {
+		"$TTL 60\nexample.test SOA a b 1 1 1 1 1\n NS a\n",
+		"$TTL 60\n$ORIGIN example.test\n@ SOA a b 1 1 1 1 1\n NS a\n",
+	};
+	struct buf errors;
+	struct zone *zone;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+		assert_int_equal(load(texts[i], &errors, &zone), -EINVAL);
+		assert_non_null(strstr(buf_text(&errors),
+				       ":2: this line puts the SOA at example.test.example.test."));
+		assert_non_null(strstr(buf_text(&errors), "add a final dot"));
+		buf_fini(&errors);
+	}
 }
 
 static void a_record_without_a_ttl_has_the_one_before_or_the_soas_minimum(void **state)
@@ -254,6 +280,7 @@ int main(void)
 		cmocka_unit_test(directives_and_relative_names_work),
 		cmocka_unit_test(every_fault_is_told_with_its_line),
 		cmocka_unit_test(it_goes_on_after_a_fault),
+		cmocka_unit_test(a_missing_final_dot_is_reported_at_its_line),
 		cmocka_unit_test(doubtful_text_loads_with_a_warning),
 		cmocka_unit_test(encodings_and_line_ends_are_read_or_named),
 		cmocka_unit_test(a_record_without_a_ttl_has_the_one_before_or_the_soas_minimum),
