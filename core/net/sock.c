@@ -103,14 +103,14 @@ static int socket_new(const struct sock_fact *fact, int *ret_fd)
 {
 	int type = fact->type == SOCK_TYPE_STREAM ? SOCK_STREAM : SOCK_DGRAM;
 	int family = fact->asked.any.sa_family;
-	const int is_v6_only = !addr_is_dual_stack(&fact->asked);
+	const int v6_only = !addr_is_dual_stack(&fact->asked);
 	CLEANUP(fd_drop) int fd = socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	int r = 0;
 
 	if (fd < 0)
 		return err_new(-errno);
 	if (family == AF_INET6 &&
-	    setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &is_v6_only, sizeof(is_v6_only)) < 0)
+	    setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &v6_only, sizeof(v6_only)) < 0)
 		r = err_new(-errno);
 	/* For what was closed a moment ago (TIME_WAIT); on UDP it would let strangers in. */
 	if (r == 0 && family != AF_UNIX && fact->type == SOCK_TYPE_STREAM)
@@ -201,6 +201,14 @@ static int socket_tune(int fd, const struct sock_wish *wish)
 	return 0;
 }
 
+static bool is_v6_only(int fd)
+{
+	int value = 1;
+	socklen_t len = sizeof(value);
+
+	return getsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &value, &len) < 0 || value;
+}
+
 int sock_bound_read(int fd, struct addr *ret_addr)
 {
 	union {
@@ -212,6 +220,8 @@ int sock_bound_read(int fd, struct addr *ret_addr)
 	if (getsockname(fd, &sa.any, &len) != 0)
 		return err_new(-errno);
 	*ret_addr = addr_from_sockaddr(&sa.any, len);
+	if (sa.any.sa_family == AF_INET6 && addr_is_any(ret_addr) && !is_v6_only(fd))
+		*ret_addr = addr_all_interfaces(addr_port(ret_addr));
 	return 0;
 }
 
@@ -256,8 +266,6 @@ static int socket_bind(const struct sock_registry *registry, const struct sock_w
 	r = sock_bound_read(fd, &fact->bound);
 	if (r < 0)
 		return err_pass(r);
-	if (addr_is_dual_stack(&addr))
-		fact->bound = addr;
 	*ret_fd = TAKE_FD(fd);
 	return 0;
 }
@@ -291,6 +299,8 @@ int sock_get(struct sock_registry *registry, const struct sock_wish *wish, int *
 	MUST(purpose_len > 0 && purpose_len <= SOCK_PURPOSE_MAX);
 	memcpy(fact.purpose, wish->purpose, purpose_len);
 	struct sock_entry *entry = sock_find(&registry->entries, &fact);
+	bool is_inherited = entry || sock_lent_find(registry, wish->type, &wish->addr);
+
 	if (!entry) {
 		if (registry->n_entries >= SOCK_SOCKETS_MAX)
 			return err_new(-EMFILE);
@@ -312,7 +322,7 @@ int sock_get(struct sock_registry *registry, const struct sock_wish *wish, int *
 		setsockopt(entry->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &wish->unsent_bytes,
 			   sizeof(wish->unsent_bytes));
 	/* Who had it before us may have played dead. */
-	int woken = entry->claimed || entry->was_claimed ? 0 : sock_unpark(entry);
+	int woken = !is_inherited || entry->claimed || entry->was_claimed ? 0 : sock_unpark(entry);
 	if (woken < 0)
 		return err_pass(woken);
 	entry->claimed = true;

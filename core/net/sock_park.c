@@ -90,11 +90,10 @@ static int park_entry(const struct sock_registry *registry, const struct sock_en
 
 static bool accepts_at(const struct sock_fact *fact, const struct addr *local)
 {
-	static const uint8_t zeros[16];
-	const struct addr any = addr_from_ip(span_of(zeros, addr_ip(local).len), addr_port(local));
+	const struct addr any = addr_any(local->any.sa_family, addr_port(local));
 
 	return fact->type == SOCK_TYPE_STREAM &&
-	       (addr_eq(&fact->bound, local) || addr_eq(&fact->bound, &any));
+	       (addr_eq(&fact->bound, local) || addr_shares_socket(&fact->bound, &any));
 }
 
 /* The listener that accepted a client connection, or NULL. Gossip connections do not count: they

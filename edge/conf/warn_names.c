@@ -66,9 +66,10 @@ static bool remedy_find(struct span name, bool has_captures, char *ret_text)
 					SPAN_FMT(span_from(name, nginx.len))) > 0;
 	}
 	return has_captures && name.len && isdigit(name.at[0]) &&
-	       snprintf(ret_text, NAME_BYTES,
-			"use ${capture_%c} for a group of `path.regex`, or \"$$\" for a dollar sign",
-			name.at[0]) > 0;
+	       snprintf(
+		       ret_text, NAME_BYTES,
+		       "use ${capture_%c} for a group of `path.regex`, or \"$$\" for a dollar sign",
+		       name.at[0]) > 0;
 }
 
 bool unknown_variable_explain(char *error, bool has_captures)
@@ -119,9 +120,10 @@ static const char *separators_of(struct span name)
 static bool is_host_or_file(const char *text)
 {
 	static const char *const endings[] = {
-		"com",  "net",  "org",  "dev", "app", "cloud", "test", "example", "local", "internal",
-		"svc",  "html", "json", "xml", "txt", "css",   "png",  "jpg",     "jpeg",  "gif",
-		"webp", "svg",  "pdf",  "php", "csv", "zip",   "mp4",  "yaml",    "log",
+		"com",   "net",      "org",  "dev",  "app",  "cloud", "test", "example",
+		"local", "internal", "svc",  "html", "json", "xml",   "txt",  "css",
+		"png",   "jpg",      "jpeg", "gif",  "webp", "svg",   "pdf",  "php",
+		"csv",   "zip",      "mp4",  "yaml", "log",
 	};
 	struct span last = SPAN_NONE;
 

@@ -132,6 +132,18 @@ services:
     assert "another listener has the address" in check(tmp_path, both).stderr
 
 
+def test_a_binary_upgrade_takes_over_a_dual_stack_listener(tmp_path):
+    port = free_port()
+    edge = from_text(tmp_path, "edge", EDGE.replace("127.0.0.1:8080", f":{port}") + f"process: {{takeover: {tmp_path}/t}}")
+    try:
+        old = edge.start().process
+        edge.start()
+        assert old.wait(60) == 0
+        assert [curl(f"http://{host}:{port}/").status for host in ("127.0.0.1", "[::1]")] == [421, 421]
+    finally:
+        edge.shut_down()
+
+
 def test_a_gtm_with_short_spellings_serves_both_families(tmp_path):
     port = free_port()
     (tmp_path / "zone").write_text(ZONE)
