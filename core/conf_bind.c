@@ -436,13 +436,17 @@ static void bind_struct(struct conf *conf, const struct conf_section *section, s
 	conf->current = outer;
 }
 
+static size_t item_size(const struct conf_key *key)
+{
+	return key->section ? key->section->struct_size : conf_scalar_size(key->item);
+}
+
 /* The array for a list's or a map's items, put into its field. NULL: nothing can be bound. */
 static uint8_t *items_new(struct conf *conf, const struct conf_key *key, struct spot spot,
 			  size_t n_items, void *base)
 {
 	uint32_t max = key->max_items ? key->max_items : 65536;
-	bool is_struct = key->type == CONF_TYPE_MAP || key->item == CONF_TYPE_SECTION;
-	size_t size = is_struct ? key->section->struct_size : conf_scalar_size(key->item);
+	size_t size = item_size(key);
 
 	conf_place_add(conf, (uint8_t *)base + key->offset, 1, spot.mark);
 	if (n_items > max) {
@@ -482,7 +486,7 @@ static size_t bind_item(struct conf *conf, const struct conf_key *key, struct sp
 {
 	struct addr *addrs = at;
 
-	if (key->item == CONF_TYPE_SECTION) {
+	if (key->section) {
 		conf_bind_defaults(conf, key->section, at);
 		bind_struct(conf, key->section, spot, at);
 		return 1;
@@ -500,7 +504,7 @@ static size_t bind_item(struct conf *conf, const struct conf_key *key, struct sp
 static void bind_list(struct conf *conf, const struct conf_key *key, struct spot spot, void *base)
 {
 	size_t *n = (size_t *)(void *)((uint8_t *)base + key->n_offset);
-	size_t size = key->section ? key->section->struct_size : conf_scalar_size(key->item);
+	size_t size = item_size(key);
 	char quote[CONF_QUOTE_BYTES];
 	uint8_t *at;
 
@@ -589,6 +593,7 @@ static void bind_map(struct conf *conf, const struct conf_key *key, struct spot 
 {
 	size_t *n = (size_t *)(void *)((uint8_t *)base + key->n_offset);
 
+	MUST(key->section);
 	if (spot.node->type != YAML_MAPPING_NODE) {
 		fault_kind(conf, spot, CONF_TYPE_MAP);
 		note_unset(conf, key);

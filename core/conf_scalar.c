@@ -129,8 +129,7 @@ static bool count_parse(const struct conf_key *key, struct span text, uint32_t *
 {
 	uint64_t value;
 
-	if (key && key->initial && strcmp(key->initial, "auto") == 0 &&
-	    span_ieq(text, SPAN_LIT("auto")))
+	if (key->initial && strcmp(key->initial, "auto") == 0 && span_ieq(text, SPAN_LIT("auto")))
 		text = SPAN_LIT("0");
 	if (!span_to_u64(text, UINT32_MAX, &value))
 		return false;
@@ -219,7 +218,7 @@ static bool duration_parse(const struct conf_key *key, struct span text, int64_t
 {
 	uint64_t seconds;
 
-	if (!key || !span_ends(span_str(key->name), SPAN_LIT("ttl")) ||
+	if (!span_ends(span_str(key->name), SPAN_LIT("ttl")) ||
 	    !span_to_u64(text, UINT32_MAX, &seconds))
 		return conf_parse_duration_ms(text, ret_ms);
 	*ret_ms = (int64_t)seconds * 1000;
@@ -270,7 +269,7 @@ static bool choice_parse(const struct conf_choice *choices, struct span text, in
 bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_type type,
 		       struct span text, void *at)
 {
-	if (key && span_ends(text, span_str(key->suffix)))
+	if (span_ends(text, span_str(key->suffix)))
 		text.len -= span_str(key->suffix).len;
 	switch (type) {
 	case CONF_TYPE_STRING:
@@ -292,8 +291,7 @@ bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_
 	case CONF_TYPE_ADDRESS:
 		return address_parse(text, at);
 	case CONF_TYPE_LISTEN:
-		return ip_with_port_parse(text, key ? key->default_port : 0, at) ||
-		       listen_parse(text, at);
+		return ip_with_port_parse(text, key->default_port, at) || listen_parse(text, at);
 	case CONF_TYPE_NAME_SERVER:
 		return ip_with_port_parse(text, DNS_PORT, at) || address_parse(text, at);
 	case CONF_TYPE_IP:

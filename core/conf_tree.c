@@ -47,15 +47,16 @@ static bool has_url_user(const char *text)
 	return false;
 }
 
-static json_t *scalar_tree(struct walk walk, enum conf_type type, const yaml_node_t *node)
+static json_t *scalar_tree(struct walk walk, const struct conf_key *key, const yaml_node_t *node)
 {
+	enum conf_type type = key->type == CONF_TYPE_LIST ? key->item : key->type;
 	struct span text = conf_node_text(node);
 	uint32_t count;
 	bool yes;
 
-	if (type == CONF_TYPE_BOOL && conf_scalar_parse(NULL, NULL, type, text, &yes))
+	if (type == CONF_TYPE_BOOL && conf_scalar_parse(NULL, key, type, text, &yes))
 		return json_boolean(yes);
-	if (type == CONF_TYPE_COUNT && conf_scalar_parse(NULL, NULL, type, text, &count))
+	if (type == CONF_TYPE_COUNT && conf_scalar_parse(NULL, key, type, text, &count))
 		return json_integer(count);
 	if (type == CONF_TYPE_STRING && (walk.is_secret || has_url_user((const char *)text.at)))
 		return json_sprintf(CONF_HIDDEN "%08x)", (unsigned)siphash(walk.salt, text));
@@ -107,7 +108,7 @@ static json_t *item_tree(struct walk walk, const struct conf_key *key, const yam
 {
 	walk.is_secret &= key->item == CONF_TYPE_SECTION; /* plain lists are of names */
 	return key->item == CONF_TYPE_SECTION ? section_tree(walk, key->section, node)
-					      : scalar_tree(walk, key->item, node);
+					      : scalar_tree(walk, key, node);
 }
 
 static json_t *list_tree(struct walk walk, const struct conf_key *key, const yaml_node_t *node)
@@ -148,7 +149,7 @@ static json_t *value_tree(struct walk walk, const struct conf_key *key, const ya
 	if (key->type == CONF_TYPE_MAP)
 		return map_tree(walk, key, node);
 	walk.is_secret |= has_url_query(key->name, conf_node_text(node));
-	return scalar_tree(walk, key->type, node);
+	return scalar_tree(walk, key, node);
 }
 
 json_t *conf_tree(const struct conf *conf, const uint8_t salt[SIPHASH_KEY_BYTES])

@@ -220,7 +220,7 @@ int sock_bound_read(int fd, struct addr *ret_addr)
 	if (getsockname(fd, &sa.any, &len) != 0)
 		return err_new(-errno);
 	*ret_addr = addr_from_sockaddr(&sa.any, len);
-	if (sa.any.sa_family == AF_INET6 && addr_is_any(ret_addr) && !is_v6_only(fd))
+	if (ret_addr->any.sa_family == AF_INET6 && addr_is_any(ret_addr) && !is_v6_only(fd))
 		*ret_addr = addr_all_interfaces(addr_port(ret_addr));
 	return 0;
 }

@@ -152,14 +152,14 @@ static void match_warn(struct conf *conf, const struct match_conf *match)
 static void scheme_warn(struct conf *conf, const struct listener_summary *listeners,
 			const struct service_conf *service, const struct route_conf *route)
 {
-	const char *path = route->path.exact ?: route->path.prefix;
+	const char *path = route->path.exact ?: route->path.prefix ?: route->path.regex ?: "";
 
 	if (route->match.scheme == SCHEME_HTTPS && !listeners->may_be_secure)
 		conf_warn(conf, &route->match.scheme,
 			  "this route can never match: no request arrives by HTTPS; add `tls` to a "
 			  "listener, or list the TLS proxy in `forwarded.trusted`");
 	if (route->match.scheme == SCHEME_HTTP && service->https_only &&
-	    !strstr(path ?: route->path.regex, "well-known"))
+	    !strstr(path, "well-known"))
 		conf_warn(conf, &route->match.scheme,
 			  "`https_only` redirects HTTP requests before this route is tried: remove "
 			  "one of the two");

@@ -260,7 +260,8 @@ static int redirects_turn(const struct exchange *x, struct http_head *head)
 
 static bool is_turned(const struct exchange *x)
 {
-	return x->route && (x->fetch || x->lookup) && x->route->conf->rewrite.redirects;
+	return x->service && x->route && (x->fetch || x->lookup) &&
+	       x->route->conf->rewrite.redirects;
 }
 
 int alter_response(const struct exchange *x, struct http_head *head)

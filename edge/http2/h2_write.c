@@ -155,7 +155,10 @@ static void held_pump(struct h2_session *session)
 {
 	struct h2_stream *stream;
 
-	while ((stream = TAILQ_FIRST(&session->held)) && block_fits(session, stream->held->block)) {
+	while ((stream = TAILQ_FIRST(&session->held))) {
+		MUST(stream->held);
+		if (!block_fits(session, stream->held->block))
+			break;
 		struct h2_held_block held = *stream->held;
 		stream->held = held.next;
 		if (!held.next)

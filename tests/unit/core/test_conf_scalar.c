@@ -107,12 +107,13 @@ static void addresses_have_short_forms(void **state)
 		{ CONF_TYPE_NAME_SERVER, "192.0.2.1:5353", "192.0.2.1:5353" },
 		{ CONF_TYPE_NAME_SERVER, ":53", NULL },
 	};
+	const struct conf_key key = { .name = "address" };
 	char text[ADDR_TEXT_MAX];
 	struct addr addr;
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-		assert_int_equal(conf_scalar_parse(NULL, NULL, cases[i].type,
+		assert_int_equal(conf_scalar_parse(NULL, &key, cases[i].type,
 						   span_str(cases[i].text), &addr),
 				 cases[i].meaning != NULL);
 		if (cases[i].meaning)
