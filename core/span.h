@@ -66,6 +66,12 @@ static inline struct span span_from(struct span s, size_t from)
 	return s;
 }
 
+/* Without a leading UTF-8 byte order mark. */
+static inline struct span span_skip_bom(struct span s)
+{
+	return span_starts(s, SPAN_LIT("\xef\xbb\xbf")) ? span_from(s, 3) : s;
+}
+
 /* At most the first `n` bytes. */
 static inline struct span span_first(struct span s, size_t n)
 {

@@ -20,8 +20,7 @@ bool eab_key_parse(struct span text, struct eab_key *ret_key)
 
 	if (text.len > EAB_KEY_MAX_TEXT_BYTES)
 		return false;
-	if (span_starts(text, SPAN_LIT("\xef\xbb\xbf")))
-		text = span_from(text, 3);
+	text = span_skip_bom(text);
 	for (size_t i = 0; i < text.len; i++) {
 		if (!isspace(text.at[i]))
 			standard[len++] = text.at[i] == '-'   ? '+'

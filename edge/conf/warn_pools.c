@@ -65,11 +65,11 @@ static bool can_be_down(const struct pool_conf *pool)
 	return pool->health_check.set || pool_ejects(pool);
 }
 
-static void origins_audit(struct audit *audit)
+static void origins_audit(struct audit *audit, const struct origin_summary *origins)
 {
 	const struct pool_conf *pool = audit->pool;
 	CLEANUP(names_free) struct name *seen = NULL;
-	bool has_names = origins_summarize(pool).max_addresses == SIZE_MAX;
+	bool has_names = origins->max_addresses == SIZE_MAX;
 
 	for (size_t i = 0; i < pool->n_origins; i++) {
 		const struct origin_conf *origin = &pool->origins[i];
@@ -308,7 +308,7 @@ static void pool_audit(struct audit *audit, bool serves_http, bool serves_tcp)
 	const struct pool_conf *pool = audit->pool;
 	const struct origin_summary origins = origins_summarize(pool);
 
-	origins_audit(audit);
+	origins_audit(audit, &origins);
 	balance_audit(audit, &origins);
 	health_audit(audit);
 	ejection_audit(audit, &origins);

@@ -47,7 +47,7 @@ static int line_read(struct reading *reading, struct span line)
 
 	reading->line++;
 	line = span_first(line, MIN(span_find(line, '#'), span_find(line, ';')));
-	line = span_trim(lines_skip_bom(line));
+	line = span_trim(span_skip_bom(line));
 	if (line.len == 0)
 		return 0;
 	if (prefix_parse(line, &prefix))

@@ -111,7 +111,7 @@ static struct span without_end_of_line(struct span text)
 
 static struct span without_whitespace(struct span text)
 {
-	text = lines_skip_bom(text);
+	text = span_skip_bom(text);
 	while (text.len && isspace(text.at[0]))
 		text = span_from(text, 1);
 	while (text.len && isspace(text.at[text.len - 1]))
@@ -167,7 +167,7 @@ static int text_read(struct jwt_keys *keys, struct span text, enum jwt_alg alg, 
 	}
 	struct span content = without_whitespace(text);
 	if (span_starts(content, SPAN_LIT("{")))
-		return err_pass(json_read(keys, lines_skip_bom(text), alg, reterr));
+		return err_pass(json_read(keys, span_skip_bom(text), alg, reterr));
 	if (memmem(text.at, text.len, "-----BEGIN", 10))
 		return err_pass(jwt_keys_from_pem(content, alg, key_add, keys, reterr));
 	/* Not the JSON parser's message: it would quote a part of a secret. */

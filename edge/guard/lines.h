@@ -13,11 +13,6 @@ static inline bool lines_are_utf16(struct span text)
 	return span_starts(text, SPAN_LIT("\xff\xfe")) || span_starts(text, SPAN_LIT("\xfe\xff"));
 }
 
-static inline struct span lines_skip_bom(struct span text)
-{
-	return span_starts(text, SPAN_LIT("\xef\xbb\xbf")) ? span_from(text, 3) : text;
-}
-
 /* Like span_cut(), at LF, CRLF or CR. Concatenated files can have a byte order mark on any line, so
  * the caller skips it. */
 static inline bool lines_cut(struct span *rest, struct span *ret_line)

@@ -82,14 +82,14 @@ static const char *line_read(struct list *list, struct span line, size_t number,
 			     const struct named_checks *checks)
 {
 	struct item *item = &list->items[list->n], *first;
-	struct span content = span_trim(lines_skip_bom(line)), name, secret;
+	struct span content = span_trim(span_skip_bom(line)), name, secret;
 
 	if (content.len == 0 || content.at[0] == '#')
 		return NULL;
 	if (!span_cut(&line, ':', &name) || !span_cut(&line, ':', &secret))
 		return "expected NAME:SECRET";
 	*item = (struct item){ .line = number,
-			       .named = { .name = span_trim(lines_skip_bom(name)),
+			       .named = { .name = span_trim(span_skip_bom(name)),
 					  .secret = span_trim(secret),
 					  .verbatim = secret,
 					  .has_remark = line.at != NULL } };

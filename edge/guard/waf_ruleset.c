@@ -144,7 +144,7 @@ static int changed_file_add(const struct making *making, const void *place, cons
 	const char *whole = buf_text(text);
 	if (!whole)
 		return refuse(making, place, "a rule file exceeds the limit of 4 MiB; split it");
-	return err_pass(text_add(making, place, (const char *)lines_skip_bom(span_str(whole)).at));
+	return err_pass(text_add(making, place, (const char *)span_skip_bom(span_str(whole)).at));
 }
 
 static int unreadable(const struct making *making, const void *place, const char *path, int error)
@@ -180,7 +180,7 @@ static int file_add(const struct making *making, const void *place, const char *
 		put_behind(&text, SPAN_LIT("@rx "), SPAN_LIT("(*LIMIT_MATCH=1000)"), 0);
 		return err_pass(changed_file_add(making, place, path, &text));
 	}
-	if (lines_skip_bom(content).len < content.len) /* the library refuses a byte order mark */
+	if (span_skip_bom(content).len < content.len) /* the library refuses a byte order mark */
 		return err_pass(changed_file_add(making, place, path, &text));
 	return making->lib->msc_rules_add_file(making->set, path, &fault) < 0
 		       ? refuse_and_free(making, place, fault)

@@ -143,7 +143,7 @@ void waf_scan_file(struct waf_scan *scan, enum waf_file kind, const void *place,
 	struct span line;
 
 	for (size_t number = 1; lines_cut(&text, &line); number++) {
-		line = span_trim(lines_skip_bom(line));
+		line = span_trim(span_skip_bom(line));
 		if (begins(line, "#"))
 			continue;
 		ids_find(scan, line);

@@ -20,7 +20,7 @@ const char *export_header_read(const char *path, struct buf *value)
 		r = small_file_read(path, value);
 	if (r < 0)
 		return r == -EFBIG ? "the file exceeds the limit of 16 KiB" : err_text(r);
-	size_t start = span_starts(buf_span(value), SPAN_LIT("\xef\xbb\xbf")) ? 3 : 0;
+	size_t start = value->len - span_skip_bom(buf_span(value)).len;
 	while (start < value->len && isspace(value->at[start]))
 		start++;
 	while (value->len > start && value->at[value->len - 1] <= ' ')

@@ -685,7 +685,7 @@ static struct span decode(struct loader *loader, struct buf *file)
 		for (size_t i = 0; i < file->len; i++)
 			file->at[i] = file->at[i] == '\r' ? '\n' : file->at[i];
 	}
-	return span_from(text, span_starts(text, SPAN_LIT("\xef\xbb\xbf")) ? 3 : 0);
+	return span_skip_bom(text);
 }
 
 static int read_file(struct loader *loader, const char *path)
