@@ -12,13 +12,11 @@ static const struct conf_choice presets[] = {
 	{ "wan", TIMING_WAN }, { "lan", TIMING_LAN }, { NULL, 0 },
 };
 
-#define DURATION(value) #value " ms"
-#define COUNT(value) #value
-#define SIZE(value) #value " bytes"
 #define X(kind, key_, field, least, most, lan, wan, help_) \
 	{ .name = #key_, .type = CONF_TYPE_##kind, CONF_AT(struct cluster_timing, field), \
 	  .has_range = true, .min = (least), .max = (most), \
-	  .help = help_ " (`lan`: " kind(lan) ", `wan`: " kind(wan) ")" },
+	  .presets = (const struct conf_preset[]){ { "wan", (wan) }, { "lan", (lan) }, { NULL, 0 } }, \
+	  .help = (help_) },
 static const struct conf_key timing_keys[] = {
 	CONF_CHOICE(struct cluster_timing, preset, presets, "wan",
 		    "`wan`: members anywhere in the world; `lan`: all of them in one region"),
@@ -26,9 +24,6 @@ static const struct conf_key timing_keys[] = {
 	CONF_END
 };
 #undef X
-#undef DURATION
-#undef COUNT
-#undef SIZE
 const struct conf_section timing_section = {
 	.name = "cluster.timing", .struct_size = sizeof(struct cluster_timing), .keys = timing_keys,
 	.help = "The numbers by which the group lives: the same on all members. The preset is chosen by simulation; what is set here replaces its value.",

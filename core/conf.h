@@ -45,6 +45,17 @@ struct conf_choice {
 	int value;
 };
 
+/* A default that depends on the section's `preset` key. */
+struct conf_preset {
+	const char *name;
+	double value; /* in the unit of the key's range */
+};
+
+/* A second name of a key. The reference and messages use `preferred`; JSON keeps `name`. */
+struct conf_alias {
+	const char *name, *preferred;
+};
+
 struct conf_section;
 
 struct conf_key {
@@ -57,6 +68,7 @@ struct conf_key {
 	const char *initial;   /* default, as a user would write it; NULL: zero */
 	const char *suffix;    /* the value's unit, which may be written after it: "%" */
 	uint16_t default_port; /* LISTEN: for an IP address alone; 0: the port is required */
+	const struct conf_preset *presets;  /* for the reference; ends with .name NULL */
 	const struct conf_choice *choices;  /* CHOICE; ends with .word NULL */
 	const struct conf_section *section; /* SECTION, LIST and MAP of structs */
 	enum conf_type item; /* LIST of scalars: their type; with a section: CONF_TYPE_SECTION */
@@ -70,7 +82,8 @@ struct conf_key {
 struct conf_section {
 	const char *name; /* for the reference page: "pools[]" */
 	size_t struct_size;
-	const struct conf_key *keys; /* ends with CONF_TYPE_END */
+	const struct conf_key *keys;      /* ends with CONF_TYPE_END */
+	const struct conf_alias *aliases; /* CONF_ALIASES(), or NULL */
 	size_t key_offset; /* in the struct of a MAP's items: of the const char * that gets the key
 			    */
 	const char *help;
@@ -111,6 +124,7 @@ struct conf_section {
 /* {name: …}: section_'s struct takes the key; its single key named "" takes the value, if it is no mapping itself. */
 #define CONF_MAP(type_, field_, count_, section_, help_) \
 	{ .name = #field_, .type = CONF_TYPE_MAP, CONF_AT(type_, field_), .n_offset = offsetof(type_, count_), .section = (section_), .help = (help_) }
+#define CONF_ALIASES(...) ((const struct conf_alias[]){ __VA_ARGS__, { NULL, NULL } })
 #define CONF_END { .type = CONF_TYPE_END }
 /* clang-format on */
 

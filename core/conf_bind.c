@@ -214,10 +214,20 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 	return true;
 }
 
-static const struct conf_key *key_find(const struct conf_section *section, struct span name)
+const char *conf_key_name(const struct conf_section *section, const struct conf_key *key)
+{
+	for (const struct conf_alias *alias = section->aliases; alias && alias->name; alias++) {
+		if (strcmp(alias->name, key->name) == 0)
+			return alias->preferred;
+	}
+	return key->name;
+}
+
+const struct conf_key *conf_key_find(const struct conf_section *section, struct span name)
 {
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
-		if (key->name[0] && span_eq(span_str(key->name), name))
+		if (key->name[0] && (span_eq(span_str(key->name), name) ||
+				     span_eq(span_str(conf_key_name(section, key)), name)))
 			return key;
 	}
 	return NULL;
@@ -228,7 +238,7 @@ static const struct conf_key *fault_unknown_key(struct conf *conf,
 						const struct conf_section *section,
 						struct span name, yaml_mark_t mark)
 {
-	const char *words[CONF_MAX_KEYS];
+	const char *words[2 * CONF_MAX_KEYS];
 	char quote[CONF_QUOTE_BYTES];
 	char word[CONF_QUOTE_BYTES];
 	size_t n = 0;
@@ -238,20 +248,22 @@ static const struct conf_key *fault_unknown_key(struct conf *conf,
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
 		if (!key->name[0])
 			continue;
-		buf_printf(&list, "%s%s", n ? ", " : "", key->name);
+		buf_printf(&list, "%s%s", n ? ", " : "", conf_key_name(section, key));
+		words[n++] = conf_key_name(section, key);
 		words[n++] = key->name;
 	}
 	snprintf(word, sizeof(word), "%.*s", SPAN_FMT(span_first(name, 63)));
 	const char *near = conf_nearest(word, words, n);
-	if (near)
+	const struct conf_key *meant = near ? conf_key_find(section, span_str(near)) : NULL;
+	if (meant)
 		fault_at(conf, mark, "unknown key %s: did you mean \"%s\"?",
-			 conf_quote(name, quote), near);
+			 conf_quote(name, quote), conf_key_name(section, meant));
 	else
 		fault_at(conf, mark, "unknown key %s: expected one of %.*s%s",
 			 conf_quote(name, quote), SPAN_FMT(buf_span(&list)),
 			 list.failed ? ", ..." : "");
 	buf_fini(&list);
-	return near ? key_find(section, span_str(near)) : NULL;
+	return meant;
 }
 
 /* The key's text, or nothing and an error. */
@@ -289,7 +301,7 @@ static void bind_pair(struct conf *conf, struct binding *binding, const yaml_nod
 
 	if (!may_bind(conf, spot, 0) || !pair_name(conf, key_node, &name))
 		return;
-	const struct conf_key *key = key_find(section, name);
+	const struct conf_key *key = conf_key_find(section, name);
 	if (!key) {
 		if (conf->skips_unknown_keys)
 			return;
@@ -305,7 +317,7 @@ static void bind_pair(struct conf *conf, struct binding *binding, const yaml_nod
 		return;
 	if (*given) {
 		fault_at(conf, key_node->start_mark, "\"%s\" is given twice: first on line %zu",
-			 key->name, *given);
+			 conf_key_name(section, key), *given);
 		note_unset(conf, key);
 		return;
 	}
@@ -357,7 +369,7 @@ static void bind_absent(struct conf *conf, struct binding *binding, const struct
 		/* The keys that are there can still be checked. */
 		conf->current = (struct conf_place){ .at = section.at + key->offset, .len = 1 };
 		conf->lacks_names |= strcmp(key->name, "name") == 0;
-		fault_at(conf, mark, "\"%s\" is missing: %s", key->name,
+		fault_at(conf, mark, "\"%s\" is missing: %s", conf_key_name(binding->section, key),
 			 key->help ? key->help : "it is required");
 		conf->current = section;
 	}
@@ -374,8 +386,8 @@ static void bind_mapping(struct conf *conf, const struct conf_section *section, 
 		const yaml_node_t *other = node_at(conf, merge->value);
 		if (other->type != YAML_MAPPING_NODE) {
 			fault_at(conf, node_at(conf, merge->key)->start_mark,
-				 "expected a section that was named before: \"<<: *name\", with "
-				 "\"&name\" in front of that one");
+				 "expected an alias of a mapping: \"<<: *name\", where "
+				 "\"&name\" is an earlier anchor");
 			break;
 		}
 		merge = bind_pairs(conf, &binding, other);
@@ -430,7 +442,7 @@ static void bind_struct(struct conf *conf, const struct conf_section *section, s
 		bind_mapping(conf, section, spot, at);
 	} else {
 		fault_kind(conf, spot, CONF_TYPE_SECTION);
-		conf->lacks_names |= conf->depth <= 2 || key_find(section, SPAN_LIT("name"));
+		conf->lacks_names |= conf->depth <= 2 || conf_key_find(section, SPAN_LIT("name"));
 	}
 	conf->depth--;
 	conf->current = outer;
@@ -478,7 +490,7 @@ static bool is_single_item(struct conf *conf, const struct conf_key *key, const 
 
 	return first < node->data.mapping.pairs.top &&
 	       node_at(conf, first->key)->type == YAML_SCALAR_NODE &&
-	       key_find(key->section, conf_node_text(node_at(conf, first->key)));
+	       conf_key_find(key->section, conf_node_text(node_at(conf, first->key)));
 }
 
 /* Returns how many items it has written at `at`. */

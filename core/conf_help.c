@@ -79,21 +79,40 @@ static void key_type_print(struct buf *out, const struct conf_key *key)
 		buf_add_str(out, "list of ");
 		type_print(out, key, key->item);
 	} else if (key->type == CONF_TYPE_MAP) {
-		buf_add_str(out, "names, each with ");
+		buf_add_str(out, "map of ");
 		section_link(out, key->section);
 	} else {
 		type_print(out, key, key->type);
 	}
 }
 
-static void key_print(struct reference *ref, const struct conf_key *key)
+/* One value if all presets agree; otherwise each value with its preset. */
+static void presets_print(struct buf *out, const struct conf_key *key)
 {
+	bool differ = false;
+
+	for (const struct conf_preset *preset = key->presets; preset->name; preset++)
+		differ |= preset->value != key->presets->value;
+	for (const struct conf_preset *preset = key->presets; preset->name; preset++) {
+		buf_add_str(out, preset == key->presets ? "`" : ", `");
+		conf_number_print(key->type, preset->value, out);
+		buf_add_str(out, "`");
+		if (!differ)
+			return;
+		buf_printf(out, " (%s)", preset->name);
+	}
+}
+
+static void key_print(struct reference *ref, const struct conf_section *section,
+		      const struct conf_key *key)
+{
+	const char *name = conf_key_name(section, key);
 	struct buf *out = ref->out;
 
 	if (key->section)
 		section_note(ref, key->section);
 	if (key->name[0])
-		buf_printf(out, "| `%s` | ", key->name);
+		buf_printf(out, "| `%s` | ", name);
 	else
 		buf_add_str(out, "| (the value itself) | ");
 	key_type_print(out, key);
@@ -102,8 +121,12 @@ static void key_print(struct reference *ref, const struct conf_key *key)
 		buf_add_str(out, "required");
 	else if (key->initial)
 		buf_printf(out, "`%s`", key->initial);
+	else if (key->presets)
+		presets_print(out, key);
 	buf_add_str(out, " | ");
 	cell_print(out, key->help);
+	if (name != key->name)
+		buf_printf(out, " Former name: `%s`.", key->name);
 	buf_add_str(out, " |\n");
 }
 
@@ -114,9 +137,9 @@ static void section_print(struct reference *ref, const struct conf_section *sect
 	buf_printf(out, "%s%s %s\n\n", is_root ? "" : "\n", is_root ? "#" : "##", section->name);
 	if (section->help)
 		buf_printf(out, "%s\n\n", section->help);
-	buf_add_str(out, "| key | value | default | |\n|---|---|---|---|\n");
+	buf_add_str(out, "| Key | Type | Default | Description |\n|---|---|---|---|\n");
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++)
-		key_print(ref, key);
+		key_print(ref, section, key);
 }
 
 void conf_print_reference(const struct conf_section *section, struct buf *out)

@@ -93,6 +93,8 @@ size_t conf_scalar_size(enum conf_type type);
 const char *conf_type_example(enum conf_type type);
 /* "duration": one word for the reference. */
 const char *conf_type_word(enum conf_type type);
+/* "72h", "64KiB", "3": a value as it would be written in the file. */
+void conf_number_print(enum conf_type type, double value, struct buf *out);
 /* "1s to 10m"; nothing without a range. */
 void conf_range_print(const struct conf_key *key, enum conf_type type, struct buf *out);
 
@@ -100,10 +102,15 @@ void conf_range_print(const struct conf_key *key, enum conf_type type, struct bu
 bool conf_parse_number(struct span text, double *ret_value);
 
 /* conf_units.c */
-/* A duration in ms or a size in bytes, in the largest unit that divides it. */
+/* A duration in ms or a size in bytes, in the largest unit that divides it. Durations under a
+ * week are printed in hours, not days. */
 void conf_quantity_print(enum conf_type type, uint64_t value, struct buf *out);
 
 /* conf_bind.c */
+/* The key's preferred name: its alias, if it has one. */
+const char *conf_key_name(const struct conf_section *section, const struct conf_key *key);
+/* The key with this name or alias, or NULL. */
+const struct conf_key *conf_key_find(const struct conf_section *section, struct span name);
 /* The key that takes a value which is written without keys: the one named "", or the `address` of
  * a section that requires nothing else. NULL: the node must be a mapping. */
 const struct conf_key *conf_direct_key(const struct conf_section *section, const yaml_node_t *node);

@@ -17,10 +17,10 @@ static const struct {
 	const char *word, *example;
 } types[] = {
 	[CONF_TYPE_END] = { 0, "", "" },
-	[CONF_TYPE_STRING] = { sizeof(const char *), "text", "text" },
+	[CONF_TYPE_STRING] = { sizeof(const char *), "string", "a string" },
 	[CONF_TYPE_PATH] = { sizeof(const char *), "path", "a path" },
-	[CONF_TYPE_BOOL] = { sizeof(bool), "yes or no", "yes or no" },
-	[CONF_TYPE_COUNT] = { sizeof(uint32_t), "whole number", "a whole number" },
+	[CONF_TYPE_BOOL] = { sizeof(bool), "boolean", "true or false" },
+	[CONF_TYPE_COUNT] = { sizeof(uint32_t), "integer", "an integer" },
 	[CONF_TYPE_REAL] = { sizeof(double), "number", "a number" },
 	[CONF_TYPE_DURATION] = { sizeof(int64_t), "duration",
 				 "a duration with a unit, such as 30s or 1m30s" },
@@ -38,7 +38,7 @@ static const struct {
 				    "[::1]:53" },
 	[CONF_TYPE_IP] = { sizeof(struct addr), "IP address",
 			   "an IP address such as 192.0.2.1 or 2001:db8::1" },
-	[CONF_TYPE_PREFIX] = { sizeof(struct prefix), "prefix",
+	[CONF_TYPE_PREFIX] = { sizeof(struct prefix), "CIDR prefix",
 			       "a prefix such as 10.0.0.0/8, with no bits set past its length" },
 	[CONF_TYPE_ENDPOINT] = { sizeof(const char *), "host and port",
 				 "a host or an address with its port such as "
@@ -336,7 +336,7 @@ bool conf_scalar_in_range(const struct conf_key *key, enum conf_type type, const
 	return value >= key->min && value <= key->max;
 }
 
-static void number_print(enum conf_type type, double value, struct buf *out)
+void conf_number_print(enum conf_type type, double value, struct buf *out)
 {
 	if (type == CONF_TYPE_DURATION || type == CONF_TYPE_SIZE)
 		conf_quantity_print(type, (uint64_t)value, out);
@@ -353,9 +353,9 @@ void conf_range_print(const struct conf_key *key, enum conf_type type, struct bu
 		return;
 	if (open_end)
 		buf_add_str(out, "at least ");
-	number_print(type, key->min, out);
+	conf_number_print(type, key->min, out);
 	if (!open_end) {
 		buf_add_str(out, " to ");
-		number_print(type, key->max, out);
+		conf_number_print(type, key->max, out);
 	}
 }

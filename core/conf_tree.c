@@ -69,14 +69,15 @@ static const yaml_node_t *node_at(struct walk walk, int index)
 }
 
 /* In this mapping, or in what it merges. NULL: not given. */
-static const yaml_node_t *value_of(struct walk walk, const yaml_node_t *mapping, const char *name)
+static const yaml_node_t *value_of(struct walk walk, const yaml_node_t *mapping, const char *name,
+				   const char *alias)
 {
 	while (mapping && mapping->type == YAML_MAPPING_NODE) {
 		const yaml_node_t *merged = NULL;
 		for (const yaml_node_pair_t *pair = mapping->data.mapping.pairs.start;
 		     pair < mapping->data.mapping.pairs.top; pair++) {
 			struct span key = conf_node_text(node_at(walk, pair->key));
-			if (span_eq(key, span_str(name)))
+			if (span_eq(key, span_str(name)) || span_eq(key, span_str(alias)))
 				return node_at(walk, pair->value);
 			if (span_eq(key, SPAN_LIT("<<")))
 				merged = node_at(walk, pair->value);
@@ -97,7 +98,8 @@ static json_t *section_tree(struct walk walk, const struct conf_section *section
 		return value_tree(walk, key, node);
 	CLEANUP(json_drop) json_t *tree = json_object();
 	for (key = section->keys; key->type != CONF_TYPE_END; key++) {
-		const yaml_node_t *value = value_of(walk, node, key->name);
+		const yaml_node_t *value =
+			value_of(walk, node, key->name, conf_key_name(section, key));
 		if (value && json_object_set_new(tree, key->name, value_tree(walk, key, value)) < 0)
 			return NULL;
 	}

@@ -9,7 +9,7 @@
 
 #include "core/obj.h"
 
-enum { MAX_NAMES = 5, MAX_SCALE = 1000000000 };
+enum { MAX_NAMES = 5, MAX_SCALE = 1000000000, DAY_MS = 86400000 };
 
 struct unit {
 	uint64_t factor;
@@ -21,7 +21,7 @@ struct unit {
 static const struct unit duration_units[] = {
 	{ 31536000000, { "y", "year", "years" }, true },
 	{ 604800000, { "w", "week", "weeks" }, true },
-	{ 86400000, { "d", "day", "days" }, false },
+	{ DAY_MS, { "d", "day", "days" }, false },
 	{ 3600000, { "h", "hr", "hrs", "hour", "hours" }, false },
 	{ 60000, { "m", "min", "mins", "minute", "minutes" }, false },
 	{ 1000, { "s", "sec", "secs", "second", "seconds" }, false },
@@ -151,7 +151,8 @@ void conf_quantity_print(enum conf_type type, uint64_t value, struct buf *out)
 {
 	const struct unit *unit = type == CONF_TYPE_SIZE ? size_units : duration_units;
 
-	while (unit->is_input_only || value % unit->factor != 0)
+	while (unit->is_input_only || value % unit->factor != 0 ||
+	       (unit->factor == DAY_MS && value < 7 * unit->factor))
 		unit++;
 	if (value)
 		buf_printf(out, "%llu%s", (unsigned long long)(value / unit->factor),

@@ -302,6 +302,7 @@ static const struct conf_key gtm_keys[] = {
 };
 const struct conf_section gtm_section = {
 	.name = "meridian-gtm", .struct_size = sizeof(struct gtm_conf), .keys = gtm_keys,
+	.aliases = CONF_ALIASES({ "state_folder", "state_directory" }),
 	.help = "The configuration file of meridian-gtm.",
 };
 /* clang-format on */

@@ -144,6 +144,7 @@ static const struct conf_key edge_keys[] = {
 };
 const struct conf_section edge_section = {
 	.name = "meridian-edge", .struct_size = sizeof(struct edge_conf), .keys = edge_keys,
+	.aliases = CONF_ALIASES({ "state_folder", "state_directory" }),
 	.help = "The configuration file of meridian-edge.",
 };
 /* clang-format on */

@@ -56,7 +56,7 @@ def test_check_says_that_a_file_is_valid(tmp_path):
     ("listeners:", "listners:", 'did you mean "listeners"'),
     ("pools:", "upstreams:", 'unknown key "upstreams"'),
     ("- name: app", "- nmae: app", 'did you mean "name"'),
-    ("{name: main,", "{name: [main],", "expected text"),
+    ("{name: main,", "{name: [main],", "expected a string"),
     ("proxy:", "porxy:", 'did you mean "proxy"'),
     ("{pool: app}", "{pol: app}", 'did you mean "pool"'),
     ("{prefix: /}", "{prefx: /}", 'did you mean "prefix"'),

@@ -154,7 +154,7 @@ static void ranges_are_said_in_the_units_of_people(void **state)
 		const char *text;
 	} cases[] = {
 		{ CONF_TYPE_DURATION, 250, 90000, "250ms to 90s" },
-		{ CONF_TYPE_DURATION, 0, 86400000, "0 to 1d" },
+		{ CONF_TYPE_DURATION, 0, 86400000, "0 to 24h" },
 		{ CONF_TYPE_SIZE, 1, 1 << 20, "1B to 1MiB" },
 		{ CONF_TYPE_SIZE, 4096, 1e18, "at least 4KiB" },
 		{ CONF_TYPE_COUNT, 1, UINT32_MAX, "at least 1" },
