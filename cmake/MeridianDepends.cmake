@@ -1,4 +1,4 @@
-# Every library that we use, by pkg-config, once. DESIGN.md's table says what each is for.
+# Finds each library once, by pkg-config. deploy/packages.txt says what each is for.
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 

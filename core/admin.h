@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin: the operator's pages, on the control thread, and three doors to them (docs/admin.md): a
- * unix socket for root and our own user, a plain port, a port with TLS. At the ports, this machine
- * and `admin.allow` may read; who has the token or a client certificate may change things, too.
- * Each change is written to the audit log.
+ * admin: the operator's pages, on the control thread, and three doors to them
+ * (docs/reference/admin-api.md): a unix socket for root and our own user, a plain port, a port with
+ * TLS. At the ports, this machine and `admin.allow` may read; who has the token or a client
+ * certificate may change things, too. Each change is written to the audit log.
  *
  * Guarded: 8 KiB of headers, 1 MiB of body, 64 connections a door, 30 s of idleness.
  */

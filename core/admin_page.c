@@ -148,7 +148,8 @@ static void run(const struct admin_request *asked, admin_fn fn, void *arg)
 	if (request.later)
 		return;
 	if (out.failed)
-		admin_fail(&request, 500, "the answer is too large, or there is no memory");
+		admin_fail(&request, 500,
+			   "the response is too large, or the member is out of memory");
 	if (request.method != ADMIN_GET && request.caller.may_change && !request.is_routine)
 		audit_add(request.admin->audit,
 			  &(struct audit_entry){ .at_s = loop_wall_s(request.admin->loop),
@@ -181,16 +182,17 @@ void admin_refuse(const struct admin_request *asked, const char *why)
 
 static void page_serve(const struct admin_page *page, struct admin_request *request)
 {
-	static const char not_shared[] =
-		"other members may not ask for this page: use that member's own admin port";
+	static const char not_shared[] = "this request cannot be forwarded between members; "
+					 "connect to that member's own admin endpoint";
 	static const char not_by_role[] =
-		"the member that was asked has no right to this change: a GTM steers, drains and "
-		"drills, an edge purges; use the admin port of one";
+		"the connected member's role may not make this change; connect to a GTM for "
+		"steering, drains and drills, or to an edge for purges";
 
 	if (!page)
-		admin_fail(request, 404, "no such page: / lists them");
+		admin_fail(request, 404, "no such route; GET / lists the routes");
 	else if (!(page->methods & request->method))
-		admin_fail(request, 405, "not by this method: / lists them");
+		admin_fail(request, 405,
+			   "method not allowed; GET / lists the routes and their methods");
 	else if (request->caller.roles && !page->is_shared)
 		forbid(request, not_shared);
 	else if (request->method != ADMIN_GET && !request->caller.may_change)
@@ -211,7 +213,7 @@ static void route(struct admin_request *request, void *arg)
 		request->caller.may_change = false;
 	if (request->target[path_len] &&
 	    evhttp_parse_query_str(request->target + path_len + 1, &pairs) < 0) {
-		admin_fail(request, 400, "the query cannot be read");
+		admin_fail(request, 400, "the query string is malformed");
 		return;
 	}
 	request->query = &pairs;
@@ -301,11 +303,12 @@ static void serve_audit(struct admin_request *request, void *arg)
 	const struct admin *admin = OBJ_CAST(struct admin, arg, ADMIN_KIND);
 
 	if (!request->caller.may_change)
-		admin_fail(request, 403, "the audit log is for those who may change things");
+		admin_fail(request, 403,
+			   "reading the audit log needs the unix socket, the token or a client "
+			   "certificate");
 	else if (!admin->conf.audit_log)
 		admin_fail(request, 404,
-			   "no admin.audit_log is configured: changes are in the log, as "
-			   "admin.change");
+			   "admin.audit_log is not set; look for admin.change events in the log");
 	else
 		admin_say(request, json_pack("{s:o}", "changes", audit_latest(admin->audit)));
 }
@@ -313,7 +316,7 @@ static void serve_audit(struct admin_request *request, void *arg)
 static void serve_end(struct admin_request *request, void *arg)
 {
 	(void)arg;
-	admin_fail(request, 503, "the program ends");
+	admin_fail(request, 503, "the member is shutting down");
 }
 
 int admin_pages_open(struct admin *admin)
@@ -324,13 +327,13 @@ int admin_pages_open(struct admin *admin)
 
 	if (r == 0)
 		r = admin_page(admin, "/healthz", ADMIN_GET, serve_health, admin,
-			       "200 while we serve, 503 and why while we do not");
+			       "health check: 200, or 503 while an edge is draining");
 	if (r == 0)
 		r = admin_page(admin, "/metrics", ADMIN_GET, serve_metrics, NULL,
-			       "counters and gauges for Prometheus");
+			       "Prometheus metrics");
 	if (r == 0)
 		r = admin_page(admin, "/audit", ADMIN_GET, serve_audit, admin,
-			       "the latest changes, and who made them");
+			       "the latest entries of the audit log");
 	return err_pass(r);
 }
 

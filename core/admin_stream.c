@@ -99,7 +99,8 @@ void admin_stream_join(struct admin_stream *stream, struct admin_request *reques
 		beat_later(stream);
 		return;
 	}
-	admin_fail(request, 503, "as many watch here as may: close one, or use another member");
+	admin_fail(request, 503,
+		   "too many dashboards are open on this member; close one, or use another member");
 }
 
 bool admin_stream_is_read(const struct admin_stream *stream)

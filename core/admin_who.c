@@ -87,8 +87,9 @@ static const char *admit_at_socket(struct admin_request *request, struct buf *wh
 	buf_printf(who, "uid %u", (unsigned)peer.uid);
 	request->caller.is_at_socket = true;
 	request->caller.may_change = peer.uid == 0 || peer.uid == geteuid();
-	return request->caller.may_change ? NULL
-					  : "this socket is for root and the user of this program";
+	return request->caller.may_change
+		       ? NULL
+		       : "only root and the daemon's own user may use this socket";
 }
 
 static bool has_certificate(const SSL *ssl, struct buf *who)
@@ -118,7 +119,7 @@ static const char *admit_at_port(struct admin_request *request, struct buf *who)
 	char text[ADDR_TEXT_MAX];
 
 	if (getpeername(bufferevent_getfd(conn_of(request)), &from.any, &from.len) < 0)
-		return "the connection has ended";
+		return "the connection was closed";
 	bool is_here = addr_is_loopback(&from);
 	bool by_certificate = ssl && has_certificate(ssl, who);
 	bool by_token = (ssl || is_here) && has_token(request->admin, request->http);
@@ -138,13 +139,12 @@ static const char *admit_at_port(struct admin_request *request, struct buf *who)
 	    !prefixes_have(conf->allow, conf->n_allow, &from))
 		return "this address is not in admin.allow";
 	if (!ssl && !host_is_ours(request->http) && (is_here || !is_for_machines(request)))
-		return "the Host must be an IP address or localhost";
+		return "the Host header must be an IP address or localhost";
 	if (request->method == ADMIN_GET || request->caller.may_change)
 		return NULL;
 	return ssl || is_here
-		       ? "what changes things goes through the unix socket, or needs the token or "
-			 "a client certificate"
-		       : "what changes things comes from other machines by TLS alone: admin.tls";
+		       ? "changes need the unix socket, the token or a client certificate"
+		       : "changes from other hosts need TLS; connect to the admin.tls endpoint";
 }
 
 const char *admin_admit(const struct admin_door *door, struct admin_request *request,

@@ -19,8 +19,10 @@
 
 enum { TAIL_BYTES = 128 << 10 }; /* twice the longest line */
 
-static const struct metric_def failures = { "meridian_audit_failures_total", METRIC_COUNTER,
-					    "changes that could not be written to the audit log" };
+static const struct metric_def failures = {
+	"meridian_audit_failures_total", METRIC_COUNTER,
+	"Counts admin API changes that could not be written to the audit log."
+};
 
 struct audit {
 	const char *path;

@@ -48,82 +48,83 @@ static const struct conf_choice framings[] = { { "length", SYSLOG_FRAMING_LENGTH
 
 /* clang-format off */
 static const struct conf_key syslog_keys[] = {
-	{ .name = "server", .type = CONF_TYPE_ADDRESS, .offset = offsetof(struct syslog_conf, server), .initial = "unix:/dev/log", .help = "where to: `127.0.0.1:514`, or a unix socket" },
-	CONF_CHOICE(struct syslog_conf, transport, transports, "udp", "`tcp`: by one connection that stays; for a unix socket: a stream, not datagrams"),
-	CONF_CHOICE(struct syslog_conf, format, syslog_formats, "auto", "`auto`: RFC 5424 to an address, and to a unix socket what journald and other local loggers read (RFC 3164, without a host)"),
-	CONF_CHOICE(struct syslog_conf, framing, framings, "length", "with `tcp`: how messages are parted (RFC 6587): by their length, which rsyslog reads by itself, or by newlines"),
-	CONF_CHOICE(struct syslog_conf, facility, facilities, "daemon", "by which the server sorts"),
+	{ .name = "server", .type = CONF_TYPE_ADDRESS, .offset = offsetof(struct syslog_conf, server), .initial = "unix:/dev/log", .help = "The address of the syslog server, such as `127.0.0.1:514`, or a Unix socket." },
+	CONF_CHOICE(struct syslog_conf, transport, transports, "udp", "The transport protocol. `tcp` uses one persistent connection; with a Unix socket it selects a stream socket."),
+	CONF_CHOICE(struct syslog_conf, format, syslog_formats, "auto", "The message format. `auto` sends RFC 5424 to an IP address, and RFC 3164 without a host name to a Unix socket, as journald expects."),
+	CONF_CHOICE(struct syslog_conf, framing, framings, "length", "How messages are delimited over `tcp` (RFC 6587): by octet counting, which rsyslog detects automatically, or by newlines."),
+	CONF_CHOICE(struct syslog_conf, facility, facilities, "daemon", "The syslog facility of each message."),
 	CONF_END
 };
 const struct conf_section syslog_section = {
 	.name = "syslog", .struct_size = sizeof(struct syslog_conf), .keys = syslog_keys,
-	.help = "A syslog server.",
+	.help = "A syslog server, for the program's log or an access log.",
 };
 
 static const struct conf_key log_keys[] = {
-	CONF_CHOICE(struct log_section, level,  levels,  "info",   "the least important lines to write"),
-	CONF_CHOICE(struct log_section, format, formats, "text",   "`key=value` lines or one JSON object a line"),
-	CONF_CHOICE(struct log_section, target, targets, "stderr", "where lines go"),
-	CONF_PATH  (struct log_section, file, CONF_OPTIONAL, CONF_NO_INITIAL, "with target `file`: its path; SIGUSR1 opens it anew"),
+	CONF_CHOICE(struct log_section, level,  levels,  "info",   "The log level: the lowest severity that is written."),
+	CONF_CHOICE(struct log_section, format, formats, "text",   "The log format: `key=value` pairs, or one JSON object per line."),
+	CONF_CHOICE(struct log_section, target, targets, "stderr", "The destination of the log."),
+	CONF_PATH  (struct log_section, file, CONF_OPTIONAL, CONF_NO_INITIAL, "The log file, with `target: file`. SIGUSR1 reopens it after rotation."),
 	{ .name = "syslog", .type = CONF_TYPE_SECTION, .offset = offsetof(struct log_section, syslog.conf), .section = &syslog_section,
-	  .set_offset = offsetof(struct log_section, syslog.set), .help = "with target `syslog`: the server; not given: this machine's" },
-	CONF_BOOL  (struct log_section, truncate_addresses, "false", "of clients only the network, `192.0.2.0` (/24) or `2001:db8:1::` (/48), where a line names one"),
+	  .set_offset = offsetof(struct log_section, syslog.set), .help = "The syslog server, with `target: syslog`. The default is the local one." },
+	CONF_BOOL  (struct log_section, truncate_addresses, "false", "Anonymizes client IP addresses in this log, by truncating IPv4 to /24 and IPv6 to /48."),
 	CONF_END
 };
 const struct conf_section log_section = {
 	.name = "log", .struct_size = sizeof(struct log_section), .keys = log_keys,
-	.help = "Where the program says what it does.",
+	.help = "The program's own log (nginx's `error_log`).",
 };
 
 static const struct conf_key admin_tls_keys[] = {
-	CONF_SCALAR(struct admin_tls_conf, CONF_TYPE_LISTEN, listen, CONF_REQUIRED, "any address of this machine"),
-	CONF_PATH  (struct admin_tls_conf, certificate, CONF_REQUIRED, CONF_NO_INITIAL, "PEM, the leaf first"),
-	CONF_PATH  (struct admin_tls_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM; none: it stands in the certificate's file"),
-	CONF_PATH  (struct admin_tls_conf, client_ca, CONF_OPTIONAL, CONF_NO_INITIAL, "whoever has a certificate of these authorities may read and change everything: use one that signs operators alone"),
-	CONF_PATH  (struct admin_tls_conf, client_crl, CONF_OPTIONAL, CONF_NO_INITIAL, "but those who are on these lists"),
+	CONF_SCALAR(struct admin_tls_conf, CONF_TYPE_LISTEN, listen, CONF_REQUIRED, "The listen address for HTTPS. It may be any address of this host."),
+	CONF_PATH  (struct admin_tls_conf, certificate, CONF_REQUIRED, CONF_NO_INITIAL, "The server certificate chain in PEM format, with the leaf certificate first."),
+	CONF_PATH  (struct admin_tls_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The private key in PEM format. By default it is read from the certificate file."),
+	CONF_PATH  (struct admin_tls_conf, client_ca, CONF_OPTIONAL, CONF_NO_INITIAL, "The CA certificates for mTLS. A client certificate from one of them grants full read and write access, so use a CA that issues only to operators."),
+	CONF_PATH  (struct admin_tls_conf, client_crl, CONF_OPTIONAL, CONF_NO_INITIAL, "Certificate revocation lists (CRLs) for `client_ca`. A revoked certificate is refused."),
 	CONF_END
 };
 static const struct conf_section admin_tls_section = {
 	.name = "admin.tls", .struct_size = sizeof(struct admin_tls_conf), .keys = admin_tls_keys,
-	.help = "The same pages by HTTPS. What changes in these files holds for new connections within ten seconds.",
+	.help = "The admin API over HTTPS. Changes to these files apply to new connections within 10 seconds.",
 };
 
 static const struct conf_key admin_keys[] = {
-	CONF_SCALAR(struct admin_section, CONF_TYPE_LISTEN, listen, CONF_OPTIONAL, "plain HTTP for reading: `/metrics`, `/status`, `/healthz`; a loopback address, unless `allow` is given"),
-	CONF_LIST_OF(struct admin_section, allow, n_allow, CONF_TYPE_PREFIX, CONF_OPTIONAL, "who else than this machine may read without token or certificate: `[10.0.0.0/8]`"),
-	CONF_PATH  (struct admin_section, socket, CONF_OPTIONAL, CONF_NO_INITIAL, "a unix socket for reading and changing, by root and our own user"),
-	CONF_PATH  (struct admin_section, token_file, CONF_OPTIONAL, CONF_NO_INITIAL, "a secret of 16 bytes or more: who sends it as `Authorization: Bearer` may change things over `tls`, and from this machine over `listen`"),
-	CONF_SECTION_OPTIONAL(struct admin_section, tls, &admin_tls_section, "a port for operators on other machines"),
-	CONF_PATH  (struct admin_section, audit_log, CONF_OPTIONAL, CONF_NO_INITIAL, "a file of who changed what, only appended to, with a chain of hashes"),
+	CONF_SCALAR(struct admin_section, CONF_TYPE_LISTEN, listen, CONF_OPTIONAL, "The listen address for plain HTTP, which serves `/metrics`, `/status`, `/healthz` and the dashboard. It must be a loopback address unless `allow` is set."),
+	CONF_LIST_OF(struct admin_section, allow, n_allow, CONF_TYPE_PREFIX, CONF_OPTIONAL, "The networks, besides this host, that have read access without a token or a client certificate, such as `[10.0.0.0/8]`."),
+	CONF_PATH  (struct admin_section, socket, CONF_OPTIONAL, CONF_NO_INITIAL, "The path of a Unix socket that gives root and the program's own user read and write access."),
+	CONF_PATH  (struct admin_section, token_file, CONF_OPTIONAL, CONF_NO_INITIAL, "A file with a token of at least 16 bytes. A request that sends it as `Authorization: Bearer` gets write access: at `admin.tls` from any host, and at `admin.listen` only from this host."),
+	CONF_SECTION_OPTIONAL(struct admin_section, tls, &admin_tls_section, "An HTTPS endpoint for remote operators."),
+	CONF_PATH  (struct admin_section, audit_log, CONF_OPTIONAL, CONF_NO_INITIAL, "The audit log: an append-only, hash-chained file that records each change and its author."),
 	CONF_END
 };
 const struct conf_section admin_section = {
 	.name = "admin", .struct_size = sizeof(struct admin_section), .keys = admin_keys,
-	.help = "The operator's port.",
+	.help = "The admin API, which serves meridianctl, metrics and the dashboard.",
 };
 
 static const struct conf_key process_keys[] = {
-	CONF_STRING(struct process_section, user, CONF_OPTIONAL, CONF_NO_INITIAL, "the user to become once all sockets are bound; what is read later (keys at a reload, identities) must be readable to it"),
-	CONF_PATH  (struct process_section, pid_file, CONF_OPTIONAL, CONF_NO_INITIAL, "where to write the process id"),
-	CONF_PATH  (struct process_section, takeover, CONF_OPTIONAL, CONF_NO_INITIAL, "a unix socket by which a newly started process takes over all listening sockets; the old one then drains"),
-	CONF_BOOL  (struct process_section, watch, "no", "reload when this file, or a zone's, has changed and was left alone for a second"),
-	CONF_CHOICE(struct process_section, sandbox, sandboxes, "enforce", "system calls that serving does not need: `enforce` refuses, counts and logs them; `log` lets them pass, and the kernel's log names them; `off`"),
-	CONF_BOOL  (struct process_section, core_dumps, "no", "for debugging: let a crash write our memory, with all keys in it, to a file, and let our user's other processes look into it"),
+	CONF_STRING(struct process_section, user, CONF_OPTIONAL, CONF_NO_INITIAL, "The user to drop privileges to after binding the sockets. This user must be able to read `cluster.identity` and every file that a reload reads, such as TLS keys."),
+	CONF_PATH  (struct process_section, pid_file, CONF_OPTIONAL, CONF_NO_INITIAL, "The file that the process ID is written to."),
+	CONF_PATH  (struct process_section, takeover, CONF_OPTIONAL, CONF_NO_INITIAL, "The Unix socket for zero-downtime binary upgrades. A new process receives the listening sockets through it, and the old process then shuts down gracefully."),
+	CONF_BOOL  (struct process_section, watch, "no", "Reloads automatically when the configuration file or a zone file has changed and then stayed unchanged for 1 second."),
+	CONF_CHOICE(struct process_section, sandbox, sandboxes, "enforce", "The seccomp filter for system calls that the program does not need. `enforce` refuses, counts and logs them. `log` allows them, and the kernel logs them."),
+	CONF_BOOL  (struct process_section, core_dumps, "no", "Allows core dumps, and debuggers of the same user. Both expose the private keys in memory, so use it only for debugging."),
 	CONF_END
 };
 const struct conf_section process_section = {
 	.name = "process", .struct_size = sizeof(struct process_section), .keys = process_keys,
-	.help = "The process itself.",
+	.aliases = CONF_ALIASES({ "takeover", "upgrade_socket" }),
+	.help = "The user, PID file, binary upgrades and sandbox of the process.",
 };
 
 static const struct conf_key geography_keys[] = {
-	CONF_PATH   (struct geography_conf, database, CONF_OPTIONAL, CONF_NO_INITIAL, "an MMDB, by country or by city; none: nobody knows. Another is taken by a reload"),
-	CONF_LIST_OF(struct geography_conf, country_path, n_country_path, CONF_TYPE_STRING, CONF_OPTIONAL, "where a record keeps its country's ISO code; none: country.iso_code, then country_code"),
+	CONF_PATH   (struct geography_conf, database, CONF_OPTIONAL, CONF_NO_INITIAL, "The GeoIP database, in MaxMind DB (MMDB) format, at country or city level. A reload reads it again. Without it, client locations are unknown."),
+	CONF_LIST_OF(struct geography_conf, country_path, n_country_path, CONF_TYPE_STRING, CONF_OPTIONAL, "The path to the ISO country code inside a database record. By default `country.iso_code` is tried, then `country_code`."),
 	CONF_END
 };
 const struct conf_section geography_section = {
 	.name = "geography", .struct_size = sizeof(struct geography_conf), .keys = geography_keys,
-	.help = "Where clients are.",
+	.help = "IP geolocation of clients.",
 };
 /* clang-format on */
 
@@ -131,7 +132,7 @@ void secret_file_check(struct conf *conf, const char *const *path)
 {
 	if (*path && small_file_check_private(*path) == -EPERM)
 		conf_warn(conf, path,
-			  "everybody may read the secret in %s, or others change it: give it to "
+			  "the secret in %s is world-readable or writable by others: give it to "
 			  "the group of process.user, and chmod 640",
 			  *path);
 }
@@ -146,12 +147,13 @@ void syslog_section_check(struct conf *conf, const struct syslog_conf *syslog)
 void log_section_check(struct conf *conf, const struct log_section *log)
 {
 	if (log->target == LOG_TARGET_FILE && !log->file)
-		conf_fault(conf, &log->target, "\"file\" is missing: the target is a file");
+		conf_fault(conf, &log->target,
+			   "\"file\" is missing: it is required with `target: file`");
 	if (log->target != LOG_TARGET_FILE && log->file)
 		conf_fault(conf, &log->file, "a file is given, but \"target\" is not \"file\"");
 	if (log->target != LOG_TARGET_SYSLOG && log->syslog.set)
 		conf_fault(conf, &log->syslog,
-			   "a server is given, but \"target\" is not \"syslog\"");
+			   "a syslog server is given, but \"target\" is not \"syslog\"");
 	path_output_warn(conf, &log->file, "log");
 	syslog_section_check(conf, &log->syslog.conf);
 }
@@ -216,7 +218,7 @@ void admin_section_check(struct conf *conf, const struct admin_section *admin)
 		conf_fault(conf, admin, "neither \"listen\" nor \"socket\" is given");
 	if (admin->socket && strlen(admin->socket) > MAX_PATH_BYTES)
 		conf_fault(conf, &admin->socket,
-			   "longer than %d bytes, which is the most for a unix socket: %s",
+			   "longer than %d bytes, the limit for the path of a Unix socket: %s",
 			   MAX_PATH_BYTES, admin->socket);
 	admin_files_check(conf, admin);
 	if (admin->n_allow && !admin->listen.len && !admin->tls.set)
@@ -225,7 +227,8 @@ void admin_section_check(struct conf *conf, const struct admin_section *admin)
 		conf_warn(conf, &admin->tls.client_crl,
 			  "`client_crl` has no effect without `client_ca`");
 	if (admin->token_file && !admin->listen.len && !admin->tls.set)
-		conf_fault(conf, &admin->token_file, "of no use without \"listen\"");
+		conf_fault(conf, &admin->token_file,
+			   "`token_file` has no effect without `listen` or `tls`");
 }
 
 void process_section_check(struct conf *conf, const struct process_section *process)
@@ -235,10 +238,10 @@ void process_section_check(struct conf *conf, const struct process_section *proc
 
 	if (process->takeover && strlen(process->takeover) > MAX_PATH_BYTES)
 		conf_fault(conf, &process->takeover,
-			   "longer than %d bytes, which is the most for a unix socket: %s",
+			   "longer than %d bytes, the limit for the path of a Unix socket: %s",
 			   MAX_PATH_BYTES, process->takeover);
 	path_output_warn(conf, &process->pid_file, "pid_file");
-	path_output_warn(conf, &process->takeover, "takeover");
+	path_output_warn(conf, &process->takeover, "upgrade_socket");
 	if (process->user && rights_user_find(process->user, &user) == -ENOENT)
 		conf_warn(conf, &process->user, "cannot start as user \"%s\", which does not exist",
 			  process->user);

@@ -186,6 +186,9 @@ bool conf_parse_duration_ms(struct span text, int64_t *ret_ms);
 bool conf_parse_size(struct span text, uint64_t *ret_bytes);
 bool conf_parse_rate(struct span text, double *ret_per_s);
 
+/* The key's preferred name: its alias, if it has one. */
+const char *conf_key_name(const struct conf_section *section, const struct conf_key *key);
+
 /* The reference in Markdown: every key with its type, range, default and help, sections as
  * headings. */
 void conf_print_reference(const struct conf_section *section, struct buf *out);

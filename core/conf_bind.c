@@ -155,7 +155,8 @@ static void fault_range(struct conf *conf, const struct conf_key *key, enum conf
 
 	buf_init(&range, 100);
 	conf_range_print(key, type, &range);
-	fault_at(conf, spot.mark, "expected a %s: %.*s, found %s", conf_type_word(type),
+	fault_at(conf, spot.mark, "expected %s %s: %.*s, found %s",
+		 type == CONF_TYPE_COUNT ? "an" : "a", conf_type_word(type),
 		 SPAN_FMT(buf_span(&range)), node_found(spot.node, quote));
 	buf_fini(&range);
 }
@@ -191,12 +192,12 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 	}
 	struct span text = conf_node_text(spot.node);
 	if (span_find(text, 0) < text.len) {
-		fault_at(conf, spot.mark, "the text holds a zero byte");
+		fault_at(conf, spot.mark, "the string contains a NUL byte");
 		return false;
 	}
 	if (span_starts(text, SPAN_LIT(CONF_HIDDEN))) {
 		fault_at(conf, spot.mark,
-			 "this is what is shown instead of a secret: put the secret here");
+			 "this is the placeholder for a hidden secret; replace it with the secret");
 		return false;
 	}
 	if (!conf_scalar_parse(conf, key, type, text, &value)) {
@@ -233,6 +234,31 @@ const struct conf_key *conf_key_find(const struct conf_section *section, struct 
 	return NULL;
 }
 
+/* Initializes `list` with the section's keys, separated by commas. */
+static void list_keys(const struct conf_section *section, struct buf *list)
+{
+	buf_init(list, 400);
+	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
+		if (key->name[0])
+			buf_printf(list, "%s%s", list->len ? ", " : "",
+				   conf_key_name(section, key));
+	}
+}
+
+static void fault_not_section(struct conf *conf, const struct conf_section *section,
+			      struct spot spot)
+{
+	char quote[CONF_QUOTE_BYTES];
+	struct buf list;
+
+	list_keys(section, &list);
+	fault_at(conf, spot.mark,
+		 "expected a section of keys and values, found %s; its keys are %.*s%s",
+		 node_found(spot.node, quote), SPAN_FMT(buf_span(&list)),
+		 list.failed ? ", ..." : "");
+	buf_fini(&list);
+}
+
 /* Returns the key that was probably meant, or NULL. */
 static const struct conf_key *fault_unknown_key(struct conf *conf,
 						const struct conf_section *section,
@@ -244,11 +270,10 @@ static const struct conf_key *fault_unknown_key(struct conf *conf,
 	size_t n = 0;
 	struct buf list;
 
-	buf_init(&list, 400);
+	list_keys(section, &list);
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
 		if (!key->name[0])
 			continue;
-		buf_printf(&list, "%s%s", n ? ", " : "", conf_key_name(section, key));
 		words[n++] = conf_key_name(section, key);
 		words[n++] = key->name;
 	}
@@ -441,7 +466,7 @@ static void bind_struct(struct conf *conf, const struct conf_section *section, s
 	} else if (spot.node->type == YAML_MAPPING_NODE) {
 		bind_mapping(conf, section, spot, at);
 	} else {
-		fault_kind(conf, spot, CONF_TYPE_SECTION);
+		fault_not_section(conf, section, spot);
 		conf->lacks_names |= conf->depth <= 2 || conf_key_find(section, SPAN_LIT("name"));
 	}
 	conf->depth--;

@@ -107,8 +107,6 @@ bool conf_parse_number(struct span text, double *ret_value);
 void conf_quantity_print(enum conf_type type, uint64_t value, struct buf *out);
 
 /* conf_bind.c */
-/* The key's preferred name: its alias, if it has one. */
-const char *conf_key_name(const struct conf_section *section, const struct conf_key *key);
 /* The key with this name or alias, or NULL. */
 const struct conf_key *conf_key_find(const struct conf_section *section, struct span name);
 /* The key that takes a value which is written without keys: the one named "", or the `address` of

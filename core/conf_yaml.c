@@ -475,7 +475,7 @@ bool conf_yaml_load(struct conf_yaml *yaml, struct span text)
 	/* The second event is the root of a document that would be ignored. */
 	if (is_loaded && conf_yaml_next(reader) && conf_yaml_next(reader))
 		(void)fail(reader, &reader->event.start_mark,
-			   "a second document begins here: only one is read");
+			   "a second YAML document begins here; a file may have only one");
 	yaml->error = reader->error;
 	conf_yaml_reader_fini(reader);
 	TABLE_CLEAR(builder.anchors);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * format: the version of a stored file. A file of a newer format is never read, replaced or
- * removed, so a rollback cannot destroy what a later release wrote (docs/formats.md).
+ * removed, so a rollback cannot destroy what a later release wrote (docs/reference/formats.md).
  *
  * Any file can state its version in a first line, `version N`. Some encodings also have a field for
  * it. A file that states none has version 1. Any thread; the functions that take a path block.

@@ -20,7 +20,9 @@ static const struct row {
 } rows[] = {
 #define MESSAGE(event, text) { event, text, false },
 #define SUMMARY(event, text) { event, text, true },
+#define DESCRIPTION(event, text)
 #include "core/log_messages.def"
+#undef DESCRIPTION
 #undef MESSAGE
 #undef SUMMARY
 };

@@ -32,7 +32,8 @@ enum { PID_TEXT_BYTES = 32, PID_FILE_MODE = 0644 };
 enum { METRIC_REFUSED_CALLS, N_METRICS };
 static const struct metric_def metric_defs[N_METRICS] = {
 	[METRIC_REFUSED_CALLS] = { "meridian_process_refused_calls_total", METRIC_COUNTER,
-				   "system calls that the sandbox refused; the log names them" },
+				   "Counts system calls that the seccomp sandbox blocked. The log "
+				   "event process.refused names each call." },
 };
 
 #define PROCESS_KIND OBJ_KIND('p', 'r', 'o', 'c')
@@ -73,8 +74,8 @@ static void process_on_signal(struct process *process, uint32_t signal)
 	case SIGUSR2:
 		LOG_INFO("process.no-upgrade",
 			 kv_str("advice",
-				"start the new program with the same configuration: it takes "
-				"over at process.takeover"));
+				"to upgrade, start the new binary with the same configuration; it "
+				"takes over the sockets through process.upgrade_socket"));
 		return;
 	default:
 		UNREACHABLE();
@@ -102,9 +103,8 @@ static void on_refused_call(void *arg, const struct sandbox_refusal *refusal)
 	metric_add(process->metrics, METRIC_REFUSED_CALLS, refusal->times);
 	if (refusal->is_first)
 		LOG_ERROR("process.refused", kv_str("call", refusal->call),
-			  kv_str("advice",
-				 "unless you know why, take it for a break-in or for a fault of "
-				 "ours; process.sandbox: log refuses nothing"));
+			  kv_str("advice", "treat this as a compromise or a bug; `process.sandbox: "
+					   "log` only logs such calls"));
 }
 
 static void on_refused(void *arg)
@@ -336,8 +336,8 @@ static int sandbox_start(struct process *process, const struct process_section *
 
 	if (r < 0)
 		LOG_WARN("process.no_sandbox", kv_err(r),
-			 kv_str("advice", "this kernel filters no system calls; process.sandbox: "
-					  "off says that you know"));
+			 kv_str("advice",
+				"use a kernel with seccomp, or set `process.sandbox: off`"));
 	if (sandbox_fd() < 0)
 		return 0;
 	loop_io_init(&process->refused, process->loop, sandbox_fd(), on_refused, NULL, process);
@@ -357,9 +357,7 @@ static int become(const struct process_section *section)
 	if (r < 0)
 		LOG_ERROR("process.user", kv_str("user", section->user), kv_err(r));
 	else if (user.uid == 0)
-		LOG_WARN("process.root",
-			 kv_str("advice", "process.user names whom to become: who breaks in "
-					  "would be root"));
+		LOG_WARN("process.root", kv_str("advice", "set process.user to drop privileges"));
 	return err_pass(r);
 }
 
@@ -373,8 +371,8 @@ static void readable_check(const char *path)
 		r = access(path, R_OK);
 	if (r < 0 && errno == EACCES)
 		LOG_WARN("process.unreadable", kv_str("file", path),
-			 kv_str("advice", "a reload will miss it: give it to the group of "
-					  "process.user, and chmod 640 (a folder: 750)"));
+			 kv_str("advice", "give it to the group of process.user, and chmod 640 "
+					  "(750 for a directory)"));
 }
 
 int process_settle(struct process *process, const struct process_section *section,
@@ -400,7 +398,6 @@ size_t process_n_workers(uint32_t configured, size_t n_slots)
 
 	if (n < n_slots)
 		LOG_WARN("process.workers_kept", kv_uint("wanted", n), kv_uint("workers", n_slots),
-			 kv_str("advice",
-				"fewer would lose clients now: it takes a stop and a start"));
+			 kv_str("advice", "stop and start the process to use fewer workers"));
 	return MAX(n, n_slots);
 }

@@ -18,12 +18,12 @@ enum { MAX_LISTED_FDS = 16384, STATM_BYTES = 8192 };
 enum { BUILD, STARTED, CPU, RESIDENT, OPEN_FDS, MAX_FDS };
 /* clang-format off */
 static const struct metric_def defs[] = {
-	[BUILD]    = { "meridian_build_info",           METRIC_GAUGE,   "always 1; its labels say what runs" },
-	[STARTED]  = { "process_start_time_seconds",    METRIC_GAUGE,   "when the process began, since 1970" },
-	[CPU]      = { "process_cpu_seconds_total",     METRIC_COUNTER, "processor time of all threads, the kernel's for them included" },
-	[RESIDENT] = { "process_resident_memory_bytes", METRIC_GAUGE,   "memory that the process holds" },
-	[OPEN_FDS] = { "process_open_fds",              METRIC_GAUGE,   "open descriptors; before Linux 6.2 only while they are fewer than 16,384" },
-	[MAX_FDS]  = { "process_max_fds",               METRIC_GAUGE,   "descriptors that the process may have" },
+	[BUILD]    = { "meridian_build_info",           METRIC_GAUGE,   "Is always 1. The labels give the program name and its version." },
+	[STARTED]  = { "process_start_time_seconds",    METRIC_GAUGE,   "Reports the Unix time at which the process started." },
+	[CPU]      = { "process_cpu_seconds_total",     METRIC_COUNTER, "Counts the user and system CPU time of all threads, in seconds." },
+	[RESIDENT] = { "process_resident_memory_bytes", METRIC_GAUGE,   "Reports the resident memory size (RSS) of the process, in bytes." },
+	[OPEN_FDS] = { "process_open_fds",              METRIC_GAUGE,   "Reports the number of open file descriptors. On Linux older than 6.2, the metric is absent when 16,384 or more are open." },
+	[MAX_FDS]  = { "process_max_fds",               METRIC_GAUGE,   "Reports the limit on open file descriptors." },
 };
 /* clang-format on */
 

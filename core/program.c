@@ -25,12 +25,26 @@ struct options {
 static void print_usage(const struct program *program, FILE *to)
 {
 	fprintf(to,
-		"usage: %1$s [--ready-fd N] FILE   serve as FILE says\n"
-		"       %1$s --check FILE          validate FILE\n"
-		"       %1$s --reload FILE         reload the one that serves FILE, or upgrade it\n"
-		"       %1$s --print-config-help   print every key of the file, in Markdown\n"
-		"       %1$s --version\n",
+		"usage: %1$s [--ready-fd N] FILE\n"
+		"       %1$s --check FILE\n"
+		"       %1$s --reload FILE\n"
+		"       %1$s --print-config-help | --version | --help\n",
 		program->name);
+}
+
+static void print_help(const struct program *program)
+{
+	print_usage(program, stdout);
+	printf("\nRuns in the foreground with the configuration file FILE.\n\n"
+	       "  --check              Validate FILE, print all errors and warnings, and exit.\n"
+	       "  --reload             Reload the running process that uses FILE, and wait for\n"
+	       "                       the result. Starts a binary upgrade if one is needed.\n"
+	       "  --ready-fd N         Write \"ready\" to file descriptor N once serving.\n"
+	       "  --print-config-help  Print the configuration reference in Markdown.\n"
+	       "  --version            Print the version.\n"
+	       "  -h, --help           Print this help.\n\n"
+	       "For signals and exit statuses, see: man %s\n",
+	       program->name);
 }
 
 static bool usage_error(const struct program *program, int *ret_exit)
@@ -38,6 +52,23 @@ static bool usage_error(const struct program *program, int *ret_exit)
 	print_usage(program, stderr);
 	*ret_exit = PROCESS_EXIT_USAGE;
 	return false;
+}
+
+/* getopt_long() has already reported the error. */
+static void suggest_option(const char *word, const struct option *known)
+{
+	enum { MAX_OPTIONS = 8, MAX_NAME_BYTES = 64 };
+	const char *names[MAX_OPTIONS];
+	char name[MAX_NAME_BYTES];
+	size_t n = 0;
+
+	for (; known[n].name && n < MAX_OPTIONS; n++)
+		names[n] = known[n].name;
+	word += strspn(word, "-");
+	snprintf(name, sizeof(name), "%.*s", (int)strcspn(word, "="), word);
+	const char *nearest = conf_nearest(name, names, n);
+	if (nearest)
+		fprintf(stderr, "did you mean --%s?\n", nearest);
 }
 
 static bool said_all(int *ret_exit)
@@ -71,7 +102,7 @@ static bool read_option(const struct program *program, int c, struct options *op
 		printf("%s %s\n", program->name, MERIDIAN_VERSION);
 		return said_all(ret_exit);
 	case 'h':
-		print_usage(program, stdout);
+		print_help(program);
 		return said_all(ret_exit);
 	default:
 		return usage_error(program, ret_exit);
@@ -93,6 +124,8 @@ static bool read_options(const struct program *program, int argc, char **argv,
 	int c;
 
 	while ((c = getopt_long(argc, argv, "h", known, NULL)) != -1) {
+		if (c == '?' && optopt == 0) /* an unknown long option */
+			suggest_option(argv[optind - 1], known);
 		if (!read_option(program, c, options, ret_exit))
 			return false;
 	}

@@ -34,7 +34,7 @@ static void log_damaged(const char *path, unsigned line, unsigned column, const 
 {
 	LOG_ERROR("saved.wrong", kv_str("file", path), kv_uint("line", line),
 		  kv_uint("column", column), kv_str("reason", reason),
-		  kv_str("so", "it counts as if it were not there"));
+		  kv_str("so", "the file is ignored"));
 }
 
 int saved_read(const char *path, const struct conf_section *section, struct conf **ret_conf,

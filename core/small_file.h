@@ -29,7 +29,7 @@ int small_file_check_plain(const char *path);
  * it, or -errno. */
 int small_file_check_private(const char *path);
 /* What to say then, behind the file's name. */
-#define SMALL_FILE_NOT_PRIVATE "everybody may read it, or others change it: chmod 640"
+#define SMALL_FILE_NOT_PRIVATE "it is world-readable or writable by others: chmod 640"
 
 enum { SMALL_FILE_PATH_MAX = 1024 };
 /* "folder/name" into `ret_path` (SMALL_FILE_PATH_MAX). Errors: -ENAMETOOLONG. */

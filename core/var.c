@@ -38,11 +38,9 @@ struct compiler {
 
 void var_print_reference(const struct var_def *defs, struct buf *out)
 {
-	buf_add_str(
-		out,
-		"\n## Variables\n\n"
-		"Where a value may hold variables, `$name` or `${name}` is one of these, and `$$` "
-		"a dollar sign.\n\n| variable | |\n|---|---|\n");
+	buf_add_str(out, "\n## Variables\n\n"
+			 "In values that accept variables, write `$name` or `${name}`. Write `$$` "
+			 "for a dollar sign.\n\n| variable | description |\n|---|---|\n");
 	for (const struct var_def *def = defs; def->name; def++)
 		buf_printf(out, "| `$%s` | %s |\n", def->name, def->help);
 }
@@ -120,16 +118,16 @@ static int name_cut(struct compiler *c, char *name)
 	while (len < in.len && is_name_byte(in.at[len], in_braces))
 		len++;
 	if (in_braces && len == in.len) {
-		snprintf(c->reterr, RETERR_BYTES, "\"${\" without its \"}\"");
+		snprintf(c->reterr, RETERR_BYTES, "\"${\" has no closing \"}\"");
 		return err_new(-EINVAL);
 	}
 	if (len == 0 || (in_braces && in.at[len] != '}')) {
 		snprintf(c->reterr, RETERR_BYTES,
-			 "expected the name of a variable after \"$\": a dollar sign is \"$$\"");
+			 "expected a variable name after \"$\": write \"$$\" for a dollar sign");
 		return err_new(-EINVAL);
 	}
 	if (len >= MAX_NAME) {
-		snprintf(c->reterr, RETERR_BYTES, "the name of a variable has at most %d letters",
+		snprintf(c->reterr, RETERR_BYTES, "a variable name is limited to %d characters",
 			 MAX_NAME - 1);
 		return err_new(-EINVAL);
 	}

@@ -36,7 +36,8 @@ static bool mail_again(struct watched *watched)
 	}
 	if (++watched->n_missed == STUCK_ROUNDS)
 		LOG_ERROR("process.stuck", kv_str("thread", loop_name(watched->mailbox->loop)),
-			  kv_str("then", "unless it goes on, the supervisor's watchdog ends us"));
+			  kv_str("then", "the service manager's watchdog ends the process unless "
+					 "the thread recovers"));
 	return false;
 }
 

@@ -8,6 +8,7 @@
  */
 #include "core/change/reload_priv.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -25,10 +26,10 @@ enum { LOGGED_KEYS_BYTES = 500, MAX_SAID_BYTES = 64 * 1024, NS_PER_USEC = 1000 }
 enum { METRIC_TAKEN, METRIC_FAILED, METRIC_LAST, METRIC_RESTART, N_METRICS };
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
-	[METRIC_TAKEN]   = { "meridian_config_reloads_total",          METRIC_COUNTER, "configurations taken at a reload" },
-	[METRIC_FAILED]  = { "meridian_config_reloads_failed_total",   METRIC_COUNTER, "configurations refused at a reload" },
-	[METRIC_LAST]    = { "meridian_config_last_reload_successful", METRIC_GAUGE,   "0: the file was refused at the last reload, and an older configuration is in use" },
-	[METRIC_RESTART] = { "meridian_config_restart_needed",         METRIC_GAUGE,   "keys that were changed, and take effect at the next start or take-over" },
+	[METRIC_TAKEN]   = { "meridian_config_reloads_total",          METRIC_COUNTER, "Counts successful configuration reloads." },
+	[METRIC_FAILED]  = { "meridian_config_reloads_failed_total",   METRIC_COUNTER, "Counts configuration reloads that failed." },
+	[METRIC_LAST]    = { "meridian_config_last_reload_successful", METRIC_GAUGE,   "Is 0 if the last reload failed and the previous configuration is still in use, otherwise 1." },
+	[METRIC_RESTART] = { "meridian_config_restart_needed",         METRIC_GAUGE,   "Reports the number of changed configuration keys that take effect only after a restart or a binary upgrade." },
 };
 /* clang-format on */
 
@@ -141,22 +142,34 @@ static void on_look(void *arg)
 const char *reload_reason(int r)
 {
 	if (r == -EBUSY)
-		return "a successor is taking over: ask again";
+		return "a binary upgrade is in progress; try again";
 	if (r == -ESPIPE)
 		return "it is a directory, pipe or device; a reload needs a regular file";
 	if (r == -ECANCELED)
-		return "the process ends, or has a successor";
-	return r > 0 ? "something in it is wrong" : err_text(r);
+		return "the process is stopping, or has been replaced by a binary upgrade";
+	return r > 0 ? "the file has errors" : err_text(r);
+}
+
+/* "FILE: 2 errors", which ends a list of errors. */
+static bool is_count_line(struct span line, const char *file)
+{
+	struct span rest = span_from(line, strlen(file));
+
+	return span_starts(line, span_str(file)) && span_starts(rest, SPAN_LIT(": ")) &&
+	       rest.len > 2 && isdigit(rest.at[2]);
 }
 
 static void log_said(const struct attempt *attempt)
 {
+	static const char warning[] = ": warning: ";
 	struct span rest = attempt->said, line;
 
 	while (span_cut(&rest, '\n', &line)) {
-		if (line.len && attempt->r != 0)
+		if (!line.len || (!rest.len && is_count_line(line, attempt->file)))
+			continue;
+		if (attempt->r != 0 && !memmem(line.at, line.len, warning, strlen(warning)))
 			LOG_ERROR("config.wrong", kv_span("at", line));
-		else if (line.len)
+		else
 			LOG_WARN("config.odd", kv_span("at", line));
 	}
 }
@@ -211,7 +224,7 @@ static void note_refused(struct reload *reload, const struct attempt *attempt)
 {
 	LOG_ERROR("config.kept", kv_str("file", attempt->file),
 		  kv_str("reason", reload_reason(attempt->r)),
-		  kv_str("then", "the old configuration stays in use"));
+		  kv_str("then", "the previous configuration stays in use"));
 	metric_add(reload->metrics, METRIC_FAILED, 1);
 	if (strcmp(attempt->file, reload->path) !=
 	    0) { /* a staged one: ours is as good as it was */
@@ -220,7 +233,7 @@ static void note_refused(struct reload *reload, const struct attempt *attempt)
 	}
 	metric_set(reload->metrics, METRIC_LAST, 0);
 	process_notify(
-		"READY=1\nSTATUS=The last reload was refused; the old configuration is in use");
+		"READY=1\nSTATUS=The last reload failed; the previous configuration is in use");
 }
 
 static void attempt_end(struct attempt *attempt)
@@ -285,8 +298,8 @@ static void end_unbuilt(struct reload *reload, struct conf *conf)
 	if (conf_n_errors(conf))
 		conf_print_errors(conf, &said);
 	else
-		buf_add_str(&said, "only its form was checked: a file is tried in full at the "
-				   "member's unix socket\n");
+		buf_add_str(&said, "only the syntax was checked; a full check needs the member's "
+				   "admin socket\n");
 	reload_end(reload, conf_n_errors(conf) > 0, buf_span(&said));
 	conf_free(conf);
 }

@@ -18,8 +18,8 @@ static void on_config(struct admin_request *request, void *arg)
 
 	if (!request->caller.may_change) {
 		admin_fail(request, 403,
-			   "the configuration is shown to who may change it: use the unix socket, "
-			   "a token or a certificate");
+			   "reading the configuration needs write permission: use the admin "
+			   "socket, a token or a client certificate");
 		return;
 	}
 	admin_say(request,
@@ -59,7 +59,7 @@ static struct attempt *attempt_for(struct reload *reload, struct admin_request *
 {
 	if (reload->phase == RELOAD_STOPPED || reload->n_waiting >= MAX_WAITING) {
 		admin_fail(request, 503,
-			   reload->n_waiting ? "too many reloads wait already"
+			   reload->n_waiting ? "too many reloads are queued; try again"
 					     : reload_reason(-ECANCELED));
 		return NULL;
 	}
@@ -91,9 +91,9 @@ static void on_check(struct admin_request *request, void *arg)
 static void on_apply(struct admin_request *request, void *arg)
 {
 	if (request->body.len)
-		admin_fail(
-			request, 400,
-			"no configuration is taken from a request: put it into the member's file");
+		admin_fail(request, 400,
+			   "a reload does not accept a configuration in the request; edit the "
+			   "member's file");
 	else
 		(void)attempt_for(arg, request, admin_query(request, "staged") ? RELOAD_STAGED : "",
 				  false);
@@ -102,14 +102,15 @@ static void on_apply(struct admin_request *request, void *arg)
 int reload_pages(struct reload *reload, struct admin *admin)
 {
 	int r = admin_page(admin, "/config", ADMIN_GET, on_config, reload,
-			   "the configuration in use, without its secrets");
+			   "the running configuration, with secrets hidden");
 
 	if (r == 0)
 		r = admin_page(admin, "/config/check", ADMIN_POST, on_check, reload,
-			       "what a reload would do with the body, or with our file");
+			       "the changes that a reload would make, from the request body or the "
+			       "member's file");
 	if (r == 0)
 		r = admin_page(
 			admin, "/config/apply", ADMIN_POST, on_apply, reload,
-			"reloads, and says what came of it; ?staged=1: from FILE" RELOAD_STAGED);
+			"reloads and returns the result; ?staged=1: from FILE" RELOAD_STAGED);
 	return err_pass(r);
 }

@@ -60,7 +60,8 @@ static bool ask(const char *socket, const char *method, const char *url, struct 
 					       .max_body_bytes = MAX_TEXT_BYTES };
 	struct fetcher *fetcher = NULL;
 	struct http_fetch *fetch;
-	const char *messages = "", *error = "no answer: does it run, and with this admin.socket?";
+	const char *messages = "",
+		   *error = "no response; check that the process runs and uses this admin.socket";
 
 	if (loop_new("renew", &answer->loop) == 0 && fetcher_new(answer->loop, &fetcher) == 0 &&
 	    fetch_start(fetcher, &request, on_fetched, answer, &fetch) == 0)
@@ -135,7 +136,7 @@ static enum process_exit renew_by(const struct conf *conf, const char *path)
 	if (!ask(admin->socket, "GET", "http://localhost/config?brief=1", &running))
 		return PROCESS_EXIT_FAILED;
 	if ((uint64_t)number_of(&running, "file_stamp") != hash_file_stamp(path, 0))
-		return fail(path, "the process at its admin.socket serves another file");
+		return fail(path, "the process at admin.socket uses another configuration file");
 	if ((uint64_t)number_of(&running, "program_stamp") == renew_program_stamp()) {
 		if (!ask(admin->socket, "POST", "http://localhost/config/apply", &applied))
 			return applied.status == RELOAD_STATUS_WRONG ? PROCESS_EXIT_CONFIG
@@ -144,12 +145,11 @@ static enum process_exit renew_by(const struct conf *conf, const char *path)
 			return PROCESS_EXIT_OK;
 	}
 	if (!process->takeover)
-		return fail(
-			path,
-			"a new process is needed, and there is no process.takeover: restart it");
+		return fail(path, "the change needs a new process, and process.upgrade_socket is "
+				  "not set; restart the process");
 	if (!successor_serves(path, number_of(&running, "watchdog_usec")))
-		return fail(path, "the new process has not started, and its log says why; the old "
-				  "one goes on");
+		return fail(path, "the new process did not start (see its log); the old process "
+				  "keeps running");
 	return PROCESS_EXIT_OK;
 }
 

@@ -70,7 +70,7 @@ int geo_db_open(const char *path, const char *const *country_path, struct geo_db
 		return err_new(status == MMDB_FILE_OPEN_ERROR ? -ENOENT : -EINVAL);
 	}
 	if (!part_from_file(&db->mmdb, path)) {
-		*ret_why = "it could not be read to its end";
+		*ret_why = "the file could not be read completely";
 		geo_db_close(db);
 		return err_new(-EINVAL);
 	}

@@ -474,19 +474,18 @@ static const char *advice(int r)
 {
 	switch (-r) {
 	case EADDRINUSE:
-		return "stop the holder, or configure another address";
+		return "stop the process that uses the address, or configure another address";
 	case EACCES:
 	case EPERM:
-		return "a port below 1024 needs root or CAP_NET_BIND_SERVICE; a path needs a "
-		       "folder "
-		       "that we may write to";
+		return "a port below 1024 needs root or CAP_NET_BIND_SERVICE; a Unix socket needs "
+		       "a writable directory";
 	case EADDRNOTAVAIL:
 		return "this host has no such address: check it, or wait for the network at start";
 	case EMFILE:
 	case ENFILE:
 		return "raise the limit of open files";
 	case EAFNOSUPPORT:
-		return "this host has no IPv6: configure IPv4 addresses alone";
+		return "this host has no IPv6: configure only IPv4 addresses";
 	default:
 		return "check the address or path";
 	}

@@ -49,9 +49,8 @@ void sock_lent_warn_of_unused(const struct sock_registry *registry)
 	TAILQ_FOREACH (entry, &registry->entries, link)
 		if (!entry->claimed && !find(registry, entry->fact.type, &entry->fact.bound, false))
 			LOG_WARN("listen.unused", kv_addr("address", &entry->fact.bound),
-				 kv_str("advice",
-					"nobody answers there: name the same address in the "
-					"socket unit and in the configuration"));
+				 kv_str("advice", "use the same address in the socket unit and in "
+						  "the configuration"));
 }
 
 static int option_of(int fd, int level, int name)
@@ -71,7 +70,7 @@ static const char *fact_read(int fd, struct sock_fact *fact)
 	    !fact->bound.len)
 		return "use ListenStream= or ListenDatagram=, with an address or a path";
 	if (type == SOCK_STREAM && !option_of(fd, SOL_SOCKET, SO_ACCEPTCONN))
-		return "it does not listen: set Accept=no";
+		return "the socket is not a listening socket: set Accept=no";
 	if (fact->bound.any.sa_family == AF_INET6 && !option_of(fd, IPPROTO_IPV6, IPV6_V6ONLY))
 		return "set BindIPv6Only=ipv6-only, and give IPv4 a line of its own";
 	fact->type = type == SOCK_STREAM ? SOCK_TYPE_STREAM : SOCK_TYPE_DATAGRAM;

@@ -168,20 +168,20 @@ static void on_heir_readable(void *arg)
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
 	if (n <= 0) {
-		heir_drop(offer, "it has gone");
+		heir_drop(offer, "the new process has exited");
 		return;
 	}
 	struct cursor c = cursor_over(span_of(bytes, (size_t)n));
 	if (!sock_message_read(&c, &type) || c.rest.len)
-		heir_drop(offer, "not our protocol");
+		heir_drop(offer, "the peer does not use the upgrade protocol");
 	else if (offer->registry->n_changes != offer->n_changes)
-		heir_drop(offer, "the registry has changed meanwhile");
+		heir_drop(offer, "the listening sockets changed during the upgrade");
 	else if (type == SOCK_MESSAGE_ASK && !offer->all_sent)
 		next_batch_send(offer);
 	else if (type == SOCK_MESSAGE_READY && offer->all_sent)
 		taken(offer);
 	else
-		heir_drop(offer, "out of order");
+		heir_drop(offer, "the new process sent an unexpected message");
 }
 
 static bool peer_is_us(const struct sock_registry *registry, int fd)

@@ -73,7 +73,7 @@ void statuses_check(struct conf *conf, const char *const *statuses, size_t n)
 	for (size_t i = 0; i < n; i++) {
 		if (statuses[i] && !status_range_parse(span_str(statuses[i]), &range))
 			conf_fault(conf, &statuses[i],
-				   "expected a status, \"200\", some of them, \"200-299\", or a "
-				   "class, \"2xx\", between 100 and 599");
+				   "expected a status such as \"200\", a range such as "
+				   "\"200-299\", or a class such as \"2xx\", between 100 and 599");
 	}
 }

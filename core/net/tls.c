@@ -110,7 +110,7 @@ int tls_file_need(const char *file, char *reterr)
 		return tls_refuse(reterr, file, err_text(-e), -e);
 	}
 	if (!S_ISREG(st.st_mode)) /* to open a FIFO may take for ever */
-		return tls_refuse(reterr, file, "no regular file", -EINVAL);
+		return tls_refuse(reterr, file, "not a regular file", -EINVAL);
 	return 0;
 }
 

@@ -129,7 +129,7 @@ static int scratch_send(struct tls_pipe *pipe)
 	if (r == CONN_OK)
 		r = socket_send(pipe, scratch.sealed, len, &n);
 	if (r == CONN_BLOCKED && !left_keep(pipe, scratch.sealed + n, len - n))
-		return broken(pipe, "no memory for what waits to be sent");
+		return broken(pipe, "out of memory for pending output");
 	return r;
 }
 
@@ -142,7 +142,7 @@ static int scratch_hold(struct tls_pipe *pipe)
 		return scratch_send(pipe);
 	scratch.sealed_len = 0;
 	if (!left_keep(pipe, scratch.sealed, len))
-		return broken(pipe, "no memory for what waits to be sent");
+		return broken(pipe, "out of memory for pending output");
 	pipe->held = true;
 	return CONN_OK;
 }

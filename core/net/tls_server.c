@@ -337,7 +337,8 @@ static int certificate_add(struct tls_context *tls, const char *certificate_file
 			   const char *key_file, char *reterr)
 {
 	if (tls->n_certificates == TLS_MAX_CERTIFICATES)
-		return tls_refuse(reterr, certificate_file, "one certificate too many", -EINVAL);
+		return tls_refuse(reterr, certificate_file, "exceeds the limit on certificates",
+				  -EINVAL);
 	int r = tls_certificate_load(tls->ctx, certificate_file, key_file, reterr);
 	if (r < 0)
 		return err_pass(r);

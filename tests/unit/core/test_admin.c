@@ -320,7 +320,7 @@ static void unknown_page_and_wrong_method_are_said(void **state)
 	(void)state;
 	const char *reply = ask_port(GET("/nowhere"));
 	expect_status(reply, 404);
-	assert_non_null(strstr(reply, "{\"error\":\"no such page: / lists them\"}\n"));
+	assert_non_null(strstr(reply, "{\"error\":\"no such route; GET / lists the routes\"}\n"));
 	expect_status(ask_port(GET("/healthz/")), 404);
 	expect_status(ask_unix(POST("/healthz", "")), 405);
 	expect_status(

@@ -81,7 +81,8 @@ static void what_makes_no_sense_is_said(void **state)
 		unsigned line;
 		const char *error;
 	} cases[] = {
-		{ "log:\n  target: file", 2, "\"file\" is missing: the target is a file" },
+		{ "log:\n  target: file", 2,
+		  "\"file\" is missing: it is required with `target: file`" },
 		{ "log:\n  file: x", 2, "a file is given, but \"target\" is not \"file\"" },
 		{ "admin:\n  listen: 192.0.2.1:9", 2,
 		  "expected a loopback address such as 127.0.0.1:9100 or [::1]:9100, found "
@@ -89,7 +90,8 @@ static void what_makes_no_sense_is_said(void **state)
 		{ "admin:\n  listen: unix:/x", 2,
 		  "expected an IP address and port; \"socket\" takes a path" },
 		{ "admin: {}", 1, "neither \"listen\" nor \"socket\" is given" },
-		{ "admin:\n  socket: a\n  token_file: b", 3, "of no use without \"listen\"" },
+		{ "admin:\n  socket: a\n  token_file: b", 3,
+		  "`token_file` has no effect without `listen` or `tls`" },
 	};
 
 	(void)state;

@@ -174,7 +174,7 @@ static void second_document_is_refused(void **state)
 	(void)state;
 	read_text(SPAN_LIT("name: a\n---\nname: b\n"), "x.yaml");
 	assert_int_equal(conf_n_errors(conf), 1);
-	expect_error(0, 3, 1, "a second document begins here: only one is read");
+	expect_error(0, 3, 1, "a second YAML document begins here; a file may have only one");
 	assert_string_equal(root->name, "a");
 	conf_free(conf);
 }

@@ -32,7 +32,7 @@ static void message_has_the_value_the_cause_and_the_consequence(void **state)
 	assert_string_equal(text, "cannot {do} it: Is a directory; a file is expected; retrying");
 	COMPOSE("zone.spoiled", kv_str("file", "z"), kv_err(-EINVAL),
 		kv_str("reason", "no SOA\nmore"));
-	assert_string_equal(text, "cannot load the stored zone z: no SOA");
+	assert_string_equal(text, "cannot load the stored zone z: no SOA; it is transferred again");
 	COMPOSE("not.listed", kv_uint("n", 1));
 	assert_string_equal(text, "");
 }

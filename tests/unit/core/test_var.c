@@ -99,14 +99,14 @@ static void wrong_templates_say_why(void **state)
 		{ "$hots", "unknown variable \"$hots\": did you mean \"$host\"?" },
 		{ "$header_", "unknown variable \"$header_\"" },
 		{ "$qqqqqqqqqq", "unknown variable \"$qqqqqqqqqq\"" },
-		{ "$", "expected the name of a variable" },
-		{ "a $ b", "expected the name of a variable" },
-		{ "${}", "expected the name of a variable" },
-		{ "${a b}", "expected the name of a variable" },
-		{ "${host", "\"${\" without its \"}\"" },
-		{ "${", "\"${\" without its \"}\"" },
+		{ "$", "expected a variable name" },
+		{ "a $ b", "expected a variable name" },
+		{ "${}", "expected a variable name" },
+		{ "${a b}", "expected a variable name" },
+		{ "${host", "\"${\" has no closing \"}\"" },
+		{ "${", "\"${\" has no closing \"}\"" },
 		{ "$aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
-		  "at most 63 letters" },
+		  "limited to 63 characters" },
 	};
 	char error[160];
 

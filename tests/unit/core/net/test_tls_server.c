@@ -336,7 +336,7 @@ static void files_that_are_none_are_refused(void **state)
 	(void)state;
 	assert_int_equal(mkfifo(conf.certificate_file, 0600), 0);
 	assert_int_equal(tls_server_new(&conf, &tls, error), -EINVAL);
-	assert_non_null(strstr(error, "fifo: no regular file"));
+	assert_non_null(strstr(error, "fifo: not a regular file"));
 	assert_int_equal(unlink(conf.certificate_file), 0);
 }
 
