@@ -34,7 +34,7 @@ static const char *read_file(struct busy_metric *metric, const char *path)
 		return err_text(r < 0 ? r : -EFBIG);
 	double value = strtod(text, &end);
 	if (end == text || !isfinite(value))
-		return "it does not begin with a number";
+		return "the file does not begin with a number";
 	metric->value = value;
 	return NULL;
 }
@@ -45,7 +45,7 @@ static const char *read_own(struct busy_metric *metric, const struct node_metric
 	enum metric_kind kind;
 
 	if (!metric_kind_of(conf->name, conf->labels, &kind))
-		return "/metrics has none of this name and these labels";
+		return "/metrics has no metric with this name and these labels";
 	int64_t count = metric_read(conf->name, conf->labels);
 	if (kind == METRIC_GAUGE)
 		metric->value = (double)count;

@@ -20,15 +20,15 @@ enum { RESOLVE_WAIT_MS = 3000, HEIR_LOOK_MS = 100, OWN_FDS = 64 };
 
 /* clang-format off */
 static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
-	[CONTROL_METRIC_CERTS]          = { "meridian_certificate_reloads_total",   METRIC_COUNTER, "changed files of certificates that were taken" },
-	[CONTROL_METRIC_CERTS_FAILED]   = { "meridian_certificate_reloads_failed_total", METRIC_COUNTER, "changed files of certificates that were refused" },
-	[CONTROL_METRIC_CERTS_PARSED]   = { "meridian_certificates_parsed_total",   METRIC_COUNTER, "certificates that were parsed and put in use; a reload reuses unchanged ones" },
-	[CONTROL_METRIC_ORIGINS]        = { "meridian_edge_origins",                METRIC_GAUGE,   "origins of all pools" },
-	[CONTROL_METRIC_ORIGINS_UP]     = { "meridian_edge_origins_up",             METRIC_GAUGE,   "origins of all pools that may be used" },
-	[CONTROL_METRIC_POOLS_OLD]      = { "meridian_edge_pools_old",              METRIC_GAUGE,   "pools whose servers may be out of date: their source does not answer, or is not believed" },
-	[CONTROL_METRIC_CACHE_OBJECTS]  = { "meridian_edge_cache_objects",          METRIC_GAUGE,   "responses in the memory of all stores" },
-	[CONTROL_METRIC_CACHE_BYTES]    = { "meridian_edge_cache_bytes",            METRIC_GAUGE,   "bytes of the responses in the memory of all stores" },
-	[CONTROL_METRIC_CACHE_FLIGHTS]  = { "meridian_edge_cache_flights",          METRIC_GAUGE,   "responses being fetched for a store now" },
+	[CONTROL_METRIC_CERTS]          = { "meridian_certificate_reloads_total",   METRIC_COUNTER, "Counts successful reloads of changed TLS certificate files." },
+	[CONTROL_METRIC_CERTS_FAILED]   = { "meridian_certificate_reloads_failed_total", METRIC_COUNTER, "Counts failed reloads of changed TLS certificate files. The previous certificates stay in use." },
+	[CONTROL_METRIC_CERTS_PARSED]   = { "meridian_certificates_parsed_total",   METRIC_COUNTER, "Counts TLS certificates that were parsed and put into use. A reload does not parse unchanged certificates again." },
+	[CONTROL_METRIC_ORIGINS]        = { "meridian_edge_origins",                METRIC_GAUGE,   "Reports the number of origins in all pools. An unresolved host name or an empty pool counts as one origin." },
+	[CONTROL_METRIC_ORIGINS_UP]     = { "meridian_edge_origins_up",             METRIC_GAUGE,   "Reports the number of origins in all pools that are available for requests." },
+	[CONTROL_METRIC_POOLS_OLD]      = { "meridian_edge_pools_old",              METRIC_GAUGE,   "Reports the number of pools whose server list may be stale (old), because service discovery fails or the edge rejected the list that it returned." },
+	[CONTROL_METRIC_CACHE_OBJECTS]  = { "meridian_edge_cache_objects",          METRIC_GAUGE,   "Reports the number of responses held in memory by all cache stores." },
+	[CONTROL_METRIC_CACHE_BYTES]    = { "meridian_edge_cache_bytes",            METRIC_GAUGE,   "Reports the size of the responses held in memory by all cache stores, in bytes." },
+	[CONTROL_METRIC_CACHE_FLIGHTS]  = { "meridian_edge_cache_flights",          METRIC_GAUGE,   "Reports the number of in-flight origin fetches (flights) that are filling the cache." },
 };
 /* clang-format on */
 

@@ -2,7 +2,7 @@
  *
  * control: the main thread: it reads the configuration and reloads it, watches origins, tells the
  * cluster how we are, answers the operator, and leads the workers through the life of the process.
- * docs/fsm/control.dot draws that life.
+ * docs/internals/fsm/control.dot draws that life.
  */
 #pragma once
 
@@ -81,7 +81,7 @@ json_t *control_rescue_json(const struct control *control); /* the caller's; nul
 /* Not while we begin, nor while our successor does: whoever begins has read what was purged and
  * drained so far, and would not know of more. */
 bool control_is_settled(const struct control *control);
-#define CONTROL_UNSETTLED "a new process begins: ask again"
+#define CONTROL_UNSETTLED "a binary upgrade is in progress; try again"
 bool control_is_draining(const struct control *control);
 /* It drains while there is any cause. */
 enum drain_cause { DRAIN_BY_OPERATOR = 1, DRAIN_TO_STOP = 2, DRAIN_FOR_DRILL = 4 };

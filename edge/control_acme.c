@@ -59,7 +59,7 @@ json_t *control_certificates_json(const struct control *control)
 static bool has_begun(const struct control *control, struct admin_request *request)
 {
 	if (!control->acme)
-		admin_fail(request, 503, "this edge is only starting");
+		admin_fail(request, 503, "this edge is still starting");
 	return control->acme != NULL;
 }
 
@@ -84,11 +84,12 @@ static void on_bundle(struct admin_request *request, void *arg)
 int control_acme_pages(struct control *control)
 {
 	int r = admin_page(control->admin, "/certificates", ADMIN_GET | ADMIN_POST, on_certificates,
-			   control, "when they end; POST ?name= orders one by ACME now");
+			   control,
+			   "certificates and their expiry dates; POST ?name= starts an ACME order");
 
 	if (r == 0)
 		r = admin_page(control->admin, ACME_BUNDLE_PAGE, ADMIN_POST, on_bundle, control,
-			       "for other edges alone");
+			       "certificate transfer between edges");
 	if (r < 0)
 		return err_pass(r);
 	admin_share(control->admin, "/certificates", ROLE_GTM);

@@ -73,7 +73,7 @@ static bool save(const struct control *control)
 			    : format_write(&format_json, path, buf_span(&text), 0600);
 	if (r < 0)
 		LOG_ERROR("edge.drains", kv_str("file", path), kv_err(r),
-			  kv_str("do", "they hold, but the next process will not know"));
+			  kv_str("do", "the drains apply, but a restart loses them"));
 	return r >= 0;
 }
 
@@ -96,7 +96,7 @@ static void on_look(void *arg)
 /* A list in any case, if there is memory. */
 static json_t *recall(const struct control *control)
 {
-	char path[SMALL_FILE_PATH_MAX], why[160] = "it is no list";
+	char path[SMALL_FILE_PATH_MAX], why[160] = "the file is not a JSON array";
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_FILE_BYTES);
@@ -109,7 +109,7 @@ static json_t *recall(const struct control *control)
 	if (r != -ENOENT)
 		LOG_ERROR("edge.drains", kv_str("file", path),
 			  kv_str("error", r < 0 ? err_text(r) : why),
-			  kv_str("do", "nothing is drained: drain again what was"));
+			  kv_str("do", "nothing is drained; repeat the drain commands"));
 	return json_array();
 }
 
@@ -135,7 +135,7 @@ static const char *read_drain(const struct admin_request *request, int64_t now_s
 	if (span_str(text_of(drain, "reason")).len > MAX_REASON_BYTES)
 		return "reason: expected at most 200 bytes";
 	if (lasts && (!conf_parse_duration_ms(span_str(lasts), &ms) || ms < MS_PER_S))
-		return "for: expected a duration of 1s or more";
+		return "for: expected a duration with a unit, such as 30m, of at least 1s";
 	if (lasts)
 		json_object_set_new(drain, "until_s", json_integer(now_s + ms / MS_PER_S));
 	return NULL;
@@ -153,7 +153,7 @@ static const char *change(struct control *control, json_t *drain, bool on)
 	if (pool && !old &&
 	    !(control_has_pool(control, pool) &&
 	      origin_watch_lister(control->watch, pool, text_of(drain, "server"))))
-		return "no such server in such a pool: see meridianctl pool list";
+		return "no such pool, or no such server in it; see meridianctl pool list";
 	if (enforce(control, drain, on) < 0)
 		return "out of memory";
 	json_array_remove(control->drains, i);
@@ -207,7 +207,8 @@ static void on_page(struct admin_request *request, void *arg)
 int control_drains_start(struct control *control)
 {
 	int r = admin_page(control->admin, "/drain", ADMIN_GET | ADMIN_POST, on_page, control,
-			   "what is drained here; POST ?on=1|0[&pool=&server=][&for=&reason=]");
+			   "the drains of this edge and its origins; POST "
+			   "?on=1|0[&pool=&server=][&for=&reason=]");
 
 	if (r < 0)
 		return err_pass(r);

@@ -153,8 +153,10 @@ static const char *judge(struct fault_order *order, void *arg)
 	if (order->dose.service[0] && !has_service)
 		return "this edge has no such service";
 	if (order->dose.capacity_cut_pct && !has_capacity)
-		return "this edge has no capacity to cut: set node.capacity.requests_per_second";
-	return order->dose.origins_pct && !has_origins ? "that service has no origins here" : NULL;
+		return "this edge has no configured capacity to reduce; set "
+		       "node.capacity.requests_per_second";
+	return order->dose.origins_pct && !has_origins ? "that service has no origins on this edge"
+						       : NULL;
 }
 
 static const struct drills_conf *conf_of(void *arg)

@@ -101,10 +101,8 @@ static int doubt(const struct edge_plan *plan, struct span source, uint64_t numb
 static void say_doubt(const struct edge_plan *plan, const char *why)
 {
 	if (has_stored(plan))
-		LOG_WARN(
-			"cache.doubted", kv_str("why", why),
-			kv_str("then",
-			       "whatever is stored is asked about at its origin before it serves"));
+		LOG_WARN("cache.doubted", kv_str("why", why),
+			 kv_str("then", "every cached object is revalidated before it is served"));
 }
 
 /* A store that was added since the last one has not heard those before it: what it holds is

@@ -8,11 +8,11 @@
 enum { BUSY, DRAINING, MAX_CONNECTIONS, POOL_ORIGINS, POOL_ORIGINS_UP };
 /* clang-format off */
 static const struct metric_def defs[] = {
-	[BUSY]            = { "meridian_edge_busy_ratio",      METRIC_GAUGE, "use of the fullest limit of node.capacity besides requests, as the cluster hears it" },
-	[DRAINING]        = { "meridian_edge_draining",        METRIC_GAUGE, "1 while this edge asks for no more clients" },
-	[MAX_CONNECTIONS] = { "meridian_edge_connections_max", METRIC_GAUGE, "client connections that may be open: limits.connections" },
-	[POOL_ORIGINS]    = { "meridian_edge_pool_origins",    METRIC_GAUGE, "origins that a pool should have; 1 for a pool without any" },
-	[POOL_ORIGINS_UP] = { "meridian_edge_pool_origins_up", METRIC_GAUGE, "origins of a pool that may be used" },
+	[BUSY]            = { "meridian_edge_busy_ratio",      METRIC_GAUGE, "Reports this edge's utilization of connections, CPU or its custom metric, whichever is closest to its limit in node.capacity. 1 means 100%. It is 0 without a cluster." },
+	[DRAINING]        = { "meridian_edge_draining",        METRIC_GAUGE, "Is 1 while this edge is draining and asks the GTMs for no new clients, otherwise 0." },
+	[MAX_CONNECTIONS] = { "meridian_edge_connections_max", METRIC_GAUGE, "Reports the maximum number of open client connections, which is set by limits.connections." },
+	[POOL_ORIGINS]    = { "meridian_edge_pool_origins",    METRIC_GAUGE, "Reports the number of origins in the pool, including unresolved servers. An empty pool reports 1, so that ratios stay defined." },
+	[POOL_ORIGINS_UP] = { "meridian_edge_pool_origins_up", METRIC_GAUGE, "Reports the number of origins in the pool that are available for requests." },
 };
 /* clang-format on */
 

@@ -10,7 +10,8 @@
 
 enum { MAX_ERRORS_BYTES = 64 * 1024, SERVERS_BYTES = 4096 };
 
-enum { UNSENT_BYTES = 64 * 1024 }; /* tests/bench/results.md: under attack */
+/* Without this limit, each slow reader queues megabytes in the kernel and delays other clients. */
+enum { UNSENT_BYTES = 64 * 1024 };
 
 /* ---- sockets -----------------------------------------------------------------------------------
  */
@@ -38,7 +39,7 @@ int control_sockets(struct control *control, const struct edge_plan *plan,
 		if (r < 0) {
 			sock_error_log(&wish, r);
 			conf_fault(plan->conf, &plan->edge->listeners[i % n_listeners].address,
-				   "cannot listen there: %s", err_text(r));
+				   "cannot listen on this address: %s", err_text(r));
 			return err_pass(r);
 		}
 		sockets[i].is_lent = sock_is_lent(control->socks, sockets[i].fd);

@@ -60,7 +60,7 @@ int control_rescue_equip(struct control *control, struct edge_plan *plan)
 		return 0;
 	if (!control->cluster) {
 		LOG_ERROR("rescue.no-cluster",
-			  kv_str("do", "restart: this process has begun without `cluster`"));
+			  kv_str("do", "restart the edge, which started without `cluster`"));
 		return err_new(-EINVAL);
 	}
 	int r = edge_tls_new(control->cluster, true, &plan->rescue.server);

@@ -221,12 +221,13 @@ static void purge_done(struct admin_request *request, void *arg)
 
 	if (purged->r == -EAGAIN || purged->r == -ENOMEM) {
 		admin_fail(request, 503,
-			   purged->number ? "it was told to all edges, but is not done here yet"
+			   purged->number ? "the purge was sent to all edges, but this edge has "
+					    "not applied it yet"
 					  : "out of memory: nothing was purged");
 	} else if (purged->r < 0) {
 		admin_fail(request, 503,
-			   "it is purged, but a disk has not written that down: after a restart it "
-			   "may be there again");
+			   "purged, but the disk cache could not record the purge; the responses "
+			   "may return after a restart");
 	} else if (purged->number) {
 		admin_say(request, json_pack("{s:i, s:I, s:o}", "records", (int)purged->n_records,
 					     "number", (json_int_t)purged->number, "edges",
@@ -251,7 +252,8 @@ static void purge_refused(struct admin_request *request, void *arg)
 		   : said->r == -EAGAIN      ? 503
 		   : said->r == -ENOMEM      ? 500
 					     : 400,
-		   said->reterr[0] ? said->reterr : "it is too long, or there is no memory");
+		   said->reterr[0] ? said->reterr
+				   : "the purge is too long, or the edge is out of memory");
 }
 
 static void on_purged(struct control *control, void *arg, const struct control_purged *purged)
@@ -279,7 +281,8 @@ static void on_purge(struct admin_request *request, void *arg)
 	}
 	if (!source_read(request, &purge)) {
 		admin_fail(request, 400,
-			   "expected &source=, no member's, and &number=, from 1; or neither");
+			   "expected both &source= and &number=, or neither; the number starts at "
+			   "1, and the source must not be a member");
 		return;
 	}
 	struct admin_later *later = admin_later(request);
@@ -308,7 +311,7 @@ static void on_purge_page(struct admin_request *request, void *arg)
 	if (request->method != ADMIN_GET)
 		on_purge(request, arg);
 	else if (!text || !span_to_u64(span_str(text), INT64_MAX, &number))
-		admin_fail(request, 400, "expected ?number=, as the answer to a purge says it");
+		admin_fail(request, 400, "expected ?number=, from the response to a purge");
 	else
 		admin_say(request, json_pack("{s:I, s:o}", "number", (json_int_t)number, "edges",
 					     edges_json(arg, number, false)));
@@ -323,9 +326,10 @@ int edge_admin_pages(struct admin *admin, struct control *control)
 		r = edge_admin_pools(admin, control);
 	if (r == 0)
 		r = admin_page(admin, "/purge", ADMIN_GET | ADMIN_POST, on_purge_page, control,
-			       "?url=, ?prefix=, ?tag= or ?all=1, and &soft=1: all edges forget "
-			       "what they have stored, or take it for stale; &here=1: this one; "
-			       "&source= and &number=: once, here. GET ?number=: who has done it");
+			       "?url=, ?prefix=, ?tag= or ?all=1, and &soft=1: purges cached "
+			       "responses on all edges, or marks them stale; &here=1: only this "
+			       "edge; &source= and &number=: only this edge, exactly once. GET "
+			       "?number=: which edges have confirmed");
 	if (r < 0)
 		return err_pass(r);
 	admin_share(admin, "/status", 0);

@@ -185,7 +185,7 @@ static void change(struct admin_request *request, struct control *control,
 		admin_fail(request, 404, "the pool has no such server");
 		return;
 	case ORIGIN_IS_THERE:
-		admin_fail(request, 409, "the pool has this server already");
+		admin_fail(request, 409, "the server is already in the pool");
 		return;
 	}
 	UNREACHABLE();
@@ -225,9 +225,10 @@ static void on_save(struct admin_request *request, void *arg)
 
 	request->content_type = "application/json";
 	if (r == -ENOENT)
-		admin_fail(request, 409, "\"state_folder\" is not configured, or not there");
+		admin_fail(request, 409,
+			   "\"state_directory\" is not set, or the directory does not exist");
 	else if (r < 0)
-		fail(request, "cannot save origins.json in state_folder", r);
+		fail(request, "cannot save origins.json in state_directory", r);
 	else
 		buf_add_str(request->out, "{}");
 }
@@ -236,12 +237,12 @@ int edge_admin_pools(struct admin *admin, struct control *control)
 {
 	int r = admin_page(admin, "/pools", ADMIN_GET | ADMIN_POST | ADMIN_PUT | ADMIN_DELETE,
 			   on_pools, control,
-			   "pools and their servers; POST adds ?pool=&server=, PUT changes its "
-			   "weight, max_connections, backup and zone, or by reset=1 "
-			   "forgets that they were changed; DELETE removes it");
+			   "lists pools and origins; with ?pool=&server=, POST adds an origin, "
+			   "DELETE removes it, and PUT sets its weight, max_connections, backup "
+			   "or zone (reset=1 undoes manual changes)");
 
 	if (r == 0)
 		r = admin_page(admin, "/pools/save", ADMIN_POST, on_save, control,
-			       "keeps these changes for the next process");
+			       "saves manual pool changes in the state directory");
 	return err_pass(r);
 }

@@ -251,10 +251,9 @@ static int log_make(struct edge_plan *plan, const struct access_log_conf *conf,
 		return 0;
 	}
 	if (r == 0 && access_log_rules_lack_weight(rules))
-		conf_warn(
-			plan->conf, &conf->sample.one_in,
-			"lines do not say for how many requests they stand: their template has no "
-			"$log_weight");
+		conf_warn(plan->conf, &conf->sample.one_in,
+			  "sampled lines do not show how many requests they represent: add "
+			  "$log_weight to the template");
 	return err_pass(r);
 }
 
@@ -523,7 +522,7 @@ static void key_log_open(struct edge_plan *plan)
 		conf_fault(plan->conf, file, "%s: %s", *file, err_text(r));
 	else
 		LOG_WARN("tls.key-log", kv_str("file", *file),
-			 kv_str("danger", "who reads this file reads all traffic"));
+			 kv_str("danger", "anyone who can read this file can decrypt all traffic"));
 }
 
 int edge_plan_read(const char *path, const struct edge_plan *before, struct buf *errors,

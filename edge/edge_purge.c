@@ -159,11 +159,11 @@ static int turn_of(const struct edge_plan *plan, const struct edge_purge *purge,
 		n_known += turn == PURGE_TURN_KNOWN;
 		if (turn != PURGE_TURN_GAP || purge->kind == PURGE_ALL)
 			continue;
-		snprintf(
-			reterr, EDGE_PURGE_ERROR_MAX,
-			"number %llu of %.*s is missing: send it first, or purge all with this one",
-			(unsigned long long)purge_sources_number(sources, purge->source) + 1,
-			SPAN_FMT(purge->source));
+		snprintf(reterr, EDGE_PURGE_ERROR_MAX,
+			 "number %llu of %.*s is missing: send it first, or use this number to "
+			 "purge everything",
+			 (unsigned long long)purge_sources_number(sources, purge->source) + 1,
+			 SPAN_FMT(purge->source));
 		return EDGE_PURGE_GAP;
 	}
 	return n_known && n_known == plan->edge->n_stores ? EDGE_PURGE_KNOWN : EDGE_PURGE_DONE;
@@ -395,7 +395,8 @@ int edge_purge(const struct edge_plan *plan, const struct edge_purge *purge, uns
 	*ret_n = 0;
 	reterr[0] = '\0';
 	if (numbered && (purge->source.len > PURGE_SOURCE_BYTES || !purge->number))
-		return refuse(reterr, "expected a source of 64 bytes at most, and a number from 1");
+		return refuse(reterr,
+			      "expected a source of at most 64 bytes, and a number of 1 or more");
 	int r = numbered ? turn_of(plan, purge, reterr) : 0;
 	if (r != EDGE_PURGE_DONE)
 		return r;
@@ -411,7 +412,7 @@ int edge_purge_check(const struct edge_plan *plan, const struct edge_purge *purg
 	int r = 0;
 
 	if (purge->text.len > PURGE_MAX_BYTES)
-		return refuse(reterr, "it is too long");
+		return refuse(reterr, "the URL, prefix or tag is too long");
 	arena_init(&arena, ARENA_MAX_BYTES);
 	if (purge->kind == PURGE_URL || purge->kind == PURGE_PREFIX)
 		r = service_read(plan, purge, &arena, &head, &service, reterr);

@@ -178,11 +178,11 @@ const char *bundle_read(struct span bundle, const struct acme_certificate_conf *
 	CLEANUP(issued_fini) struct issued issued = issued_read(bundle);
 
 	if (!issued.leaf)
-		return "it is no chain of certificates in PEM";
+		return "it is not a PEM certificate chain";
 	if (!key_matches(issued.leaf, bundle))
-		return "it is for another key";
+		return "it does not match the private key";
 	if (!hosts_match(issued.leaf, wanted))
-		return "it is for other hosts";
+		return "it does not match the configured hosts";
 	*ret_validity = validity_of(issued.leaf);
 	return NULL;
 }
@@ -210,7 +210,7 @@ const char *bundle_verify(struct span bundle, const char *roots, int64_t at_s)
 	bool has_roots = store && (roots ? X509_STORE_load_file(store, roots)
 					 : X509_STORE_set_default_paths(store)) == 1;
 	const char *wrong =
-		has_roots ? chain_verify(&issued, store, at_s) : "the roots cannot be read";
+		has_roots ? chain_verify(&issued, store, at_s) : "the root CAs cannot be read";
 
 	X509_STORE_free(store);
 	return wrong;

@@ -80,7 +80,7 @@ void holding_init(struct holding *holding, const struct acme_certificate_conf *w
 		return;
 	if (r != -FORMAT_ENEWER)
 		LOG_WARN("acme.damaged", kv_str("file", wanted->file), kv_str("reason", wrong),
-			 kv_str("then", "another is fetched or ordered"));
+			 kv_str("then", "a replacement is fetched or ordered"));
 	holding->standing.edition = 0;
 	if (holding->standing.n_failures == 0)
 		holding->standing.retry_at_s = 0;
@@ -160,14 +160,16 @@ bool holding_take(struct holding *holding, struct span bundle, int64_t edition, 
 	const char *wrong = bundle_read(bundle, holding->wanted, &validity);
 
 	if (!wrong && validity.from_s + SAME_AGE_S < holding->validity.from_s)
-		wrong = "it is older than ours";
+		wrong = "it is older than the one in use";
 	if (wrong)
 		return refuse(reterr, "the certificate is refused", wrong);
 	bool is_early = validity.from_s > now_s && validity.from_s <= now_s + CLOCK_SLACK_S;
 	wrong = bundle_verify(bundle, roots, is_early ? validity.from_s : now_s);
 	if (wrong)
-		return refuse(reterr, "the certificate does not verify by acme.roots and our clock",
-			      wrong);
+		return refuse(
+			reterr,
+			"the certificate does not verify; check acme.roots and this host's clock",
+			wrong);
 	int r = bundle_write(holding, bundle);
 	if (r < 0)
 		return refuse(reterr, holding->wanted->file, err_text(r));

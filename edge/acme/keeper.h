@@ -2,7 +2,7 @@
  *
  * keeper: sees to it that the files of an edge's certificates by ACME are there and fresh: it
  * orders when it is our turn, fetches what another edge has ordered, and hands ours to those that
- * serve the same. The whole door to this folder. Control thread. docs/mechanism/acme.md
+ * serve the same. The whole door to this folder. Control thread. docs/internals/acme.md
  */
 #pragma once
 

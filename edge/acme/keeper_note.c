@@ -106,8 +106,8 @@ static enum keeper_echo silence_of(const struct view_member *member,
 				   const struct acme_challenge *challenge, char *reterr)
 {
 	snprintf(reterr, ACME_PROBLEM_TEXT,
-		 "%s does not answer the challenge for %s: is its configuration as ours, and its "
-		 "version?",
+		 "%s does not answer the challenge for %s: check that it has the same ACME "
+		 "configuration and version as this edge",
 		 member->name, challenge->host);
 	return ECHO_NOT_YET;
 }
@@ -136,7 +136,7 @@ static enum keeper_echo gtms_echo(const struct acme_keeper *keeper,
 	}
 	if (!is_answered)
 		snprintf(reterr, ACME_PROBLEM_TEXT,
-			 "no living GTM has the zone of _acme-challenge.%s", challenge->host);
+			 "no live GTM serves the zone of _acme-challenge.%s", challenge->host);
 	return is_answered ? ECHO_ALL : ECHO_NOT_YET;
 }
 

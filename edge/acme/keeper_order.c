@@ -94,7 +94,7 @@ void keeper_order_start(struct acme_keeper *keeper, struct charge *charge)
 	charge->turn_since = MONO_NEVER;
 	LOG_INFO("acme.ordering", kv_charge(charge), kv_str("directory", keeper->conf->directory));
 
-	snprintf(why, sizeof(why), "%s: it was stopped while it ordered", keeper->setup.node);
+	snprintf(why, sizeof(why), "%s: the edge stopped during the order", keeper->setup.node);
 	if_we_die.problem = why;
 	int r = holding_save(holding, &if_we_die);
 	if (r == 0) {
@@ -103,7 +103,7 @@ void keeper_order_start(struct acme_keeper *keeper, struct charge *charge)
 	}
 	if (r < 0) {
 		snprintf(why, sizeof(why), "%s: %s", file,
-			 r == -EINVAL ? "no key on P-256: remove it for a new account"
+			 r == -EINVAL ? "not a P-256 key; remove the file to create a new account"
 				      : err_text(r));
 		fail(keeper, why, 0);
 	}
@@ -122,10 +122,12 @@ void acme_keeper_renew(struct acme_keeper *keeper, struct admin_request *request
 		admin_fail(request, 404, "this edge has no such name in acme.certificates");
 	} else if (keeper_is_ward(keeper)) {
 		admin_fail(request, 409,
-			   "a ward does not order: ask a representative of its region");
+			   "this edge is not a gateway of its region, and only gateways order "
+			   "certificates; select one with --at");
 	} else if (keeper->ordering.charge) {
 		admin_fail(request, 409,
-			   "an order is under way at this edge: ask again when it is over");
+			   "an order is already in progress at this edge; try again when it has "
+			   "finished");
 	} else {
 		keeper_order_start(keeper, charge);
 		admin_say(request, json_pack("{s:s}", "node", keeper->setup.node));
@@ -183,7 +185,7 @@ void keeper_order_tend(struct acme_keeper *keeper)
 	switch (progress->state) {
 	case ACME_ORDER_BUSY:
 		if (keeper_has_lasted(keeper, &keeper->ordering.began_at, ORDER_PATIENCE_MS))
-			fail(keeper, "the authority has not come to an end in 15 minutes",
+			fail(keeper, "the CA did not complete the order within 15 minutes",
 			     progress->retry_after_s);
 		return;
 	case ACME_ORDER_HALTED:

@@ -12,9 +12,9 @@ enum { METRIC_FAILURES, METRIC_FAILING, METRIC_OVERDUE, N_METRICS };
 
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
-	[METRIC_FAILURES] = { "meridian_acme_failures_total", METRIC_COUNTER, "orders of this edge that failed, and tries to get a certificate from another edge" },
-	[METRIC_FAILING]  = { "meridian_acme_failing",        METRIC_GAUGE,   "1 from an order that has failed, at whichever edge, or a certificate that cannot be fetched, until this edge has a new one" },
-	[METRIC_OVERDUE]  = { "meridian_acme_overdue",        METRIC_GAUGE,   "1 while a certificate by ACME is missing, or has less than a quarter of its life left" },
+	[METRIC_FAILURES] = { "meridian_acme_failures_total", METRIC_COUNTER, "Counts this edge's failed ACME orders, and its failed attempts to fetch the certificate from another edge." },
+	[METRIC_FAILING]  = { "meridian_acme_failing",        METRIC_GAUGE,   "Is 1 after an ACME order fails on any edge, or after this edge fails to fetch the certificate. It returns to 0 when this edge has a new certificate." },
+	[METRIC_OVERDUE]  = { "meridian_acme_overdue",        METRIC_GAUGE,   "Is 1 while an ACME certificate is missing or has less than a quarter of its lifetime left, otherwise 0." },
 };
 /* clang-format on */
 
@@ -60,8 +60,8 @@ static struct census census_of(const struct acme_keeper *keeper, const struct ch
 			census.orderer = peer->member->name;
 	}
 	if (keeper_is_ward(keeper) && census.n_others == 0)
-		census.problem =
-			"no representative of this region serves it: configure it at all its edges";
+		census.problem = "no gateway of this region serves the certificate: configure it "
+				 "on all edges of the region";
 	return census;
 }
 
@@ -95,11 +95,10 @@ void keeper_report(const struct acme_keeper *keeper, struct charge *charge)
 		return;
 	const struct census census = census_of(keeper, charge);
 	charge->complain_at = mono_add_ms(keeper_now(keeper), COMPLAIN_MS);
-	LOG_ERROR(
-		"acme.overdue", kv_charge(charge),
-		kv_str("state", state_of(keeper, holding, &census)),
-		kv_int("expires_in_s", MAX(holding->validity.until_s - keeper_wall_s(keeper), 0)),
-		kv_str("reason", census.problem ? census.problem : "no order has come to an end"));
+	LOG_ERROR("acme.overdue", kv_charge(charge),
+		  kv_str("state", state_of(keeper, holding, &census)),
+		  kv_int("expires_in_s", MAX(holding->validity.until_s - keeper_wall_s(keeper), 0)),
+		  kv_str("reason", census.problem ? census.problem : "no order has finished"));
 }
 
 /* NULL: the CA has not suggested one. */

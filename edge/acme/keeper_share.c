@@ -44,7 +44,7 @@ static void on_answer(const struct call_answer *answer, void *arg)
 		json_t *json = json_from(answer->body, BUNDLE_MAX_BYTES, why, sizeof(why));
 		miss(keeper, charge, acme_text(json, "error"));
 	} else if (!bundle_open(answer->body, keeper->key, &bundle)) {
-		miss(keeper, charge, "it is not sealed for us");
+		miss(keeper, charge, "the response cannot be decrypted");
 	} else if (!keeper_take(keeper, charge, buf_span(&bundle), fetching->edition, why)) {
 		miss(keeper, charge, why);
 	} else {
@@ -126,9 +126,10 @@ void acme_keeper_hand_out(struct acme_keeper *keeper, struct admin_request *requ
 	if (!lock) {
 		LOG_INFO("acme.withheld", kv_charge(charge), kv_str("from", request->caller.who));
 		admin_fail(request, 403,
-			   "only for edges that serve it, in acme.certificates[].regions");
+			   "the key is only for edges that serve the certificate and are in "
+			   "acme.certificates[].regions");
 	} else if (bundle_seal(buf_span(&charge->holding.bundle), lock, request->out) < 0) {
-		admin_fail(request, 500, "it cannot be sealed");
+		admin_fail(request, 500, "cannot encrypt the certificate and its key");
 	} else {
 		request->content_type = "application/octet-stream";
 		LOG_INFO("acme.handed", kv_charge(charge), kv_str("to", request->caller.member));

@@ -261,7 +261,7 @@ static void step_account(struct acme_order *order, const struct acme_reply *repl
 	CLEANUP(json_drop) json_t *contact = contact_json(order->conf);
 
 	if (!reply->location[0] || !acme_has_status(reply->json, "valid")) {
-		fail(order, "the account is \"%s\": remove %s for a new one",
+		fail(order, "the ACME account is \"%s\": remove %s to create a new one",
 		     acme_text(reply->json, "status"), order->wanted->account_file);
 		return;
 	}
@@ -349,8 +349,8 @@ static bool task_add(struct acme_order *order, json_t *authorization)
 	task->json = json_incref(authorization);
 	if (!acme_offer_read(authorization, kind, &task->offer) ||
 	    !acme_certificate_has(order->wanted, task->offer.host)) {
-		fail(order, "the authority offers no %s that we can answer for \"%s\"",
-		     acme_kind_name(kind), task->offer.host);
+		fail(order, "the CA offers no usable %s challenge for \"%s\"", acme_kind_name(kind),
+		     task->offer.host);
 		return false;
 	}
 	snprintf(task->answer, sizeof(task->answer), "%s.%s", task->offer.token,
@@ -454,7 +454,7 @@ static void finalize(struct acme_order *order, const char *url)
 	if (r == 0)
 		r = bundle_request(buf_span(bundle), order->wanted, &der);
 	if (r < 0) {
-		fail(order, "no key could be made: %s", err_text(r));
+		fail(order, "cannot generate a private key: %s", err_text(r));
 		return;
 	}
 	jws_add_base64url(&text, buf_span(&der));

@@ -87,7 +87,9 @@ static void success_take(struct acme_session *session, const struct acme_reply *
 	switch (session->leg) {
 	case LEG_DIRECTORY:
 		if (!acme_is_url(acme_text(reply->json, "newNonce"))) {
-			give_up(session, "this is no directory of ACME", NULL);
+			give_up(session,
+				"the response is not an ACME directory; check acme.directory",
+				NULL);
 			return;
 		}
 		session->directory = json_incref(reply->json);
@@ -96,7 +98,7 @@ static void success_take(struct acme_session *session, const struct acme_reply *
 		if (session->nonce[0])
 			send_after(session, 0);
 		else
-			give_up(session, "the authority gives no nonce", NULL);
+			give_up(session, "the CA returned no nonce", NULL);
 		return;
 	case LEG_POST:
 	case LEG_GET:
@@ -171,7 +173,7 @@ static void on_timer(void *arg)
 	else if (session->directory)
 		session->leg = session->nonce[0] ? LEG_POST : LEG_NONCE;
 	if (!acme_is_url(leg_url(session))) {
-		give_up(session, "the authority has named no URL of https for the next step", NULL);
+		give_up(session, "the CA returned no https:// URL for the next step", NULL);
 		return;
 	}
 	int r = leg_start(session);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * turn: what an edge is to do about a certificate, by how it stands with it and how the others do
- * who serve it. All reckon alike, so nobody has to be voted for. Pure. docs/mechanism/acme.md
+ * who serve it. All reckon alike, so nobody has to be voted for. Pure. docs/internals/acme.md
  */
 #pragma once
 

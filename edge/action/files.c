@@ -80,9 +80,9 @@ static const char *try_read(const char *text, struct try *try)
 			       : "expected \"$path\", a path that begins with \"/\", or a status";
 	struct span rest = span_from(whole, dollar);
 	if (!span_starts(rest, variable) || span_find(span_from(rest, 1), '$') < rest.len - 1)
-		return "there is one variable here, once: \"$path\"";
+		return "the only variable allowed here is \"$path\", at most once";
 	if (dollar && text[0] != '/')
-		return "a path begins with \"/\"";
+		return "expected a path that begins with \"/\" or \"$path\"";
 	try->has_path = true;
 	try->after = span_from(rest, variable.len);
 	return NULL;
@@ -321,8 +321,8 @@ static int root_find(struct search *search)
 		file_shelf_put(search->shelf, search->root);
 	if (r == FILE_NONE || r == FILE_REFUSED)
 		LOG_WARN("files.root", kv_str("root", files->conf->root),
-			 kv_str("trouble", r == FILE_NONE ? "there is no such folder"
-							  : "it may not be entered"));
+			 kv_str("trouble", r == FILE_NONE ? "the directory does not exist"
+							  : "the directory is not accessible"));
 	return err_pass(r);
 }
 

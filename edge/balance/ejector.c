@@ -25,10 +25,10 @@ enum ejector_metric {
 
 /* clang-format off */
 static const struct metric_def metric_defs[EJECTOR_METRIC_N] = {
-	[EJECTOR_METRIC_EJECTIONS] = { "meridian_edge_pool_ejections_total",          METRIC_COUNTER, "origins ejected because they failed those who used them" },
-	[EJECTOR_METRIC_WITHHELD]  = { "meridian_edge_pool_ejections_withheld_total", METRIC_COUNTER, "origins that deserved it, while too many were out already" },
-	[EJECTOR_METRIC_EJECTED]   = { "meridian_edge_pool_ejected",                  METRIC_GAUGE,   "origins that are out, or on trial" },
-	[EJECTOR_METRIC_PANICS]    = { "meridian_edge_pool_panics",                   METRIC_GAUGE,   "1 while so little is up that all origins are used" },
+	[EJECTOR_METRIC_EJECTIONS] = { "meridian_edge_pool_ejections_total",          METRIC_COUNTER, "Counts origins ejected by outlier detection (passive health checks)." },
+	[EJECTOR_METRIC_WITHHELD]  = { "meridian_edge_pool_ejections_withheld_total", METRIC_COUNTER, "Counts ejections that outlier detection skipped because too many origins were already ejected." },
+	[EJECTOR_METRIC_EJECTED]   = { "meridian_edge_pool_ejected",                  METRIC_GAUGE,   "Reports the number of origins that are ejected or half-open (on trial after an ejection)." },
+	[EJECTOR_METRIC_PANICS]    = { "meridian_edge_pool_panics",                   METRIC_GAUGE,   "Is 1 while the pool is in panic mode, otherwise 0. In panic mode so few origins are healthy that all origins receive requests." },
 };
 /* clang-format on */
 

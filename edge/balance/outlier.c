@@ -2,7 +2,7 @@
  *
  * outlier: the median, not the mean and its deviations: of five origins none can be two standard
  * deviations away from the five, and of five that never fail one that failed once is. See
- * docs/decisions/0013-outliers-by-median.md.
+ * docs/internals/load-balancing.md.
  */
 #include "edge/balance/outlier.h"
 
@@ -115,10 +115,10 @@ static void ejected_look(const struct look *look, struct outlier_member *member)
 	/* A check says that it answers, and nothing of how it treats requests. */
 	if (member->passed && look->conf->outliers.return_on_check &&
 	    outlier->cause <= OUTLIER_UNANSWERED) {
-		come_back(look, member, "its check has passed");
+		come_back(look, member, "a health check passed");
 	} else if (!mono_before(look->now, outlier->until)) {
 		if (!member->weighs) {
-			come_back(look, member, "its time is over");
+			come_back(look, member, "the ejection time ended");
 			return;
 		}
 		outlier->standing = ORIGIN_ON_TRIAL;
@@ -133,12 +133,12 @@ static void trial_look(const struct look *look, struct outlier_member *member)
 	if (!member->tried)
 		return;
 	if (member->trial < trial_fails_from[outlier->cause]) {
-		come_back(look, member, "a request was answered");
+		come_back(look, member, "the trial request succeeded");
 		return;
 	}
 	eject(look, member, outlier->cause);
-	snprintf(outlier->why, sizeof(outlier->why), "%s on trial",
-		 member->trial == ORIGIN_UNANSWERED ? "no answer" : "an error");
+	snprintf(outlier->why, sizeof(outlier->why), "the trial request got %s",
+		 member->trial == ORIGIN_UNANSWERED ? "no response" : "an error");
 }
 
 /* Nobody is left, be it that their checks fail: who fails at times is better than none. */
@@ -151,7 +151,7 @@ static void last_resort(const struct look *look)
 	for (size_t i = 0; i < look->n; i++) {
 		struct outlier_member *member = &look->members[i];
 		if (!is_in(member) && member->up && member->weighs)
-			come_back(look, member, "nobody else is left");
+			come_back(look, member, "no other origin is usable");
 	}
 }
 
@@ -196,19 +196,19 @@ static void rows_look(const struct look *look, struct outlier_member *member, ui
 	char why[OUTLIER_WHY_BYTES];
 
 	if (exceeds(n_unanswered, look->conf->max_fails)) {
-		snprintf(why, sizeof(why), "%u requests without an answer within %g s",
+		snprintf(why, sizeof(why), "%u requests without a response within %g s",
 			 n_unanswered, (double)look->conf->fail_timeout_ms / MS_PER_S);
 		condemn(look, member, OUTLIER_MAX_FAILS, why);
 	} else if (exceeds(longest[ORIGIN_UNANSWERED], conf->consecutive_unanswered)) {
-		snprintf(why, sizeof(why), "%u requests in a row without an answer",
+		snprintf(why, sizeof(why), "%u requests in a row without a response",
 			 longest[ORIGIN_UNANSWERED]);
 		condemn(look, member, OUTLIER_UNANSWERED, why);
 	} else if (exceeds(longest[ORIGIN_GATEWAY_ERROR], conf->consecutive_gateway_errors)) {
-		snprintf(why, sizeof(why), "502, 503, 504 or no answer %u times in a row",
+		snprintf(why, sizeof(why), "502, 503, 504 or no response %u times in a row",
 			 longest[ORIGIN_GATEWAY_ERROR]);
 		condemn(look, member, OUTLIER_GATEWAY_ERRORS, why);
 	} else if (exceeds(longest[ORIGIN_ERROR], conf->consecutive_5xx)) {
-		snprintf(why, sizeof(why), "5xx or no answer %u times in a row",
+		snprintf(why, sizeof(why), "5xx or no response %u times in a row",
 			 longest[ORIGIN_ERROR]);
 		condemn(look, member, OUTLIER_5XX, why);
 	}
@@ -281,7 +281,7 @@ static void failures_tell(uint32_t value, uint32_t median, char *ret_why)
 
 static void latency_tell(uint32_t value, uint32_t median, char *ret_why)
 {
-	snprintf(ret_why, OUTLIER_WHY_BYTES, "answers take %.3g ms, the pool's median is %.3g ms",
+	snprintf(ret_why, OUTLIER_WHY_BYTES, "responses take %.3g ms, the pool's median is %.3g ms",
 		 (double)value / US_PER_MS, (double)median / US_PER_MS);
 }
 

@@ -273,8 +273,9 @@ static int file_cut(struct purge_file *file, int why)
 
 	if (!__atomic_exchange_n(&file->is_cut, true, __ATOMIC_RELEASE))
 		LOG_ERROR("cache.purges", kv_str("path", file->path), kv_err(why),
-			  kv_str("then", r == 0 ? "after a restart origins are asked about all"
-						: "after a restart what was purged may serve"));
+			  kv_str("then",
+				 r == 0 ? "after a restart, all cached objects are revalidated"
+					: "after a restart, purged objects may be served"));
 	return r;
 }
 

@@ -86,7 +86,8 @@ int cache_rules_new(const struct cache_rules_conf *conf, struct cache *store,
 	for (size_t i = 0; r == 0 && i < conf->n_valid; i++) {
 		if (valid_read(&conf->valid[i], &rules->valid[i]))
 			continue;
-		snprintf(reterr, RETERR_BYTES, "\"%.40s\" is no status: expected 200, 4xx or any",
+		snprintf(reterr, RETERR_BYTES,
+			 "\"%.40s\" is not a status: expected 200, 4xx or any",
 			 conf->valid[i].status);
 		r = err_new(-EINVAL);
 	}

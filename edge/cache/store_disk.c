@@ -72,7 +72,7 @@ void cache_open_disk(struct cache *cache, const struct cache_conf *conf, int64_t
 	if (r < 0) /* without the log of purges nobody knows what of it may serve */
 		LOG_ERROR("cache.disk", kv_str("store", cache->name),
 			  kv_str("path", conf->disk.path), kv_err(r),
-			  kv_str("then", "nothing is kept on disk"));
+			  kv_str("then", "the store runs in memory only"));
 }
 
 void cache_leave_disk(struct cache *cache)

@@ -61,8 +61,8 @@ static uint64_t hosts_check(struct conf *conf, const struct acme_certificate_con
 		name_check(conf, &seen, host, "host");
 		if (!acme_is_host(base))
 			conf_fault(conf, host,
-				   "\"%s\" is no host: expected a name in lower case, or \"*.\" "
-				   "and one",
+				   "\"%s\" is not a valid host name: expected a lower-case DNS "
+				   "name, optionally starting with \"*.\"",
 				   *host);
 		else if (base != *host && wanted->challenge != ACME_DNS_01)
 			conf_fault(conf, host, "a wildcard needs \"challenge: dns-01\"");
@@ -120,12 +120,12 @@ static void wanted_check(struct conf *conf, const struct edge_conf *edge,
 	wanted->file = path_of(conf, edge, wanted->name, ".pem");
 	wanted->state_file = path_of(conf, edge, wanted->name, ".json");
 	if (!acme_is_host(wanted->name) || strlen(wanted->name) > MAX_NAME_BYTES)
-		conf_fault(
-			conf, &wanted->name,
-			"expected a short name of letters in lower case, digits, \"-\" and \".\"");
+		conf_fault(conf, &wanted->name,
+			   "expected a short name of lower-case letters, digits, \"-\" and \".\"");
 	if (!listeners_give(edge, wanted))
 		conf_fault(conf, &wanted->name,
-			   "no listener serves it: put {acme: %s} into the tls.certificates of one",
+			   "no listener serves this certificate: add {acme: %s} to a listener's "
+			   "tls.certificates",
 			   wanted->name);
 	if (wanted->challenge == ACME_DNS_01 && !edge->cluster.set)
 		conf_fault(conf, &wanted->challenge,
@@ -135,7 +135,9 @@ static void wanted_check(struct conf *conf, const struct edge_conf *edge,
 			  "the CA validates http-01 on port 80, but this edge has no HTTP listener "
 			  "without `tls`: add one, or use `challenge: dns-01`");
 	if (!acme_region_is_among(edge->node.region, wanted->regions, wanted->n_regions))
-		conf_fault(conf, &wanted->regions, "this edge's own region is not among them");
+		conf_fault(conf, &wanted->regions,
+			   "`regions` does not include this edge's region: add it, or remove the "
+			   "certificate from this edge");
 	for (const struct acme_certificate_conf *other = edge->acme.certificates; other < wanted;
 	     other++) {
 		if (other->id == wanted->id)
@@ -146,7 +148,7 @@ static void wanted_check(struct conf *conf, const struct edge_conf *edge,
 static void readable_check(struct conf *conf, const char *const *file)
 {
 	if (*file && access(*file, R_OK) < 0)
-		conf_fault(conf, file, "%s: %s", *file, err_text(-errno));
+		conf_fault(conf, file, "cannot read %s: %s", *file, err_text(-errno));
 }
 
 static void authority_check(struct conf *conf, const struct acme_conf *acme)
@@ -154,11 +156,11 @@ static void authority_check(struct conf *conf, const struct acme_conf *acme)
 	if (acme->directory && !acme_is_url(acme->directory))
 		conf_fault(conf, &acme->directory, "expected a URL that begins with https://");
 	if (!acme->agree_to_terms)
-		conf_fault(
-			conf, &acme->agree_to_terms,
-			"read the authority's terms of service, then say \"agree_to_terms: true\"");
+		conf_fault(conf, &acme->agree_to_terms,
+			   "read the CA's terms of service, then set \"agree_to_terms: true\"");
 	if (acme->contact && (!strchr(acme->contact, '@') || strpbrk(acme->contact, ":, ")))
-		conf_fault(conf, &acme->contact, "expected one mail address, as ops@example.com");
+		conf_fault(conf, &acme->contact,
+			   "expected one email address, such as ops@example.com");
 	readable_check(conf, &acme->directory_ca);
 	readable_check(conf, &acme->roots);
 }
@@ -189,7 +191,8 @@ static void durations_check(struct conf *conf, const struct edge_conf *edge)
 			  (long long)(acme->retry_ms / MS_PER_S) + 1);
 	if (!edge->cluster.set && acme->settle_ms != DEFAULT_SETTLE_MS)
 		conf_warn(conf, &acme->settle_ms,
-			  "`settle` has no effect on an edge without `cluster`: remove it");
+			  "`propagation_delay` has no effect on an edge without `cluster`: remove "
+			  "it");
 }
 
 void acme_check(struct conf *conf, const struct edge_conf *edge)
@@ -205,11 +208,12 @@ void acme_check(struct conf *conf, const struct edge_conf *edge)
 	durations_check(conf, edge);
 	if (!edge->state_folder) {
 		conf_fault(conf, &acme->certificates,
-			   "they need a place on disk: \"state_folder\" is missing");
+			   "ACME certificates are stored on disk: set \"state_directory\"");
 		return;
 	}
 	if (acme->n_certificates > ACME_MAX_CERTIFICATES) {
-		conf_fault(conf, &acme->certificates, "expected %d at most", ACME_MAX_CERTIFICATES);
+		conf_fault(conf, &acme->certificates, "expected at most %d certificates",
+			   ACME_MAX_CERTIFICATES);
 		return;
 	}
 	const char *folder = path_of(conf, edge, "", ""),

@@ -15,11 +15,11 @@ static void hash_check(struct conf *conf, const struct pool_conf *pool)
 	if (pool->balance == POOL_HASH && !hash->key)
 		conf_fault(conf, &pool->balance, "\"balance: hash\" needs \"hash: {key: ...}\"");
 	if (pool->balance != POOL_HASH && hash->key)
-		conf_fault(conf, &hash->key, "a key is hashed with \"balance: hash\" alone");
+		conf_fault(conf, &hash->key, "\"hash.key\" needs \"balance: hash\"");
 	template_check(conf, &hash->key);
 	if (hash->load_factor > 0 && hash->load_factor <= 100)
 		conf_fault(conf, &hash->load_factor,
-			   "expected 0, or more than 100: not all can be below their mean");
+			   "expected a percentage above 100, or 0 for no load bound");
 }
 
 /* What would end the cookie, or the field. */
@@ -37,9 +37,11 @@ static void sticky_check(struct conf *conf, const struct pool_sticky_conf *stick
 	if (!sticky->set)
 		return;
 	if (sticky->cookie && !http_is_token(span_str(sticky->cookie)))
-		conf_fault(conf, &sticky->cookie, "\"%s\" is no name of a cookie", sticky->cookie);
+		conf_fault(conf, &sticky->cookie, "\"%s\" is not a valid cookie name",
+			   sticky->cookie);
 	if (sticky->path[0] != '/' || !is_attribute(span_str(sticky->path)))
-		conf_fault(conf, &sticky->path, "expected a path, from \"/\" on");
+		conf_fault(conf, &sticky->path,
+			   "expected a path that begins with \"/\", without spaces or semicolons");
 	if (sticky->same_site == SAME_SITE_NONE && !sticky->secure)
 		conf_fault(conf, &sticky->same_site,
 			   "browsers drop a cookie with \"same_site: none\" that is not "
@@ -59,14 +61,15 @@ static void origins_check(struct conf *conf, const struct pool_conf *pool, const
 		any_first |= !origin->backup;
 		if (origin->zone && !zone)
 			conf_fault(conf, &origin->zone,
-				   "\"node\" has no \"zone\", so it cannot be told what is near");
+				   "an origin's \"zone\" needs \"node.zone\": set the edge's own "
+				   "zone");
 	}
 	if (pool->discover.set)
 		return; /* who can tell? */
 	if (pool->n_origins && !any_weight)
 		conf_fault(conf, &pool->origins, "expected an origin with a weight above 0");
 	if (pool->n_origins && !any_first)
-		conf_fault(conf, &pool->origins, "expected an origin that is no backup");
+		conf_fault(conf, &pool->origins, "expected an origin that is not a backup");
 }
 
 void balance_check(struct conf *conf, const struct pool_conf *pool, const char *zone)

@@ -20,7 +20,7 @@ static void field_names_check(struct conf *conf, const char *const *names, size_
 {
 	for (size_t i = 0; i < n; i++) {
 		if (names[i] && !http_token_is_valid(span_str(names[i])))
-			conf_fault(conf, &names[i], "\"%s\" is no name of a field", names[i]);
+			conf_fault(conf, &names[i], "\"%s\" is not a valid header name", names[i]);
 	}
 }
 
@@ -33,13 +33,16 @@ void cache_check(struct conf *conf, const struct edge_conf *edge, const struct r
 	if (!cache->set)
 		return;
 	if (!route->proxy.set)
-		conf_fault(conf, cache, "there is nothing to store without \"proxy\"");
+		conf_fault(conf, cache,
+			   "\"cache\" needs \"proxy\" on the same route: only origin responses are "
+			   "cached");
 	store_name_check(conf, edge, &cache->store);
 	if (cache->key.n_query_only && cache->key.n_query_except)
 		conf_fault(conf, &cache->key.query_except,
-			   "\"query_only\" says already which parameters count");
+			   "\"query_only\" and \"query_except\" cannot be combined: remove one");
 	if (cache->slice_bytes && cache->slice_bytes < CACHE_SLICE_MIN_BYTES)
-		conf_fault(conf, &cache->slice_bytes, "a slice has 64KiB at least; 0: no slices");
+		conf_fault(conf, &cache->slice_bytes,
+			   "expected at least 64KiB, or 0 to disable slices");
 	field_names_check(conf, cache->key.headers, cache->key.n_headers);
 	field_names_check(conf, cache->ignore, cache->n_ignore);
 	field_names_check(conf, cache->targets, cache->n_targets);

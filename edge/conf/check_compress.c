@@ -21,18 +21,21 @@ void compress_check(struct conf *conf, const struct compress_conf *compress)
 	if (!compress->set)
 		return;
 	if (compress->n_codings == 0)
-		conf_fault(conf, compress, "expected codings: [zstd, br, gzip]");
+		conf_fault(conf, compress,
+			   "expected a list of encodings, such as [zstd, br, gzip]");
 	for (size_t i = 0; i < compress->n_codings; i++) {
 		unsigned bit = 1u << compress->codings[i];
 		if (seen & bit)
-			conf_fault(conf, &compress->codings[i], "this coding stands here twice");
+			conf_fault(conf, &compress->codings[i],
+				   "this encoding is listed twice: remove one");
 		seen |= bit;
 	}
 	for (size_t i = 0; i < compress->n_types; i++) {
 		const char *const *type = &compress->types[i];
 		if (*type && !is_type(*type))
 			conf_fault(conf, type,
-				   "\"%s\" is no content type: expected text/html, text/* or *",
+				   "\"%s\" is not a valid content type: expected text/html, text/* "
+				   "or *",
 				   *type);
 	}
 }

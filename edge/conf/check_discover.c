@@ -62,7 +62,7 @@ static void etcd_check(struct conf *conf, const struct etcd_conf *etcd)
 	if (etcd->prefix && (!etcd->prefix[0] || strlen(etcd->prefix) > 1000 ||
 			     (uint8_t)etcd->prefix[strlen(etcd->prefix) - 1] == 0xff))
 		conf_fault(conf, &etcd->prefix,
-			   "expected what keys begin with: \"/services/app/\"");
+			   "expected a key prefix, such as \"/services/app/\"");
 	if (!etcd->user != !etcd->password)
 		conf_fault(conf, etcd->user ? &etcd->user : &etcd->password,
 			   "expected \"user\" and \"password\" together");
@@ -76,7 +76,7 @@ static void label_check(struct conf *conf, const char *const *name)
 
 	if (*name &&
 	    (!len || len > 253 || strspn(*name, "abcdefghijklmnopqrstuvwxyz0123456789-.") != len))
-		conf_fault(conf, name, "\"%.100s\" is no name of Kubernetes", *name);
+		conf_fault(conf, name, "\"%.100s\" is not a valid Kubernetes name", *name);
 }
 
 /* A number from 1 to 65535, or a DNS label. */
@@ -133,7 +133,7 @@ static void list_file_check(struct conf *conf, const char *const *path)
 
 	discover_file_check(*path, error);
 	if (error[0])
-		conf_warn(conf, path, "%s: the pool begins without its servers", error);
+		conf_warn(conf, path, "%s: the pool starts without this file's origins", error);
 }
 
 void discover_check(struct conf *conf, const struct pool_conf *pool)

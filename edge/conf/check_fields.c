@@ -32,11 +32,13 @@ void field_name_check(struct conf *conf, const char *const *name)
 	if (!*name || !(*name)[0])
 		return;
 	if (!http_token_is_valid(text))
-		conf_fault(conf, name, "\"%s\" is no name of a field", *name);
+		conf_fault(conf, name, "\"%s\" is not a valid header name", *name);
 	else if (id != HTTP_NAME_UPGRADE &&
 		 (id == HTTP_NAME_CONTENT_LENGTH || id == HTTP_NAME_TE ||
 		  http2_field_is_connection_specific(id, text, SPAN_NONE)))
-		conf_fault(conf, name, "\"%s\" speaks of the connection, not of the request",
+		conf_fault(conf, name,
+			   "\"%s\" is a hop-by-hop or framing header, which the edge handles "
+			   "itself: remove it",
 			   *name);
 }
 
@@ -51,7 +53,8 @@ static void changed_check(struct conf *conf, const char *const *name)
 	if (!*name)
 		return;
 	if (is_ours(http_name_lookup(span_str(*name))))
-		conf_fault(conf, name, "\"%s\" is said by what it speaks of: it cannot be changed",
+		conf_fault(conf, name,
+			   "the edge manages the header \"%s\", so it cannot be changed: remove it",
 			   *name);
 	else
 		field_name_check(conf, name);
@@ -71,7 +74,8 @@ static void value_template_check(struct conf *conf, const struct field_conf *fie
 		conf_fault(conf, &field->value, "%s",
 			   unknown_variable_explain(reterr, false)
 				   ? reterr
-				   : "a \"$\" that begins no variable: a dollar sign is \"$$\"");
+				   : "a \"$\" in this value does not start a variable: write "
+				     "\"$$\" for a dollar sign");
 	if (template)
 		variables_warn(conf, template, &field->value);
 	var_free(template);
@@ -83,8 +87,9 @@ static void values_check(struct conf *conf, const struct field_conf *values, siz
 		const char *const *value = &values[i].value;
 		changed_check(conf, &values[i].name);
 		if (*value && !http_value_is_valid(span_trim(span_str(*value))))
-			conf_fault(conf, value,
-				   "expected the value of a field: no control bytes, one line");
+			conf_fault(
+				conf, value,
+				"expected a header value on one line, without control characters");
 		value_template_check(conf, &values[i]);
 	}
 }
@@ -95,7 +100,7 @@ static void host_check(struct conf *conf, const struct field_conf *values, size_
 	for (size_t i = 0; i < n; i++) {
 		if (http_name_lookup(span_str(values[i].name)) == HTTP_NAME_HOST)
 			conf_fault(conf, &values[i].name,
-				   "a request has one \"Host\": it can be \"set\"");
+				   "\"Host\" can be changed only with \"request_headers.set\"");
 	}
 }
 
@@ -105,7 +110,8 @@ void fields_check(struct conf *conf, const struct fields_conf *fields, enum fiel
 		const char *const *name = &fields->remove[i];
 		changed_check(conf, name);
 		if (*name && http_name_lookup(span_str(*name)) == HTTP_NAME_HOST)
-			conf_fault(conf, name, "a request has one \"Host\": it can be \"set\"");
+			conf_fault(conf, name,
+				   "\"Host\" can be changed only with \"request_headers.set\"");
 	}
 	values_check(conf, fields->set, fields->n_set);
 	values_check(conf, fields->append, fields->n_append);
@@ -176,7 +182,7 @@ void redirect_warn(struct conf *conf, const struct edge_conf *edge,
 		return;
 	if (same_scheme(edge, route) && same_host(service, redirect->host))
 		conf_warn(conf, redirect,
-			  "some are sent to the URL that they have come by, again and again%s",
+			  "redirect loop: some requests are redirected to their own URL%s",
 			  redirect->scheme == SCHEME_HTTPS ? ": add \"match: {scheme: http}\", or "
 							     "\"https_only\" to the service"
 							   : "");

@@ -12,7 +12,9 @@ static void names_of_files_check(struct conf *conf, const char *const *names, si
 {
 	for (size_t i = 0; i < n; i++) {
 		if (names[i] && (!names[i][0] || names[i][0] == '/' || strstr(names[i], "..")))
-			conf_fault(conf, &names[i], "\"%s\" is no name of a file in a folder",
+			conf_fault(conf, &names[i],
+				   "\"%s\" is not a valid index file: expected a relative name "
+				   "without \"..\"",
 				   names[i]);
 	}
 }
@@ -25,7 +27,7 @@ static void codings_check(struct conf *conf, const struct files_conf *files)
 		const char *const *name = &files->precompressed[i];
 		if (*name && !files_coding_find(span_str(*name), &coding))
 			conf_fault(conf, name,
-				   "\"%s\" is no coding of files: expected br, gzip or zstd",
+				   "\"%s\" is not a supported encoding: expected br, gzip or zstd",
 				   *name);
 	}
 }
@@ -52,11 +54,12 @@ static void types_check(struct conf *conf, const struct files_conf *files)
 static void root_check(struct conf *conf, const struct files_conf *files)
 {
 	if (files->root && access(files->root, R_OK | X_OK) < 0)
-		conf_warn(conf, &files->root, "%s: %s", files->root, err_text(-errno));
+		conf_warn(conf, &files->root, "cannot read the directory %s: %s", files->root,
+			  err_text(-errno));
 	if (!file_can_open())
 		conf_fault(conf, files,
-			   "this kernel cannot keep files in their folder: openat2() is missing "
-			   "(Linux 5.6), or a container's seccomp profile forbids it");
+			   "`files` needs the openat2() system call: use Linux 5.6 or later, and "
+			   "allow the call in the container's seccomp profile");
 }
 
 void files_check(struct conf *conf, const struct route_conf *route)
@@ -73,9 +76,11 @@ void files_check(struct conf *conf, const struct route_conf *route)
 	codings_check(conf, files);
 	types_check(conf, files);
 	if (files->strip_prefix && !route->path.prefix)
-		conf_fault(conf, &files->strip_prefix, "the route has no \"prefix\"");
+		conf_fault(conf, &files->strip_prefix,
+			   "\"strip_prefix\" needs a route with \"path.prefix\"");
 	if (files->strip_prefix && (route->rewrite.prefix || route->rewrite.path))
-		conf_fault(conf, &files->strip_prefix, "\"rewrite\" says already what the path is");
+		conf_fault(conf, &files->strip_prefix,
+			   "\"strip_prefix\" and \"rewrite\" both change the path: remove one");
 	if (conf_n_errors(conf) == 0 && files_new(files, SPAN_NONE, &made, &place, text) < 0)
 		conf_fault(conf, place, "%s", text);
 	files_free(made);

@@ -13,17 +13,18 @@ static void countries_check(struct conf *conf, const struct edge_conf *edge,
 	for (size_t i = 0; i < access->n_countries; i++) {
 		const char *code = access->countries[i];
 		if (code && !(strlen(code) == 2 && isupper(code[0]) && isupper(code[1])))
-			conf_fault(conf, &access->countries[i],
-				   "\"%s\" is no country: expected two capitals of ISO 3166, as "
-				   "\"IE\", or \"ZZ\"",
-				   code);
+			conf_fault(
+				conf, &access->countries[i],
+				"\"%s\" is not a country code: expected two capital letters (ISO "
+				"3166-1), such as \"IE\", or \"ZZ\" for an unknown location",
+				code);
 		else if (code && strcmp(code, "ZZ") != 0 && country_code_problem(code))
 			conf_warn(conf, &access->countries[i], "\"%s\" %s", code,
 				  country_code_problem(code));
 	}
 	if (access->n_countries && !edge->geography.database)
 		conf_fault(conf, &access->countries,
-			   "nobody knows where clients are without \"geography.database\"");
+			   "`countries` needs a GeoIP database: set \"geography.database\"");
 }
 
 static bool is_fingerprint(const char *text)
@@ -89,8 +90,9 @@ static void header_wildcard_check(struct conf *conf, const struct match_value_co
 static void action_check(struct conf *conf, const struct access_conf *access)
 {
 	if (access->action != ACCESS_TARPIT) {
-		guard_ignored_warn(conf, &access->hold_ms, "hold", "`action: tarpit`");
-		guard_ignored_warn(conf, &access->max_held, "max_held", "`action: tarpit`");
+		guard_ignored_warn(conf, &access->hold_ms, "tarpit_delay", "`action: tarpit`");
+		guard_ignored_warn(conf, &access->max_held, "tarpit_max_clients",
+				   "`action: tarpit`");
 	}
 	if (access->dry_run && (access->action == ACCESS_ALLOW || access->action == ACCESS_EXEMPT))
 		conf_warn(conf, &access->dry_run,
@@ -105,7 +107,8 @@ static void certificate_check(struct conf *conf, const struct access_certificate
 		const char *const *text = &certificate->fingerprints[i];
 		if (*text && !is_fingerprint(*text))
 			conf_fault(conf, text,
-				   "\"%s\" is no fingerprint: expected 64 digits of hex, SHA-256",
+				   "\"%s\" is not a SHA-256 fingerprint: expected 64 hexadecimal "
+				   "digits",
 				   *text);
 	}
 	names_check(conf, certificate->subjects, certificate->n_subjects);
@@ -117,8 +120,8 @@ static void certificate_check(struct conf *conf, const struct access_certificate
 	if (certificate->missing &&
 	    certificate->n_subjects + certificate->n_issuers + certificate->n_fingerprints)
 		conf_fault(conf, &certificate->missing,
-			   "a certificate that is missing has neither subject, issuer nor "
-			   "fingerprint");
+			   "`missing: true` cannot be combined with `subjects`, `issuers` or "
+			   "`fingerprints`: use separate rules");
 }
 
 static bool asks_for_certificates(const struct edge_conf *edge)

@@ -107,11 +107,15 @@ static void jwt_check(struct conf *conf, const struct jwt_conf *jwt)
 	if (!jwt->keys_url)
 		return;
 	if (span_starts(url, SPAN_LIT("http://")))
-		conf_warn(conf, &jwt->keys_url, "whoever is on the way can put his own keys there");
+		conf_warn(conf, &jwt->keys_url,
+			  "keys fetched over plain HTTP can be replaced in transit, which allows "
+			  "forged tokens; use an https:// URL");
 	else if (!span_starts(url, SPAN_LIT("https://")))
-		conf_fault(conf, &jwt->keys_url, "expected a URL: https://…");
+		conf_fault(conf, &jwt->keys_url, "expected a URL that begins with https://");
 	if (is_secret)
-		conf_fault(conf, &jwt->algorithm, "expected the secret in a file: `keys`");
+		conf_fault(conf, &jwt->algorithm,
+			   "an HS algorithm needs its secret in a file: set `keys` instead of "
+			   "`keys_url`");
 }
 
 void guard_identity_check(struct conf *conf, const struct guard_conf *guard, struct name **rules)

@@ -19,10 +19,9 @@ static void key_check(struct conf *conf, const struct limit_conf *limit)
 	bool has_key = limit->key && limit->key[0];
 
 	if (!has_key && (limit->key || !limit->bandwidth_bytes))
-		conf_fault(
-			conf, &limit->key,
-			"expected a \"key\": \"$client_subscriber\" limits each client by itself, "
-			"a constant all of them together");
+		conf_fault(conf, &limit->key,
+			   "expected a \"key\": \"$client_subscriber\" limits each client "
+			   "separately, and a constant limits all clients together");
 	template_check(conf, &limit->key);
 }
 
@@ -30,14 +29,15 @@ static void rate_check(struct conf *conf, const struct limit_conf *limit)
 {
 	if (limit->rate_per_s > 0 && (limit->burst + 1.0) / limit->rate_per_s > LIMIT_MAX_WINDOW_S)
 		conf_fault(conf, &limit->burst,
-			   "at this rate more than %d days go by until so many may come again",
+			   "at this `rate`, the burst takes more than %d days to refill: lower "
+			   "`burst` or raise `rate`",
 			   LIMIT_MAX_WINDOW_S / 86400);
 	if (limit->rate_per_s == 0 && limit->burst)
-		conf_fault(conf, &limit->burst, "\"burst\" goes with a \"rate\"");
+		conf_fault(conf, &limit->burst, "\"burst\" requires \"rate\"");
 	if (limit->rate_per_s == 0 && limit->delays)
-		conf_fault(conf, &limit->delay_after, "\"delay_after\" goes with a \"rate\"");
+		conf_fault(conf, &limit->delay_after, "\"delay_after\" requires \"rate\"");
 	if (!limit->bandwidth_bytes && limit->after_bytes)
-		conf_fault(conf, &limit->after_bytes, "\"after\" goes with a \"bandwidth\"");
+		conf_fault(conf, &limit->after_bytes, "\"after\" requires \"bandwidth\"");
 }
 
 static void ignored_check(struct conf *conf, const struct edge_conf *edge,
@@ -45,7 +45,8 @@ static void ignored_check(struct conf *conf, const struct edge_conf *edge,
 {
 	if (limit->bandwidth_bytes) {
 		guard_ignored_warn(conf, &limit->status, "status", "`rate` or `concurrent`");
-		guard_ignored_warn(conf, &limit->announce, "announce", "`rate` or `concurrent`");
+		guard_ignored_warn(conf, &limit->announce, "ratelimit_headers",
+				   "`rate` or `concurrent`");
 	}
 	if (!limit->key)
 		guard_ignored_warn(conf, &limit->max_keys, "max_keys", "a `key`");
@@ -77,12 +78,11 @@ void guard_limit_check(struct conf *conf, const struct edge_conf *edge,
 
 	if (n_limited != 1)
 		conf_fault(conf, limit,
-			   "expected one of \"rate\", \"concurrent\" and \"bandwidth\"");
+			   "expected exactly one of \"rate\", \"concurrent\" and \"bandwidth\"");
 	if (limit->scope == LIMIT_SCOPE_REGION && !limit->key)
-		conf_fault(
-			conf, &limit->scope,
-			"without a \"key\" each response is limited by itself: no other edge has "
-			"a part in it");
+		conf_fault(conf, &limit->scope,
+			   "`scope: region` requires a \"key\", because without one each response "
+			   "is limited separately");
 	if (limit->name && !is_plain(limit->name))
 		conf_fault(conf, &limit->name, "expected printable ASCII without \" and \\");
 	key_check(conf, limit);

@@ -107,10 +107,10 @@ static void limit_key_check(struct conf *conf, const struct limit_conf *limit,
 				SPAN_FMT(rest));
 	}
 	if (is_after_identity && use->is_on_route && !use->has_identity)
-		conf_warn(conf, &limit->key,
-			  "$user and claims are always empty here, and an empty key is not "
-			  "limited; add "
-			  "`basic`, `jwt` or `ask.user` to a guard of the same route");
+		conf_warn(
+			conf, &limit->key,
+			"$user and claims are always empty here, and an empty key is not limited; "
+			"add `basic`, `jwt` or `forward_auth.user` to a guard of the same route");
 	var_free(key);
 }
 

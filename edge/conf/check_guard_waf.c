@@ -29,9 +29,9 @@ void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name 
 		return;
 	ignored_check(conf, waf);
 	if (!waf->core_rules && !waf->n_rules)
-		conf_fault(conf, waf, "expected `rules` where there are no `core_rules`");
+		conf_fault(conf, waf, "with `core_rules: false` the WAF has no rules: set `rules`");
 	for (size_t i = 0; i < waf->n_masked; i++) {
 		if (waf->masked[i] && !*waf->masked[i])
-			conf_fault(conf, &waf->masked[i], "expected a word");
+			conf_fault(conf, &waf->masked[i], "expected a word, found an empty string");
 	}
 }

@@ -62,11 +62,12 @@ static void idle_check(struct conf *conf, const struct edge_conf *edge,
 
 	if (guard->name && !is_named(edge, guard->name))
 		conf_warn(conf, &guard->name,
-			  "no listener, service or route names this guard: it guards nothing");
+			  "this guard has no effect; add it to the `guards` of a listener, service "
+			  "or route");
 	if (last && last->action == ACCESS_ALLOW)
 		conf_warn(conf, last,
-			  "this rule changes nothing, for whom none fits may pass, too: to refuse "
-			  "all others, let {name: others} follow");
+			  "this `allow` rule has no effect, because clients that match no rule are "
+			  "allowed too; to deny them, add {name: others, action: deny} after it");
 }
 
 static void unreachable_check(struct conf *conf, const struct guard_conf *guard)

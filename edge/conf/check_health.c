@@ -56,13 +56,13 @@ static void headers_check(struct conf *conf, const struct http_check_conf *http)
 	for (size_t i = 0; i < http->n_headers; i++) {
 		const struct check_header_conf *header = &http->headers[i];
 		if (!http_is_token(span_str(header->name)))
-			conf_fault(conf, &header->value, "\"%s\" is no name of a field",
+			conf_fault(conf, &header->value, "\"%s\" is not a valid header name",
 				   header->name);
 		else if (is_ours(span_str(header->name)))
 			conf_fault(conf, &header->value, "\"%s\" cannot be set here%s",
 				   header->name,
 				   span_ieq(span_str(header->name), SPAN_LIT("host"))
-					   ? ": expected \"host\""
+					   ? ": use the key \"host\""
 					   : "");
 		if (!header->value)
 			conf_fault(conf, &http->headers, "\"%s\" has no value", header->name);
@@ -78,7 +78,8 @@ static void http_check(struct conf *conf, const struct http_check_conf *http)
 		conf_fault(conf, &http->method,
 			   "expected a method: \"GET\", \"HEAD\", \"OPTIONS\"");
 	else if (strcmp(http->method, "HEAD") == 0 && http->body)
-		conf_fault(conf, &http->body, "an answer to HEAD has no body");
+		conf_fault(conf, &http->body,
+			   "a response to HEAD has no body: use GET, or remove \"body\"");
 	path_check(conf, &http->path, "path");
 	host_check(conf, &http->host);
 	sizes_check(conf, http);
@@ -100,7 +101,7 @@ static void intervals_check(struct conf *conf, const struct health_check_conf *c
 {
 	if (check->fast_interval_ms > check->interval_ms)
 		conf_fault(conf, &check->fast_interval_ms,
-			   "expected no more than \"interval\": it is for when there is doubt");
+			   "\"fast_interval\" must not be longer than \"interval\"");
 }
 
 void health_check_check(struct conf *conf, const struct pool_conf *pool)
@@ -116,6 +117,7 @@ void health_check_check(struct conf *conf, const struct pool_conf *pool)
 	grpc_check(conf, &check->grpc);
 	if (check->tls.set && !pool_uses_tls(pool))
 		conf_fault(conf, &check->tls,
-			   "the pool has no \"tls\", which says whom to trust and what to ask for");
+			   "a \"tls\" check needs \"tls\" in the pool: add it, or use a \"tcp\" "
+			   "check");
 	intervals_check(conf, check);
 }

@@ -52,22 +52,23 @@ static void rescue_check(struct conf *conf, const struct edge_conf *edge,
 
 	if (!listener->rescue && listener->advertise.len)
 		conf_fault(conf, &listener->advertise,
-			   "this is for a listener with `rescue: true`");
+			   "`advertise` applies only to a listener with `rescue: true`: remove it");
 	if (!listener->rescue)
 		return;
 	if (!edge->cluster.set)
 		conf_fault(conf, &listener->rescue,
-			   "rescue is between members: expected a section `cluster`");
+			   "rescue needs a cluster: add a `cluster` section");
 	if (listener != rescue_listener(edge))
 		conf_fault(conf, &listener->rescue,
-			   "another listener has `rescue`: expected one at most");
+			   "another listener has `rescue`, and only one may: remove it here");
 	if (listener->tls.set || listener->tcp.set || listener->http == LISTENER_HTTP1)
 		conf_fault(conf, &listener->rescue,
-			   "edges speak HTTP/2 and TLS with their own keys: expected no `tls`, "
-			   "`tcp` or `http`");
+			   "a rescue listener always uses HTTP/2 and TLS with the member identity: "
+			   "remove `tls`, `tcp` and `http`");
 	if (told->len && addr_port(told) == 0)
-		conf_fault(conf, told,
-			   "other edges connect to this: expected an IP address and a port");
+		conf_fault(
+			conf, told,
+			"other edges connect to this address: expected an IP address and a port");
 }
 
 void listeners_check(struct conf *conf, const struct edge_conf *edge)

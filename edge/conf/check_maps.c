@@ -21,7 +21,8 @@ static void map_name_check(struct conf *conf, const char *const *name)
 		is_good &= islower(text.at[i]) || isdigit(text.at[i]) || text.at[i] == '_';
 	if (*name && !is_good)
 		conf_fault(conf, name,
-			   "\"%.64s\" is no name of a map: expected at most %d small letters, "
+			   "\"%.64s\" is not a valid map name: expected at most %d lower-case "
+			   "letters, "
 			   "digits and \"_\"",
 			   *name, NAME_MAX_BYTES);
 }
@@ -31,7 +32,7 @@ static void value_check(struct conf *conf, const char *const *value)
 {
 	if (*value && !http_value_is_valid(span_str(*value)))
 		conf_fault(conf, value,
-			   "expected a text without control bytes or blanks around it");
+			   "expected text without control characters or surrounding spaces");
 }
 
 static void entries_check(struct conf *conf, const struct map_entry_conf *entries, size_t n,
@@ -40,8 +41,8 @@ static void entries_check(struct conf *conf, const struct map_entry_conf *entrie
 	for (size_t i = 0; i < n; i++) {
 		value_check(conf, &entries[i].value);
 		if (!span_starts(span_str(entries[i].key), begin))
-			conf_fault(conf, &entries[i].value, "expected a name behind \"%.*s\"",
-				   SPAN_FMT(begin));
+			conf_fault(conf, &entries[i].value,
+				   "expected a name that begins with \"%.*s\"", SPAN_FMT(begin));
 	}
 }
 

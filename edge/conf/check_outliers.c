@@ -12,7 +12,7 @@ void outliers_check(struct conf *conf, const struct outliers_conf *outliers)
 	    !outliers->consecutive_unanswered && !outliers->failure_rate.set &&
 	    !outliers->latency.set)
 		conf_fault(conf, outliers,
-			   "nobody is ever put out: expected \"consecutive_5xx\", "
+			   "outlier detection has no rule: expected \"consecutive_5xx\", "
 			   "\"consecutive_gateway_errors\", \"consecutive_unanswered\", "
 			   "\"failure_rate\" or \"latency\"");
 	if (outliers->max_ejection_time_ms < outliers->ejection_time_ms)

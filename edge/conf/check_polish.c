@@ -10,7 +10,7 @@ static void tokens_check(struct conf *conf, const char *const *words, size_t n, 
 {
 	for (size_t i = 0; i < n; i++) {
 		if (words[i] && !http_token_is_valid(span_str(words[i])))
-			conf_fault(conf, &words[i], "\"%s\" is no %s", words[i], what);
+			conf_fault(conf, &words[i], "\"%s\" is not a valid %s", words[i], what);
 	}
 }
 
@@ -22,20 +22,21 @@ static void cors_check(struct conf *conf, const struct cors_conf *cors)
 			continue;
 		if (!cors_origin_is_valid(span_str(*origin)))
 			conf_fault(conf, origin,
-				   "\"%s\" is no origin: expected \"https://app.example.com\", "
+				   "\"%s\" is not a valid CORS origin: expected "
+				   "\"https://app.example.com\", "
 				   "\"https://*.example.com\", \"http://localhost:*\" or \"*\"",
 				   *origin);
 		else if (cors->credentials && strcmp(*origin, "*") == 0)
 			conf_fault(conf, origin,
-				   "with \"credentials\" every site could read what its visitors "
-				   "may: name the origins");
+				   "\"*\" with \"credentials\" would let any site read the private "
+				   "data of its visitors: list the origins");
 	}
 	if (cors->set && cors->n_origins == 0)
 		conf_fault(conf, &cors->origins, "expected at least one origin");
 	spelling_fix_methods(cors->methods, cors->n_methods);
 	tokens_check(conf, cors->methods, cors->n_methods, "method");
-	tokens_check(conf, cors->headers, cors->n_headers, "name of a field");
-	tokens_check(conf, cors->expose, cors->n_expose, "name of a field");
+	tokens_check(conf, cors->headers, cors->n_headers, "header name");
+	tokens_check(conf, cors->expose, cors->n_expose, "header name");
 }
 
 void polish_check(struct conf *conf, const struct polish_conf *polish)
@@ -43,8 +44,8 @@ void polish_check(struct conf *conf, const struct polish_conf *polish)
 	const struct cookies_conf *cookies = &polish->cookies;
 
 	cors_check(conf, &polish->cors);
-	tokens_check(conf, cookies->except, cookies->n_except, "name of a cookie");
+	tokens_check(conf, cookies->except, cookies->n_except, "cookie name");
 	if (cookies->same_site == COOKIES_CROSS_SITE && !cookies->secure)
 		conf_fault(conf, &cookies->same_site,
-			   "browsers take \"none\" with \"secure: true\" alone");
+			   "browsers reject SameSite=None without Secure: add \"secure: true\"");
 }

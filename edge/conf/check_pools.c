@@ -36,13 +36,15 @@ static void pool_tls_check(struct conf *conf, const struct pool_tls_conf *tls)
 	versions_check(conf, &tls->min_version, &tls->max_version);
 	secret_file_check(conf, tls->key ? &tls->key : &tls->certificate);
 	if (tls->key && !tls->certificate)
-		conf_fault(conf, &tls->key, "a key without a certificate");
+		conf_fault(conf, &tls->key,
+			   "\"key\" needs \"certificate\": add the client certificate");
 	if (!tls->server_name)
 		return;
 	struct span name = resolve_host_name(NULL, tls->server_name);
 	struct addr ip;
 	if (!is_host(name))
-		conf_fault(conf, &tls->server_name, "expected the name of a server");
+		conf_fault(conf, &tls->server_name,
+			   "expected a host name, such as app.example.com");
 	else if (span_find(name, ':') < name.len && !addr_parse_ip(name, &ip))
 		conf_warn(
 			conf, &tls->server_name,

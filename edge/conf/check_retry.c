@@ -21,8 +21,8 @@ static void cause_check(struct conf *conf, const char *const *word, bool *ret_ti
 	}
 	if (status_range_parse(span_str(*word), &range)) {
 		if (range.first < 400)
-			conf_fault(conf, word, "\"%s\" is no error: expected statuses from 400 on",
-				   *word);
+			conf_fault(conf, word,
+				   "\"%s\" is not an error status: expected 400 or above", *word);
 		return;
 	}
 	const char *near = conf_nearest(*word, words, ARRAY_LEN(words));
@@ -41,10 +41,10 @@ void retry_check(struct conf *conf, const struct pool_retry_conf *retry)
 	for (size_t i = 0; i < retry->n_methods; i++) {
 		if (retry_method_parse(span_str(retry->methods[i])) == HTTP_METHOD_OTHER)
 			conf_fault(conf, &retry->methods[i],
-				   "\"%s\" is no method that is known here: expected GET, PUT, …",
+				   "\"%s\" is not a known method: expected one such as GET or PUT",
 				   retry->methods[i]);
 	}
 	if (retry->try_timeout_ms && !timeout)
 		conf_fault(conf, &retry->try_timeout_ms,
-			   "\"try_timeout\" needs \"timeout\" among what \"on\" lists");
+			   "\"try_timeout\" needs \"timeout\" in the \"on\" list");
 }

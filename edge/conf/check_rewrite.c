@@ -15,14 +15,15 @@ static void path_template_check(struct conf *conf, const char *const *text)
 		conf_fault(conf, text, "expected a path that begins with \"/\"");
 	else if (strchr(*text, '?'))
 		conf_fault(conf, text,
-			   "a path ends before its \"?\": for parameters there is "
-			   "\"rewrite.query.set\"");
+			   "a path cannot contain \"?\": use \"rewrite.query.set\" for query "
+			   "parameters");
 }
 
 static void parameter_name_check(struct conf *conf, const char *const *name)
 {
 	if (*name && (!(*name)[0] || strpbrk(*name, "&=#? \t\r\n")))
-		conf_fault(conf, name, "expected the name of a parameter, as it is sent");
+		conf_fault(conf, name,
+			   "expected a query parameter name, percent-encoded as clients send it");
 }
 
 static bool changes_url(const struct rewrite_conf *rewrite)
@@ -46,10 +47,13 @@ void rewrite_check(struct conf *conf, const struct route_conf *route)
 		conf_fault(conf, &rewrite->path, "expected \"prefix\" or \"path\", not both");
 	if (rewrite->prefix && !route->path.prefix)
 		conf_fault(conf, &rewrite->prefix,
-			   "this route's \"path\" has no \"prefix\" whose place it could take");
+			   "\"rewrite.prefix\" needs a route with \"path.prefix\": use "
+			   "\"rewrite.path\" instead");
 	if (changes_url(rewrite) && !route->proxy.set && !route->files.set &&
 	    (!route->redirect.set || route->redirect.location))
-		conf_fault(conf, rewrite, "nobody is asked for what is rewritten here");
+		conf_fault(conf, rewrite,
+			   "\"rewrite\" needs \"proxy\", \"files\", or a \"redirect\" without "
+			   "\"location\"");
 }
 
 /* ---- other pools --------------------------------------------------------------------------------
@@ -61,8 +65,7 @@ void mirror_check(struct conf *conf, const struct edge_conf *edge, const struct 
 		return;
 	pool_name_check(conf, edge, &route->mirror.pool);
 	if (!route->proxy.set)
-		conf_fault(conf, &route->mirror,
-			   "there is no \"proxy\" whose requests it could copy");
+		conf_fault(conf, &route->mirror, "\"mirror\" needs \"proxy\" on the same route");
 }
 
 void proxy_pools_check(struct conf *conf, const struct edge_conf *edge,
@@ -79,11 +82,12 @@ void proxy_pools_check(struct conf *conf, const struct edge_conf *edge,
 		total += split->parts[i].weight;
 	}
 	if (split->n_parts && !total)
-		conf_fault(conf, &split->parts, "expected a weight that is not 0");
+		conf_fault(conf, &split->parts, "expected at least one weight above 0");
 	template_check(conf, &split->by);
 	if (split->cookie && !http_token_is_valid(span_str(split->cookie)))
-		conf_fault(conf, &split->cookie, "\"%s\" is no name of a cookie", split->cookie);
+		conf_fault(conf, &split->cookie, "\"%s\" is not a valid cookie name",
+			   split->cookie);
 	if (!split->n_parts && (split->by || split->cookie))
 		conf_fault(conf, split->by ? &split->by : &split->cookie,
-			   "there is no \"split\" that it could speak of");
+			   "this key needs \"split\": add that, or remove the key");
 }

@@ -15,7 +15,7 @@ static void path_text_check(struct conf *conf, const char *const *text, const ch
 	path_check(conf, text, what);
 	if (*text && strchr(*text, '?'))
 		conf_fault(conf, text,
-			   "a path ends before its \"?\": for parameters there is \"match.query\"");
+			   "a path cannot contain \"?\": use \"match.query\" for query parameters");
 }
 
 static void regex_check(struct conf *conf, const char *const *text)
@@ -40,7 +40,7 @@ static void route_path_check(struct conf *conf, const struct route_path_conf *pa
 			   "expected either \"exact\", or \"prefix\", \"regex\" or both");
 	if (path->before_regex && (!path->prefix || path->regex))
 		conf_fault(conf, &path->before_regex,
-			   "it says of a \"prefix\" without \"regex\" that it comes first");
+			   "\"before_regex\" needs a \"prefix\" without a \"regex\"");
 }
 
 static void value_check(struct conf *conf, const struct match_value_conf *value)
@@ -70,13 +70,14 @@ static void match_check(struct conf *conf, const struct match_conf *match, bool 
 		if (!*method)
 			continue;
 		if (!http_token_is_valid(span_str(*method)))
-			conf_fault(conf, method, "\"%s\" is no method", *method);
+			conf_fault(conf, method, "\"%s\" is not a valid method", *method);
 		n_refused += strcmp(*method, "CONNECT") == 0 ||
 			     (!trace && strcmp(*method, "TRACE") == 0);
 	}
 	if (n_refused && n_refused == match->n_methods)
 		conf_warn(conf, &match->methods,
-			  "this route can never match: such requests are refused");
+			  "this route can never match: CONNECT is always refused, and TRACE needs "
+			  "`trace: true` on the service");
 	match_values_check(conf, match->headers, match->n_headers);
 	match_values_check(conf, match->query, match->n_query);
 	match_values_check(conf, match->cookies, match->n_cookies);
@@ -145,15 +146,18 @@ static void on_shadow(void *arg, enum route_shadow shadow, const void *place,
 	switch (shadow) {
 	case ROUTE_SHADOW_COVERED:
 		conf_warn(conf, place,
-			  "this route can never match: the one on line %u takes all that it would",
+			  "this route can never match: the route on line %u takes precedence for "
+			  "all of its requests",
 			  conf_line(conf, route_place(by)));
 		return;
 	case ROUTE_SHADOW_CONTRADICTION:
-		conf_warn(conf, place, "this route can never match: its conditions contradict");
+		conf_warn(conf, place,
+			  "this route can never match: its conditions contradict each other");
 		return;
 	case ROUTE_SHADOW_NO_PATH:
 		conf_warn(conf, place,
-			  "this route can never match: no path fits its expression (paths begin "
+			  "this route can never match: no path matches its regular expression "
+			  "(paths begin "
 			  "with \"/\")");
 		return;
 	}

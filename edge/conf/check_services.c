@@ -30,12 +30,15 @@ static void hosts_check(struct conf *conf, const struct service_conf *service, s
 			continue;
 		spelling_fix_host(conf, host);
 		if (!host_ok(span_str(*host)))
-			conf_fault(conf, host, "\"%s\" is no host: %s", *host,
+			conf_fault(conf, host, "\"%s\" is not a valid host: %s", *host,
 				   spelling_host_advice(*host)
 					   ?: "expected a name without port, \"*.example.com\" or "
 					      "\"*\"");
 		else if (!name_add(conf, hosts, span_str(*host)))
-			conf_fault(conf, host, "the host \"%s\" is served already", *host);
+			conf_fault(
+				conf, host,
+				"the host \"%s\" is listed already: a host belongs to one service",
+				*host);
 	}
 	if (service->n_hosts == 0 && (service->n_routes || service->n_pools == 0))
 		conf_fault(conf, &service->hosts, "expected at least one host");
@@ -104,5 +107,5 @@ void services_check(struct conf *conf, const struct edge_conf *edge)
 		report_limits_check(conf, edge);
 	if (edge->n_services == 0 && serves_http(edge))
 		conf_fault(conf, &edge->services,
-			   "expected at least one service, for the listeners of HTTP");
+			   "expected at least one service, because there is an HTTP listener");
 }

@@ -44,14 +44,14 @@ static void names_check(struct conf *conf, const struct tcp_conf *tcp,
 		spelling_fix_host(conf, name);
 		const struct tcp_route_conf *before = earlier(tcp, route, span_str(*name));
 		if (!is_host_pattern(span_str(*name)))
-			conf_fault(conf, name, "\"%s\" is no name: %s", *name,
+			conf_fault(conf, name, "\"%s\" is not a valid server name: %s", *name,
 				   spelling_host_advice(*name)
-					   ?: "expected one, or \"*.example.com\"");
+					   ?: "expected a host name or \"*.example.com\"");
 		else if (before)
-			conf_warn(conf, name,
-				  "nobody comes here by this name: the route on line %u takes them "
-				  "all",
-				  conf_line(conf, &before->pool));
+			conf_warn(
+				conf, name,
+				"this name can never match: the route on line %u matches it first",
+				conf_line(conf, &before->pool));
 	}
 }
 
@@ -60,8 +60,8 @@ static void route_check(struct conf *conf, const struct tcp_conf *tcp,
 {
 	if (!route->n_server_names && !route->n_alpn)
 		conf_fault(conf, &route->pool,
-			   "a route for all: expected \"server_names\" or \"alpn\", or this pool "
-			   "as \"pool\" beside \"routes\"");
+			   "this route has no condition: add \"server_names\" or \"alpn\", or set "
+			   "\"tcp.pool\" as the default pool");
 	names_check(conf, tcp, route);
 	const struct tcp_route_conf *before =
 		route->n_alpn && !route->n_server_names ? earlier(tcp, route, SPAN_NONE) : NULL;
@@ -73,7 +73,8 @@ static void route_check(struct conf *conf, const struct tcp_conf *tcp,
 	for (size_t i = 0; i < route->n_alpn; i++) {
 		size_t len = route->alpn[i] ? strlen(route->alpn[i]) : 1;
 		if (len == 0 || len > PROTOCOL_MAX_BYTES)
-			conf_fault(conf, &route->alpn[i], "expected a protocol: \"h2\"");
+			conf_fault(conf, &route->alpn[i],
+				   "expected an ALPN protocol of 1 to 255 bytes, such as \"h2\"");
 	}
 }
 
@@ -82,7 +83,8 @@ void tcp_check(struct conf *conf, const struct edge_conf *edge, const struct tcp
 	if (!tcp->set)
 		return;
 	if (!tcp->pool && tcp->n_routes == 0)
-		conf_fault(conf, tcp, "expected \"pool\" or \"routes\": where connections go");
+		conf_fault(conf, tcp,
+			   "expected \"pool\" or \"routes\" as the destination of connections");
 	pool_name_check(conf, edge, &tcp->pool);
 	for (size_t i = 0; i < tcp->n_routes; i++) {
 		route_check(conf, tcp, &tcp->routes[i]);

@@ -124,7 +124,7 @@ static void no_endpoint_check(struct conf *conf, const struct trace_conf *tracin
 {
 	if (tracing->exemplars)
 		conf_fault(conf, &tracing->exemplars,
-			   "they name traces that a collector has: expected `endpoint`");
+			   "`exemplars` link to exported traces: set `endpoint`");
 	unused_warn(conf, tracing->ca, &tracing->ca, "ca");
 	unused_warn(conf, tracing->authorization_file, &tracing->authorization_file,
 		    "authorization_file");

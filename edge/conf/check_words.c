@@ -60,8 +60,9 @@ void name_check(struct conf *conf, struct name **names, const char *const *value
 void field_value_check(struct conf *conf, const char *const *value)
 {
 	if (*value && ((*value)[0] == '\0' || !http_value_is_valid(span_str(*value))))
-		conf_fault(conf, value,
-			   "expected the value of a field: no control bytes, no blanks around it");
+		conf_fault(
+			conf, value,
+			"expected a header value without control characters or surrounding spaces");
 }
 
 static bool is_host_byte(uint8_t byte)
@@ -94,7 +95,8 @@ void path_check(struct conf *conf, const char *const *path, const char *what)
 		conf_fault(conf, path, "expected a %s that begins with \"/\"", what);
 	else if (!http2_path_is_valid(span_str(*path)))
 		conf_fault(conf, path,
-			   "expected a %s as it is sent: blanks, quotes and the like as %%20, %%22",
+			   "expected a %s as clients send it: percent-encode spaces, quotes and "
+			   "similar characters (%%20, %%22)",
 			   what);
 }
 
@@ -108,11 +110,13 @@ void protocol_check(struct conf *conf, const char *const *protocol)
 	bool versioned = slash < text.len;
 	if (!http_token_is_valid(span_first(text, slash)) ||
 	    (versioned && !http_token_is_valid(span_from(text, slash + 1))))
-		conf_fault(conf, protocol, "expected a protocol: \"websocket\", \"name/version\"");
+		conf_fault(conf, protocol,
+			   "expected a protocol such as \"websocket\" or \"name/version\"");
 }
 
 void versions_check(struct conf *conf, const int *min_version, const int *max_version)
 {
 	if (*min_version > *max_version)
-		conf_fault(conf, min_version, "the oldest version is newer than the newest");
+		conf_fault(conf, min_version,
+			   "`min_version` is above `max_version`: change one of them");
 }

@@ -13,28 +13,28 @@ static const struct conf_choice hash_tables[] = { { "ring", POOL_RING }, { "magl
 static const struct conf_choice same_sites[] = { { "lax", SAME_SITE_LAX }, { "strict", SAME_SITE_STRICT }, { "none", SAME_SITE_NONE }, { NULL, 0 } };
 
 static const struct conf_key hash_keys[] = {
-	CONF_STRING(struct pool_hash_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "with `balance: hash`: what is hashed, with variables: `$header_x_user`, `$host$path`. A request for which it is empty goes to the better of two by chance"),
-	CONF_CHOICE(struct pool_hash_conf, table, hash_tables, "ring", "`ring`: when an origin leaves, its keys alone move; `maglev`: more even shares, and a few more keys move"),
-	CONF_COUNT (struct pool_hash_conf, load_factor, 0, 1000, "125", "percent: no origin has more in hand than this much of its share, and what is more goes elsewhere. 0: no bound"),
-	CONF_COUNT (struct pool_hash_conf, load_floor, 0, 100000, "16", "up to so many requests in hand at an origin stay there, whatever the bound: with few requests a bound would part those of one key for nothing. 0: the bound alone counts"),
+	CONF_STRING(struct pool_hash_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The text that `balance: hash` hashes, with variables, such as `$header_x_user` or `$host$path`. A request with an empty key is balanced as by `random_two`."),
+	CONF_CHOICE(struct pool_hash_conf, table, hash_tables, "ring", "The consistent hash algorithm. With `ring`, only the keys of a removed origin move. `maglev` distributes keys more evenly, but also moves a few other keys."),
+	CONF_COUNT (struct pool_hash_conf, load_factor, 0, 1000, "125", "Bounds an origin's requests in flight to this percentage of its fair share. The excess goes to other origins. Use a value above 100, or 0 for no bound."),
+	CONF_COUNT (struct pool_hash_conf, load_floor, 0, 100000, "16", "The number of requests in flight that an origin may have before `load_factor` applies. Set 0 for slow or small origins, to apply the bound from the first request."),
 	CONF_END
 };
 const struct conf_section pool_hash_section = {
 	.name = "pools[].hash", .struct_size = sizeof(struct pool_hash_conf), .keys = hash_keys,
-	.help = "How `balance: hash` and `balance: client_hash` find the origin.",
+	.help = "Consistent hashing options for `balance: hash` and `balance: client_hash`.",
 };
 
 static const struct conf_key sticky_keys[] = {
-	CONF_STRING  (struct pool_sticky_conf, cookie, CONF_REQUIRED, CONF_NO_INITIAL, "its name"),
-	CONF_DURATION(struct pool_sticky_conf, "ttl", ttl_ms, 0, 366.0 * DAY_MS, "0s", "how long a browser keeps it, from when it was set; 0: until it is closed"),
-	CONF_STRING  (struct pool_sticky_conf, path, CONF_OPTIONAL, "/", "the paths that it is for"),
-	CONF_BOOL    (struct pool_sticky_conf, secure, "false", "for TLS alone, also when it is set without; what is set over TLS always is"),
-	CONF_BOOL    (struct pool_sticky_conf, http_only, "true", "not for scripts"),
-	CONF_CHOICE  (struct pool_sticky_conf, same_site, same_sites, "lax", "with requests from other sites: `lax`: when a link is followed; `strict`: never; `none`: always, which asks for `secure`"),
-	CONF_STRING  (struct pool_sticky_conf, secret, CONF_OPTIONAL, CONF_NO_INITIAL, "at least 16 characters, the same on all edges: the cookies are made from it. None: one that this process draws, so that a restart forgets who was where"),
+	CONF_STRING  (struct pool_sticky_conf, cookie, CONF_REQUIRED, CONF_NO_INITIAL, "The name of the session affinity cookie."),
+	CONF_DURATION(struct pool_sticky_conf, "ttl", ttl_ms, 0, 366.0 * DAY_MS, "0s", "How long the browser keeps the sticky cookie after it was set (`Max-Age`). 0s makes it a session cookie."),
+	CONF_STRING  (struct pool_sticky_conf, path, CONF_OPTIONAL, "/", "The cookie's `Path` attribute, which limits the URLs that the browser sends it to."),
+	CONF_BOOL    (struct pool_sticky_conf, secure, "false", "Adds the `Secure` attribute even to a cookie that is set over plain HTTP. A cookie that is set over TLS always has it."),
+	CONF_BOOL    (struct pool_sticky_conf, http_only, "true", "Adds the `HttpOnly` attribute, which hides the cookie from scripts."),
+	CONF_CHOICE  (struct pool_sticky_conf, same_site, same_sites, "lax", "The cookie's `SameSite` attribute. The value `none` requires `secure: true`."),
+	CONF_STRING  (struct pool_sticky_conf, secret, CONF_OPTIONAL, CONF_NO_INITIAL, "The secret from which cookie values are derived: at least 16 characters, the same on all edges. Without it, each process generates its own, and a restart loses all affinity."),
 	CONF_END
 };
 const struct conf_section pool_sticky_section = {
 	.name = "pools[].sticky", .struct_size = sizeof(struct pool_sticky_conf), .keys = sticky_keys,
-	.help = "A client comes back to the origin that it had, by a cookie that we set. It says nothing of the origin to who reads it.",
+	.help = "Sticky sessions (session affinity): a cookie returns each client to the same origin. The cookie does not reveal the origin's address.",
 };

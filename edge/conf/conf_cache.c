@@ -6,81 +6,82 @@
 
 /* clang-format off */
 static const struct conf_key store_disk_keys[] = {
-	CONF_PATH (struct cache_disk_conf, path, CONF_REQUIRED, CONF_NO_INITIAL, "a folder of its own, made if its parent is there; one process at a time uses it"),
-	CONF_SIZE (struct cache_disk_conf, "size", size_bytes, 64ULL << 20, 1ULL << 46, "10GiB", "of all its files"),
-	CONF_COUNT(struct cache_disk_conf, readers, 1, 64, "4", "threads that read"),
+	CONF_PATH (struct cache_disk_conf, path, CONF_REQUIRED, CONF_NO_INITIAL, "The directory of this disk cache, used by one store and one process at a time. It is created if its parent exists."),
+	CONF_SIZE (struct cache_disk_conf, "size", size_bytes, 64ULL << 20, 1ULL << 46, "10GiB", "The cache size on disk: the maximum total size of the disk cache's files."),
+	CONF_COUNT(struct cache_disk_conf, readers, 1, 64, "4", "The number of threads that read from the disk cache."),
 	CONF_END
 };
 static const struct conf_section store_disk_section = {
 	.name = "stores[].disk", .struct_size = sizeof(struct cache_disk_conf), .keys = store_disk_keys,
-	.help = "What is stored is written here, too, and found again after a restart. A full or failing disk turns this off, and it tries again. A change needs a restart.",
+	.help = "The disk cache, which survives restarts. If the disk is full or fails, the store uses only memory and retries the disk. A change needs a restart.",
 };
 
 static const struct conf_key store_keys[] = {
-	CONF_STRING  (struct cache_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "used in routes and logs"),
-	CONF_SIZE    (struct cache_conf, "memory", memory_bytes, 1 << 20, 1ULL << 44, "256MiB", "for what is stored, all counted; what is being fetched comes on top"),
-	CONF_DURATION(struct cache_conf, "inactive", inactive_ms, 0, 3650.0 * DAY_MS, "0s", "what nobody asked for so long goes, fresh or not; 0s: it goes when there is no room"),
-	CONF_SECTION_OPTIONAL(struct cache_conf, disk, &store_disk_section, "the larger and slower half"),
+	CONF_STRING  (struct cache_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The cache store's name, which routes, logs and metrics use."),
+	CONF_SIZE    (struct cache_conf, "memory", memory_bytes, 1 << 20, 1ULL << 44, "256MiB", "The cache size in memory, including keys, headers and overhead. Responses that are being fetched may use up to 50% more."),
+	CONF_DURATION(struct cache_conf, "inactive", inactive_ms, 0, 3650.0 * DAY_MS, "0s", "How long a cached response may go unrequested before it is evicted, even if it is fresh. With 0s, responses are evicted only to make space."),
+	CONF_SECTION_OPTIONAL(struct cache_conf, disk, &store_disk_section, "Adds a disk cache behind the memory cache."),
 	CONF_END
 };
 const struct conf_section store_section = {
 	.name = "stores[]", .struct_size = sizeof(struct cache_conf), .keys = store_keys,
-	.help = "Memory for responses, shared by all workers. A reload keeps what is stored.",
+	.help = "A cache store, which holds cached responses for all workers. A reload keeps its contents. See docs/guides/proxy/cache.md.",
 };
 
 static const struct conf_choice cache_queries[] = { { "all", CACHE_QUERY_ALL }, { "none", CACHE_QUERY_NONE }, { NULL, 0 } };
 static const struct conf_key cache_key_keys[] = {
-	CONF_BOOL   (struct cache_key_conf, scheme, "true",  "http and https are two"),
-	CONF_BOOL   (struct cache_key_conf, host,   "true",  "each host, with its port, is another; false: all hosts of the service share what is stored, and a host that an origin reflects is reflected to all"),
-	CONF_BOOL   (struct cache_key_conf, method, "false", "HEAD is another than GET: then it is not answered from a GET's response"),
-	CONF_CHOICE (struct cache_key_conf, query, cache_queries, "all", "what follows the question mark: `all` of it as it came, or `none`"),
-	CONF_LIST_OF(struct cache_key_conf, query_only, n_query_only, CONF_TYPE_STRING, CONF_OPTIONAL, "the parameters that count, `name` or `begin*`; the others do not reach the origin"),
-	CONF_LIST_OF(struct cache_key_conf, query_except, n_query_except, CONF_TYPE_STRING, CONF_OPTIONAL, "the parameters that do not count, and do not reach the origin: `[utm_*, fbclid]`"),
-	CONF_LIST_OF(struct cache_key_conf, headers, n_headers, CONF_TYPE_STRING, CONF_OPTIONAL, "fields of the request that count"),
-	CONF_LIST_OF(struct cache_key_conf, cookies, n_cookies, CONF_TYPE_STRING, CONF_OPTIONAL, "cookies that are part of the key: `name`, or `prefix*` for all whose name begins with the prefix"),
+	CONF_BOOL   (struct cache_key_conf, scheme, "true",  "Includes the scheme in the cache key, so that HTTP and HTTPS responses are cached separately."),
+	CONF_BOOL   (struct cache_key_conf, host,   "true",  "Includes the host and port in the cache key. With `false`, all hosts of the service share responses, including any host name that the origin writes into them."),
+	CONF_BOOL   (struct cache_key_conf, method, "false", "Includes the method in the cache key, so that HEAD is not answered from a cached GET response."),
+	CONF_CHOICE (struct cache_key_conf, query, cache_queries, "all", "Whether the cache key includes the query string: `all` of it as received, or `none`. With `none`, the query is not sent to the origin."),
+	CONF_LIST_OF(struct cache_key_conf, query_only, n_query_only, CONF_TYPE_STRING, CONF_OPTIONAL, "The only query parameters in the cache key, each as `name` or `prefix*`. Other parameters are not sent to the origin."),
+	CONF_LIST_OF(struct cache_key_conf, query_except, n_query_except, CONF_TYPE_STRING, CONF_OPTIONAL, "Query parameters that are left out of the cache key and not sent to the origin, such as `[utm_*, fbclid]`."),
+	CONF_LIST_OF(struct cache_key_conf, headers, n_headers, CONF_TYPE_STRING, CONF_OPTIONAL, "The names of request headers to add to the cache key."),
+	CONF_LIST_OF(struct cache_key_conf, cookies, n_cookies, CONF_TYPE_STRING, CONF_OPTIONAL, "Cookies to add to the cache key, each as `name`, or as `prefix*` for all whose name begins with the prefix."),
 	CONF_END
 };
 static const struct conf_section cache_key_section = {
 	.name = "services[].routes[].cache.key", .struct_size = sizeof(struct cache_key_conf), .keys = cache_key_keys,
-	.help = "What tells one stored response from another, beside what responses vary by. The path always counts, byte for byte. What does not count is not sent to the origin for a response that is shared.",
+	.help = "The cache key, which always includes the exact path and the headers that `Vary` names. Query parameters outside the key are removed from requests that fill the cache.",
 };
 
 static const struct conf_key cache_valid_keys[] = {
-	{ .name = "", .type = CONF_TYPE_DURATION, .offset = offsetof(struct cache_valid_conf, valid_ms), .has_range = true, .min = 0, .max = 3650.0 * DAY_MS, .help = "how long" },
+	{ .name = "", .type = CONF_TYPE_DURATION, .offset = offsetof(struct cache_valid_conf, valid_ms), .has_range = true, .min = 0, .max = 3650.0 * DAY_MS, .help = "How long a response with this status stays fresh (its cache TTL)." },
 	CONF_END
 };
 static const struct conf_section cache_valid_section = {
 	.name = "services[].routes[].cache.valid", .struct_size = sizeof(struct cache_valid_conf), .keys = cache_valid_keys, .key_offset = offsetof(struct cache_valid_conf, status),
-	.help = "How long a response is fresh that does not say so itself, by status: `200`, `4xx`, `any`; the first that fits.",
+	.help = "The cache TTL by status (`200`, `4xx` or `any`), for responses that state no lifetime. The first matching entry applies.",
 };
 
 static const struct conf_choice cache_set_cookies[] = { { "explicit", CACHE_COOKIE_EXPLICIT }, { "refuse", CACHE_COOKIE_REFUSE }, { "strip", CACHE_COOKIE_STRIP }, { NULL, 0 } };
 static const struct conf_key cache_keys[] = {
-	CONF_STRING  (struct cache_rules_conf, store, CONF_REQUIRED, CONF_NO_INITIAL, "the store, by its name in `stores`"),
-	CONF_MAP     (struct cache_rules_conf, valid, n_valid, &cache_valid_section, "how long a response is fresh that does not say so itself: `{\"200\": 60m, \"404\": 1m, any: 10s}`. `any` and `4xx` leave out what speaks of one request alone: 400, 406, 408, 411 to 417, 421 to 431"),
-	CONF_SECTION (struct cache_rules_conf, key, &cache_key_section, CONF_OPTIONAL, "what tells one stored response from another"),
-	CONF_LIST_OF (struct cache_rules_conf, bypass, n_bypass, CONF_TYPE_STRING, CONF_OPTIONAL, "ask the origin, and store what it says, when one of these, variables expanded, is neither empty nor `0`: `[$header_x_refresh]`"),
-	CONF_LIST_OF (struct cache_rules_conf, no_store, n_no_store, CONF_TYPE_STRING, CONF_OPTIONAL, "store nothing of it, likewise"),
-	CONF_LIST_OF (struct cache_rules_conf, ignore, n_ignore, CONF_TYPE_STRING, CONF_OPTIONAL, "fields of the response that have no say: `Cache-Control`, `Expires`, `Age`, `Vary`. What is private stays so only if the origin is asked"),
+	CONF_STRING  (struct cache_rules_conf, store, CONF_REQUIRED, CONF_NO_INITIAL, "The name of the cache store in `stores` that this route uses."),
+	CONF_MAP     (struct cache_rules_conf, valid, n_valid, &cache_valid_section, "The cache TTL of responses that state no lifetime, by status: `{\"200\": 60m, \"404\": 1m, any: 10s}`. `any` and `4xx` do not match the statuses that one bad request can cause: 400, 406, 408, 411 to 417 and 421 to 431."),
+	CONF_SECTION (struct cache_rules_conf, key, &cache_key_section, CONF_OPTIONAL, "Which parts of a request form the cache key."),
+	CONF_LIST_OF (struct cache_rules_conf, bypass, n_bypass, CONF_TYPE_STRING, CONF_OPTIONAL, "Cache bypass conditions, such as `[$header_x_refresh]`. If one expands to anything but an empty string or `0`, the request goes to the origin. The response may still be stored."),
+	CONF_LIST_OF (struct cache_rules_conf, no_store, n_no_store, CONF_TYPE_STRING, CONF_OPTIONAL, "Conditions in the format of `bypass`. If one is true, the origin's response is not stored. The request may still be served from the cache."),
+	CONF_LIST_OF (struct cache_rules_conf, ignore, n_ignore, CONF_TYPE_STRING, CONF_OPTIONAL, "Response headers that the cache ignores: `Cache-Control`, `Expires`, `Age` or `Vary`. Ignoring `Cache-Control` also ignores `private` and `no-store`, so personal responses may be shared."),
 	{ .name = "targets", .type = CONF_TYPE_LIST, .offset = offsetof(struct cache_rules_conf, targets), .n_offset = offsetof(struct cache_rules_conf, n_targets), .item = CONF_TYPE_STRING,
-	  .set_offset = offsetof(struct cache_rules_conf, targets_set), .max_items = 8, .help = "targeted fields (RFC 9213) that take the place of Cache-Control and Expires, the first that is there; not given: `[CDN-Cache-Control]`" },
-	CONF_BOOL    (struct cache_rules_conf, requests, "true", "a client's Cache-Control has a say: it may ask for a fresher response, or for a stored one alone"),
-	CONF_CHOICE  (struct cache_rules_conf, set_cookie, cache_set_cookies, "refuse", "what happens to a response with Set-Cookie. `refuse`: it is not stored. `strip`: it is stored without the cookie. `explicit`: it is stored if it states its own lifetime, and every client receives the cookie"),
-	CONF_COUNT   (struct cache_rules_conf, min_uses, 1, 1000000, "1", "requests before a response is stored"),
-	CONF_SIZE    (struct cache_rules_conf, "max_object", max_object_bytes, 0, 1ULL << 40, "64MiB", "a larger response passes through"),
-	CONF_SIZE    (struct cache_rules_conf, "slice", slice_bytes, 0, CACHE_SLICE_MAX_BYTES, "0", "fetch and store what a GET asks for in parts of this size, 64KiB to 64MiB, each when it is needed; `max_object` is for all of them together, and each must fit into half of the store. 0: whole"),
-	CONF_DURATION(struct cache_rules_conf, "stale_while_revalidate", swr_ms, 0, 3650.0 * DAY_MS, "0s", "how long a stale response may be served during revalidation, unless the response has its own `stale-while-revalidate`. Also covers responses without a lifetime, which may be personal"),
+	  .set_offset = offsetof(struct cache_rules_conf, targets_set), .max_items = 8, .help = "Response headers that give caching directives to the edge rather than to browsers (RFC 9213). The first one present in a response replaces `Cache-Control` and `Expires`. The default is `[CDN-Cache-Control]`." },
+	CONF_BOOL    (struct cache_rules_conf, requests, "true", "Obeys the client's `Cache-Control` (`no-cache`, `no-store`, `max-age`, `min-fresh`, `max-stale`, `stale-if-error`, `only-if-cached`) and `Pragma: no-cache`. With `false`, clients cannot force a request to the origin."),
+	CONF_CHOICE  (struct cache_rules_conf, set_cookie, cache_set_cookies, "refuse", "What happens to a response with `Set-Cookie`. `refuse` does not store it. `strip` stores it without the cookie. `explicit` stores it if it states its own lifetime, and every client receives the cookie."),
+	CONF_COUNT   (struct cache_rules_conf, min_uses, 1, 1000000, "1", "The number of requests for a cache key before its response is stored."),
+	CONF_SIZE    (struct cache_rules_conf, "max_object", max_object_bytes, 0, 1ULL << 40, "64MiB", "The largest response that is cached. A larger one is passed through. With `slice`, the limit applies to the whole file."),
+	CONF_SIZE    (struct cache_rules_conf, "slice", slice_bytes, 0, CACHE_SLICE_MAX_BYTES, "0", "Fetches and caches large files as range requests of this size, from 64KiB to 64MiB. A slice must fit into half of the store's `memory`. 0 caches whole responses."),
+	CONF_DURATION(struct cache_rules_conf, "stale_while_revalidate", swr_ms, 0, 3650.0 * DAY_MS, "0s", "How long a stale response may be served during revalidation, unless the response has its own `stale-while-revalidate`. This also covers responses without a lifetime, which may be personal."),
 	{ .name = "stale_if_error", .type = CONF_TYPE_DURATION, CONF_AT(struct cache_rules_conf, sie_ms), .has_range = true, .min = 0, .max = 3650.0 * DAY_MS, .initial = "1h",
-	  .set_offset = offsetof(struct cache_rules_conf, sie_set), .help = "how long a stale response may be served when the origin fails or answers 500, 502, 503 or 504, unless the response has its own `stale-if-error`. The default covers only responses that were once fresh. A value set here also covers those without a lifetime, which may be personal" },
-	CONF_DURATION(struct cache_rules_conf, "pass",  pass_ms,  0, DAY_MS, "10s", "how long it is remembered that a response was not to be stored: until then nobody waits for another's"),
+	  .set_offset = offsetof(struct cache_rules_conf, sie_set), .help = "How long a stale response may be served when the origin fails or answers 500, 502, 503 or 504, unless the response has its own `stale-if-error`. The default covers only responses whose TTL has expired. Setting this key also covers responses that never had a TTL, which may be personal." },
+	CONF_DURATION(struct cache_rules_conf, "pass",  pass_ms,  0, DAY_MS, "10s", "How long requests for a key go straight to the origin, without request collapsing, after an uncacheable response. The actual time may be up to 2 s longer. 0s disables hit-for-pass."),
 	{ .name = "heuristic_pct", .type = CONF_TYPE_COUNT, CONF_AT(struct cache_rules_conf, heuristic_pct), .suffix = "%", .has_range = true, .min = 0, .max = 100, .initial = "10",
-	  .set_offset = offsetof(struct cache_rules_conf, heuristic_pct_set), .help = "heuristic freshness: the lifetime of a response that states none, as a percentage of the time since its Last-Modified; 0: off. The default applies only to `public` responses. Setting this key or `heuristic_max` applies it to all, and shares them between clients" },
+	  .set_offset = offsetof(struct cache_rules_conf, heuristic_pct_set), .help = "The cache TTL of a response that states no lifetime, as a percentage of the time since `Last-Modified`. 0 disables it. The default applies only to `public` responses. Setting this key or `heuristic_max` extends it to responses without `public`, which may be personal." },
 	{ .name = "heuristic_max", .type = CONF_TYPE_DURATION, CONF_AT(struct cache_rules_conf, heuristic_max_ms), .has_range = true, .min = 0, .max = 3650.0 * DAY_MS, .initial = "1d",
-	  .set_offset = offsetof(struct cache_rules_conf, heuristic_max_set), .help = "the longest heuristic lifetime" },
-	CONF_BOOL    (struct cache_rules_conf, status_field, "true", "say in Cache-Status (RFC 9211) of what use the cache was"),
+	  .set_offset = offsetof(struct cache_rules_conf, heuristic_max_set), .help = "The longest time that a response stays fresh by `heuristic_pct`." },
+	CONF_BOOL    (struct cache_rules_conf, status_field, "true", "Adds the `Cache-Status` response header (RFC 9211), which reports a cache hit or miss."),
 	CONF_END
 };
 const struct conf_section cache_section = {
 	.name = "services[].routes[].cache", .struct_size = sizeof(struct cache_rules_conf), .keys = cache_keys,
-	.help = "Stores responses by RFC 9111, and answers from what is stored.",
+	.aliases = CONF_ALIASES({ "status_field", "status_header" }, { "pass", "hit_for_pass" }, { "requests", "client_cache_control" }),
+	.help = "Caches the route's responses according to RFC 9111. See docs/guides/proxy/cache.md.",
 };

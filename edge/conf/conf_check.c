@@ -15,10 +15,10 @@ static void via_check(struct conf *conf, const struct forward_conf *forwarded)
 	for (const char *at = forwarded->via; at && *at; at++) {
 		if (isalnum((unsigned char)*at) || strchr("-._", *at))
 			continue;
-		conf_fault(
-			conf, &forwarded->via,
-			"\"%s\" is no pseudonym: expected letters, digits, \"-\", \"_\" and \".\"",
-			forwarded->via);
+		conf_fault(conf, &forwarded->via,
+			   "\"%s\" is not a valid name for the Via header: use letters, digits, "
+			   "\"-\", \"_\" and \".\"",
+			   forwarded->via);
 		return;
 	}
 }
@@ -33,9 +33,12 @@ static void request_id_check(struct conf *conf, const struct forward_conf *forwa
 	if (!*header)
 		return;
 	if (!http_token_is_valid(name))
-		conf_fault(conf, header, "\"%s\" is no name of a field", *header);
+		conf_fault(conf, header, "\"%s\" is not a valid header name", *header);
 	else if (id != HTTP_NAME_OTHER && id != HTTP_NAME_X_REQUEST_ID)
-		conf_fault(conf, header, "\"%s\" is a field with another meaning", *header);
+		conf_fault(
+			conf, header,
+			"the header \"%s\" has another meaning: choose a name such as X-Request-ID",
+			*header);
 }
 
 static void addresses_check(struct conf *conf, const struct node_conf *node)

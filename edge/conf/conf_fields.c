@@ -6,19 +6,19 @@
 
 /* clang-format off */
 static const struct conf_key field_keys[] = {
-	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct field_conf, value), .help = "its value, with variables; one that comes out empty is none" },
+	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct field_conf, value), .help = "Header value, with variables. A header whose value is empty is not sent." },
 	CONF_END
 };
 static const struct conf_section field_section = {
 	.name = "request_headers.set", .struct_size = sizeof(struct field_conf), .keys = field_keys, .key_offset = offsetof(struct field_conf, name),
-	.help = "Fields by their names, and the value of each.",
+	.help = "A map from header names to values.",
 };
 
 #define FIELDS_KEYS                                                                                                                                        \
-	CONF_LIST_OF(struct fields_conf, remove, n_remove, CONF_TYPE_STRING, CONF_OPTIONAL, "first these go; `X-Debug-*` for all that begin so"),         \
-	CONF_MAP(struct fields_conf, set,    n_set,    &field_section, "then these are put in place of what is there: `{X-Region: $region}`"),             \
-	CONF_MAP(struct fields_conf, append, n_append, &field_section, "then these go to the end of a list that is there: `a` becomes `a, b`"),            \
-	CONF_MAP(struct fields_conf, add,    n_add,    &field_section, "then these are added, each a line of its own beside what is there")
+	CONF_LIST_OF(struct fields_conf, remove, n_remove, CONF_TYPE_STRING, CONF_OPTIONAL, "Headers to remove; this step runs first. `X-Debug-*` matches all names with that prefix."),         \
+	CONF_MAP(struct fields_conf, set,    n_set,    &field_section, "Headers to set, replacing existing values, such as `{X-Region: $region}`. This step runs after `remove`."),             \
+	CONF_MAP(struct fields_conf, append, n_append, &field_section, "Values to append to a header's comma-separated list: `a` becomes `a, b`. This step runs after `set`."),            \
+	CONF_MAP(struct fields_conf, add,    n_add,    &field_section, "Headers to add as separate lines, beside existing ones of the same name. This step runs last.")
 
 static const struct conf_key request_headers_keys[] = {
 	FIELDS_KEYS,
@@ -26,16 +26,16 @@ static const struct conf_key request_headers_keys[] = {
 };
 const struct conf_section request_headers_section = {
 	.name = "request_headers", .struct_size = sizeof(struct fields_conf), .keys = request_headers_keys,
-	.help = "What changes in the fields of a request before an origin gets it: first by its service, then by its route. `Host` can be set. A cache is asked with the changed request, so that `Vary` and `cache.key.headers` mean what the origin saw.",
+	.help = "Changes to request headers before they reach the cache and the origin (nginx `proxy_set_header`). The service's changes apply first, then the route's. `Host` can be set.",
 };
 
 static const struct conf_key response_headers_keys[] = {
 	FIELDS_KEYS,
-	CONF_BOOL(struct fields_conf, on_errors, "true", "also where the status is 400 or more, an origin's or our own"),
+	CONF_BOOL(struct fields_conf, on_errors, "true", "Also changes responses with status 400 or above, from origins or from the edge."),
 	CONF_END
 };
 const struct conf_section response_headers_section = {
 	.name = "response_headers", .struct_size = sizeof(struct fields_conf), .keys = response_headers_keys,
-	.help = "What changes in the fields of every response, wherever it is from: an origin, a cache, an error's page, ourselves. First by its service, then by its route. What is stored stays as it came.",
+	.help = "Changes to the headers of every response, including cache hits, redirects and errors (nginx `add_header`). The service's changes apply first, then the route's. Cached copies are not changed.",
 };
 /* clang-format on */

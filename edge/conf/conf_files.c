@@ -6,34 +6,34 @@
 
 /* clang-format off */
 static const struct conf_key file_type_keys[] = {
-	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct file_type_conf, type), .help = "its Content-Type" },
+	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct file_type_conf, type), .help = "Content-Type of files with this extension." },
 	CONF_END
 };
 static const struct conf_section file_type_section = {
 	.name = "services[].routes[].files.types", .struct_size = sizeof(struct file_type_conf), .keys = file_type_keys, .key_offset = offsetof(struct file_type_conf, extension),
-	.help = "Content types by what is behind the last dot of a file's name: `{wasm: application/wasm}`.",
+	.help = "A map from file extensions, without the dot, to MIME types: `{wasm: application/wasm}`.",
 };
 
 static const struct conf_choice files_symlinks[] = { { "inside", FILE_LINKS_INSIDE }, { "none", FILE_LINKS_NONE }, { "anywhere", FILE_LINKS_ANYWHERE }, { NULL, 0 } };
 static const struct conf_key files_keys[] = {
-	CONF_PATH    (struct files_conf, root, CONF_REQUIRED, CONF_NO_INITIAL, "the folder. The whole path of a request is looked for below it: `/static/a.js` is `ROOT/static/a.js`"),
-	CONF_BOOL    (struct files_conf, strip_prefix, "false", "the route's prefix is no part of the file's path: with the prefix `/static/`, `/static/a.js` is `ROOT/a.js`, as with nginx's `alias`"),
+	CONF_PATH    (struct files_conf, root, CONF_REQUIRED, CONF_NO_INITIAL, "Document root directory. The whole request path is appended to it: `/static/a.js` is `ROOT/static/a.js`."),
+	CONF_BOOL    (struct files_conf, strip_prefix, "false", "Removes the route's prefix from the file path, like nginx's `alias`. With the prefix `/static/`, `/static/a.js` is `ROOT/a.js`."),
 	{ .name = "index", .type = CONF_TYPE_LIST, .offset = offsetof(struct files_conf, index), .n_offset = offsetof(struct files_conf, n_index), .item = CONF_TYPE_STRING,
-	  .set_offset = offsetof(struct files_conf, index_set), .max_items = 16, .help = "names of the file that answers for a folder, the first that is there; not given: `index.html`; `[]`: none does" },
-	CONF_LIST_OF (struct files_conf, try, n_try, CONF_TYPE_STRING, CONF_OPTIONAL, "what is looked for, the first that is there: `$path` is the file, `$path/` the folder's index, `$path.html` or `/index.html` other files below the root; the last may be the status for when none is: `410`. Not given: `[$path, $path/]`"),
-	CONF_DURATION(struct files_conf, "expires", expires_ms, 0, 3650.0 * DAY_MS, "0s", "how long clients and caches may keep a file: Expires, and `max-age` in Cache-Control; 0s: nothing is said"),
-	CONF_STRING  (struct files_conf, cache_control, CONF_OPTIONAL, CONF_NO_INITIAL, "Cache-Control, before the `max-age` of `expires`: `public, immutable`; not given, with `expires`: `public`"),
-	CONF_LIST_OF (struct files_conf, precompressed, n_precompressed, CONF_TYPE_STRING, CONF_OPTIONAL, "codings that files lie compressed in beside themselves: `br` is `a.js.br`, `gzip` is `a.js.gz`, `zstd` is `a.js.zst`. Who takes one gets it; of equals the one that is named first. One that is older than its file is passed over"),
-	CONF_CHOICE  (struct files_conf, symlinks, files_symlinks, "inside", "symbolic links: `inside`: followed as long as they are relative and stay below the root; `none`: refused; `anywhere`: followed. The root itself may be one, and change"),
-	CONF_BOOL    (struct files_conf, hidden, "false", "give out what is called `.something`, too; `/.well-known/` always is"),
-	CONF_BOOL    (struct files_conf, growing, "false", "files are written to at their end while they are sent, as logs and recordings are: who asks gets what was there then. false: any change breaks a download off"),
-	CONF_MAP     (struct files_conf, types, n_types, &file_type_section, "content types by the end of the name, before those that are known: `{mjs: text/javascript}`"),
-	CONF_STRING  (struct files_conf, default_type, CONF_OPTIONAL, "application/octet-stream", "the content type of all others; empty: nothing is said"),
-	CONF_STRING  (struct files_conf, charset, CONF_OPTIONAL, CONF_NO_INITIAL, "behind content types that are text: `utf-8`; not given: nothing is said"),
+	  .set_offset = offsetof(struct files_conf, index_set), .max_items = 16, .help = "Index file names for a directory; the first that exists is served. The default is `index.html`. `[]` serves no index." },
+	CONF_LIST_OF (struct files_conf, try, n_try, CONF_TYPE_STRING, CONF_OPTIONAL, "Paths to try in order, like nginx's `try_files`: `$path` for the file, `$path/` for a directory index, or others such as `/index.html`. The last entry may be a status. The default is `[$path, $path/]`."),
+	CONF_DURATION(struct files_conf, "expires", expires_ms, 0, 3650.0 * DAY_MS, "0s", "How long clients and caches may keep a file, sent as Expires and Cache-Control `max-age`. 0s sends neither."),
+	CONF_STRING  (struct files_conf, cache_control, CONF_OPTIONAL, CONF_NO_INITIAL, "Cache-Control directives to send before the `max-age` of `expires`, such as `public, immutable`. With `expires`, the default is `public`."),
+	CONF_LIST_OF (struct files_conf, precompressed, n_precompressed, CONF_TYPE_STRING, CONF_OPTIONAL, "Encodings of precompressed copies, in order of preference: `br` (`a.js.br`), `gzip` (`a.js.gz`) and `zstd` (`a.js.zst`). A copy that is older than its original is ignored."),
+	CONF_CHOICE  (struct files_conf, symlinks, files_symlinks, "inside", "Which symbolic links are followed. `inside` follows relative links that stay below the root, `none` refuses all, and `anywhere` follows all. The root itself may always be a link."),
+	CONF_BOOL    (struct files_conf, hidden, "false", "Serves dotfiles, whose names begin with a dot. `/.well-known/` is always served."),
+	CONF_BOOL    (struct files_conf, growing, "false", "Allows files to grow during a download, as logs do; the client gets the length at the time of its request. Otherwise any change aborts the download."),
+	CONF_MAP     (struct files_conf, types, n_types, &file_type_section, "MIME types by file extension, which take precedence over the built-in table: `{mjs: text/javascript}`."),
+	CONF_STRING  (struct files_conf, default_type, CONF_OPTIONAL, "application/octet-stream", "Content-Type of files with an unknown extension. An empty string sends no Content-Type."),
+	CONF_STRING  (struct files_conf, charset, CONF_OPTIONAL, CONF_NO_INITIAL, "Charset to add to text content types, such as `utf-8`. Without this key, none is added."),
 	CONF_END
 };
 const struct conf_section files_section = {
 	.name = "services[].routes[].files", .struct_size = sizeof(struct files_conf), .keys = files_keys,
-	.help = "Answers with files of a folder. With `proxy` beside it, what is not there is handed on.",
+	.help = "Serves static files from a directory. If the route also has `proxy`, requests for missing files are proxied. See docs/guides/proxy/static-files.md.",
 };
 /* clang-format on */

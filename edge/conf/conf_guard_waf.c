@@ -10,26 +10,26 @@ static const struct conf_choice modes[] = {
 };
 static const struct conf_choice beyond[] = { { "refuse", WAF_REFUSE }, { "pass", WAF_PASS }, { NULL, 0 } };
 static const struct conf_key waf_keys[] = {
-	CONF_STRING (struct waf_conf, name, CONF_OPTIONAL, "waf", "of the rule, for the log and the metrics"),
-	CONF_CHOICE (struct waf_conf, mode, modes, "block", "`detect` refuses nobody, but counts and logs who would be; `off` in a route's guard frees it from its service's WAF"),
-	CONF_BOOL   (struct waf_conf, core_rules, "true", "load the OWASP Core Rule Set (CRS), version 3.3 or 4"),
-	CONF_PATH   (struct waf_conf, crs_directory, CONF_OPTIONAL, CONF_NO_INITIAL, "an unpacked CRS release, or its `rules` directory. Default: `/usr/share/modsecurity-crs/rules`, from Debian's package `modsecurity-crs`"),
-	CONF_PATH   (struct waf_conf, crs_setup, CONF_OPTIONAL, CONF_NO_INITIAL, "the CRS's setup file. Default: `crs-setup.conf` in the release at `crs_directory`, or else `/etc/modsecurity/crs/crs-setup.conf`"),
-	CONF_COUNT  (struct waf_conf, paranoia, 0, 4, "0", "how suspicious the core rules are, 1 the least; 0: as `crs_setup` says, or 1"),
-	CONF_COUNT  (struct waf_conf, threshold, 0, 10000, "0", "from how many points on the core rules refuse a request; one sure sign of an attack has 5. 0: as their setup says, or 5"),
-	CONF_LIST_OF(struct waf_conf, exclude, n_exclude, CONF_TYPE_COUNT, CONF_OPTIONAL, "ids of rules that are not to be asked"),
-	CONF_LIST_OF(struct waf_conf, settings, n_settings, CONF_TYPE_PATH, CONF_OPTIONAL, "files of ModSecurity's language that are read before the core rules, for what sets them up; `*` stands for many"),
-	CONF_LIST_OF(struct waf_conf, rules, n_rules, CONF_TYPE_PATH, CONF_OPTIONAL, "likewise behind them: rules of your own"),
-	CONF_SIZE   (struct waf_conf, "max_body", max_body_bytes, 0, 64 << 20, "128KiB", "a request's body is held until it is whole, and looked at, up to here; 0: none is"),
-	CONF_CHOICE (struct waf_conf, large_body, beyond, "refuse", "a larger one gets 413, or passes without being looked at"),
-	CONF_COUNT  (struct waf_conf, max_waiting, 1, 100000, "256", "requests that are looked at, or wait for it, at a time"),
-	CONF_CHOICE (struct waf_conf, when_busy, beyond, "refuse", "what is beyond that gets 503, or passes without being looked at"),
-	CONF_PATH   (struct waf_conf, audit_log, CONF_OPTIONAL, CONF_NO_INITIAL, "file that gets a line of JSON for each request in which a rule has found something"),
-	CONF_LIST_OF(struct waf_conf, masked, n_masked, CONF_TYPE_STRING, CONF_OPTIONAL, "what is found stays out of that file where one of these words is in it, or in the parameter's name; beside `password`, `token`, `cookie` and the like"),
+	CONF_STRING (struct waf_conf, name, CONF_OPTIONAL, "waf", "The rule's name in the access log's `guard` field and in the `rule` label of metrics."),
+	CONF_CHOICE (struct waf_conf, mode, modes, "block", "`block` refuses attacks. `detect` is a dry run that only logs and counts them. `off`, in a route's guard, disables the service's WAF for that route."),
+	CONF_BOOL   (struct waf_conf, core_rules, "true", "Loads the OWASP Core Rule Set (CRS), version 3.3 or 4."),
+	CONF_PATH   (struct waf_conf, crs_directory, CONF_OPTIONAL, CONF_NO_INITIAL, "An unpacked CRS release, or its `rules` directory. Without it, the edge uses `/usr/share/modsecurity-crs/rules` from Debian's package `modsecurity-crs`."),
+	CONF_PATH   (struct waf_conf, crs_setup, CONF_OPTIONAL, CONF_NO_INITIAL, "The CRS setup file. Without it, the edge uses `crs-setup.conf` in the release at `crs_directory`, or else `/etc/modsecurity/crs/crs-setup.conf`."),
+	CONF_COUNT  (struct waf_conf, paranoia, 0, 4, "0", "The CRS paranoia level. Higher levels detect more attacks and cause more false positives. 0 uses the level in the setup file, or else 1."),
+	CONF_COUNT  (struct waf_conf, threshold, 0, 10000, "0", "The inbound anomaly score at which the CRS refuses a request. One critical match scores 5. 0 uses the threshold in the setup file, or else 5."),
+	CONF_LIST_OF(struct waf_conf, exclude, n_exclude, CONF_TYPE_COUNT, CONF_OPTIONAL, "The IDs of rules to disable, usually because they cause false positives."),
+	CONF_LIST_OF(struct waf_conf, settings, n_settings, CONF_TYPE_PATH, CONF_OPTIONAL, "ModSecurity files that are loaded before the CRS rules, to configure them or add to their anomaly score. A path may contain `*`."),
+	CONF_LIST_OF(struct waf_conf, rules, n_rules, CONF_TYPE_PATH, CONF_OPTIONAL, "ModSecurity files with custom rules, which are loaded after the CRS rules. A path may contain `*`."),
+	CONF_SIZE   (struct waf_conf, "max_body", max_body_bytes, 0, 64 << 20, "128KiB", "The largest request body that the WAF buffers and inspects. 0 disables body inspection."),
+	CONF_CHOICE (struct waf_conf, large_body, beyond, "refuse", "What happens to a request whose body exceeds `max_body`. `refuse` responds with 413, and `pass` inspects only the URL and the headers."),
+	CONF_COUNT  (struct waf_conf, max_waiting, 1, 100000, "256", "The maximum number of requests that are being inspected or are queued for inspection."),
+	CONF_CHOICE (struct waf_conf, when_busy, beyond, "refuse", "What happens to a request beyond `max_waiting`. `refuse` responds with 503 (fail closed), and `pass` skips inspection (fail open)."),
+	CONF_PATH   (struct waf_conf, audit_log, CONF_OPTIONAL, CONF_NO_INITIAL, "A file that receives one JSON line for each request that matched a rule."),
+	CONF_LIST_OF(struct waf_conf, masked, n_masked, CONF_TYPE_STRING, CONF_OPTIONAL, "The audit log masks matched data if the data or its parameter name contains one of these words. Built-in words such as `pass`, `token` and `cookie` always apply."),
 	CONF_END
 };
 const struct conf_section waf_section = {
 	.name = "guards[].waf", .struct_size = sizeof(struct waf_conf), .keys = waf_keys,
-	.help = "Requests are looked at for attacks, by libmodsecurity 3. Of a service's and its route's WAF the route's counts.",
+	.help = "A web application firewall (WAF) that inspects requests with ModSecurity 3. If both a service and its route have a WAF, only the route's runs.",
 };
 /* clang-format on */

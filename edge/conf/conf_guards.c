@@ -6,18 +6,19 @@
 
 /* clang-format off */
 static const struct conf_key guard_keys[] = {
-	CONF_STRING(struct guard_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "by which services and routes name it"),
-	CONF_LIST  (struct guard_conf, access, n_access, &guard_access_section, CONF_OPTIONAL, "who may come"),
-	CONF_LIST  (struct guard_conf, limits, n_limits, &limit_section, CONF_OPTIONAL, "how much of it"),
-	CONF_SECTION_OPTIONAL(struct guard_conf, basic, &basic_section, "a name and its password"),
-	CONF_SECTION_OPTIONAL(struct guard_conf, jwt, &jwt_section, "a signed token"),
-	CONF_SECTION_OPTIONAL(struct guard_conf, signed_url, &signed_section, "a signature in the URL"),
-	CONF_SECTION_OPTIONAL(struct guard_conf, ask, &ask_section, "another service says who may pass"),
-	CONF_SECTION_OPTIONAL(struct guard_conf, waf, &waf_section, "what requests say is looked at for attacks"),
+	CONF_STRING(struct guard_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The name by which listeners, services and routes refer to this guard."),
+	CONF_LIST  (struct guard_conf, access, n_access, &guard_access_section, CONF_OPTIONAL, "Access rules that allow or deny clients by IP address, country, header or client certificate."),
+	CONF_LIST  (struct guard_conf, limits, n_limits, &limit_section, CONF_OPTIONAL, "Rate limits, concurrency limits and bandwidth limits."),
+	CONF_SECTION_OPTIONAL(struct guard_conf, basic, &basic_section, "Requires HTTP basic authentication against an htpasswd file."),
+	CONF_SECTION_OPTIONAL(struct guard_conf, jwt, &jwt_section, "Requires a valid JSON Web Token (JWT)."),
+	CONF_SECTION_OPTIONAL(struct guard_conf, signed_url, &signed_section, "Requires a signed URL that has not expired."),
+	CONF_SECTION_OPTIONAL(struct guard_conf, ask, &ask_section, "Lets an external authentication service decide on each request, like nginx's `auth_request`."),
+	CONF_SECTION_OPTIONAL(struct guard_conf, waf, &waf_section, "Inspects requests with a web application firewall (ModSecurity and the OWASP CRS)."),
 	CONF_END
 };
 const struct conf_section guard_section = {
 	.name = "guards[]", .struct_size = sizeof(struct guard_conf), .keys = guard_keys,
-	.help = "Rules under one name. They are asked by kind, in the order of this page: those of all guards of the service, then those of the route's.",
+	.aliases = CONF_ALIASES({ "ask", "forward_auth" }),
+	.help = "A guard is a named set of access rules, limits, authentication and WAF settings. It applies to the listeners, services and routes that list it in their `guards`.",
 };
 /* clang-format on */

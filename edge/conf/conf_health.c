@@ -6,71 +6,71 @@
 
 /* clang-format off */
 static const struct conf_key check_header_keys[] = {
-	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct check_header_conf, value), .help = "its value" },
+	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct check_header_conf, value), .help = "The value of the request header." },
 	CONF_END
 };
 static const struct conf_section check_header_section = {
 	.name = "pools[].health_check.http.headers", .struct_size = sizeof(struct check_header_conf), .keys = check_header_keys, .key_offset = offsetof(struct check_header_conf, name),
-	.help = "Fields of the request, by their names.",
+	.help = "Request headers that the health check sends, as a map from name to value.",
 };
 
 static const struct conf_key http_check_keys[] = {
-	CONF_STRING(struct http_check_conf, method, CONF_OPTIONAL, "GET", "how it is asked: `GET`, `HEAD`, `OPTIONS`"),
-	CONF_STRING(struct http_check_conf, path, CONF_OPTIONAL, "/", "what is asked for, with its query if it has one"),
-	CONF_STRING(struct http_check_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "the Host to send; none: the origin's address as written"),
-	CONF_MAP   (struct http_check_conf, headers, n_headers, &check_header_section, "fields to send: `{X-Probe: \"1\"}`"),
+	CONF_STRING(struct http_check_conf, method, CONF_OPTIONAL, "GET", "The request method of the health check, such as `GET`, `HEAD` or `OPTIONS`."),
+	CONF_STRING(struct http_check_conf, path, CONF_OPTIONAL, "/", "The path that the health check requests, including any query string."),
+	CONF_STRING(struct http_check_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "The `Host` header of the health check. Without it, the origin's `address` is sent as written."),
+	CONF_MAP   (struct http_check_conf, headers, n_headers, &check_header_section, "Additional request headers of the health check, such as `{X-Probe: \"1\"}`."),
 	{ .name = "expect", .type = CONF_TYPE_LIST, .offset = offsetof(struct http_check_conf, expect), .n_offset = offsetof(struct http_check_conf, n_expect),
-	  .item = CONF_TYPE_STRING, .max_items = 64, .help = "statuses that pass: `[200, 204, 300-399, 4xx]`; none: 200 to 399" },
-	CONF_STRING(struct http_check_conf, body, CONF_OPTIONAL, CONF_NO_INITIAL, "what the answer's body must hold within its first 64 KiB; none: anything passes"),
+	  .item = CONF_TYPE_STRING, .max_items = 64, .help = "The status codes that pass the check, such as `[200, 204, 300-399, 4xx]`. The default is 200 to 399." },
+	CONF_STRING(struct http_check_conf, body, CONF_OPTIONAL, CONF_NO_INITIAL, "Text that must occur in the first 64 KiB of the response body. Without it, any body passes."),
 	CONF_END
 };
 static const struct conf_section http_check_section = {
 	.name = "pools[].health_check.http", .struct_size = sizeof(struct http_check_conf), .keys = http_check_keys,
-	.help = "A check by HTTP; over TLS if the pool speaks it, and by HTTP/2 if the pool demands that.",
+	.help = "An HTTP health check. It uses TLS if the pool has `tls`, and HTTP/2 with `protocol: http2`. Redirects are not followed.",
 };
 
 static const struct conf_key grpc_check_keys[] = {
-	CONF_STRING(struct grpc_check_conf, service, CONF_OPTIONAL, "", "the name that is asked for; none: the whole server"),
-	CONF_STRING(struct grpc_check_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "the authority to send; none: the origin's address as written"),
+	CONF_STRING(struct grpc_check_conf, service, CONF_OPTIONAL, "", "The gRPC service name to check. An empty name checks the whole server."),
+	CONF_STRING(struct grpc_check_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "The `:authority` of the health check. Without it, the origin's `address` is sent as written."),
 	CONF_END
 };
 static const struct conf_section grpc_check_section = {
 	.name = "pools[].health_check.grpc", .struct_size = sizeof(struct grpc_check_conf), .keys = grpc_check_keys,
-	.help = "A check by gRPC's health protocol, `grpc.health.v1.Health/Check`, over HTTP/2; over TLS if the pool speaks it.",
+	.help = "A gRPC health check (`grpc.health.v1.Health/Check`), which passes on `SERVING`. It uses HTTP/2, and TLS if the pool has `tls`.",
 };
 
 static const struct conf_key conn_check_keys[] = {
-	CONF_STRING(struct conn_check_conf, send, CONF_OPTIONAL, CONF_NO_INITIAL, "what is sent when the connection stands: `\"PING\\r\\n\"`; none: nothing"),
-	CONF_STRING(struct conn_check_conf, expect, CONF_OPTIONAL, CONF_NO_INITIAL, "what must come within the first 4 KiB of the answer; none: the connection is enough"),
+	CONF_STRING(struct conn_check_conf, send, CONF_OPTIONAL, CONF_NO_INITIAL, "Text to send after connecting, such as `\"PING\\r\\n\"`. Without it, nothing is sent."),
+	CONF_STRING(struct conn_check_conf, expect, CONF_OPTIONAL, CONF_NO_INITIAL, "Text that must occur in the first 4 KiB of the reply. Without it, a successful connection passes."),
 	CONF_END
 };
 static const struct conf_section tcp_check_section = {
 	.name = "pools[].health_check.tcp", .struct_size = sizeof(struct conn_check_conf), .keys = conn_check_keys,
-	.help = "A check by a connection over plain TCP.",
+	.help = "A health check that opens a plain TCP connection.",
 };
 static const struct conf_section tls_check_section = {
 	.name = "pools[].health_check.tls", .struct_size = sizeof(struct conn_check_conf), .keys = conn_check_keys,
-	.help = "A check by a handshake of TLS, with the name and the demands of the pool's `tls`.",
+	.help = "A health check that performs a TLS handshake with the settings of the pool's `tls`.",
 };
 
 static const struct conf_key health_check_keys[] = {
-	CONF_SECTION_OPTIONAL(struct health_check_conf, http, &http_check_section, "ask by HTTP"),
-	CONF_SECTION_OPTIONAL(struct health_check_conf, grpc, &grpc_check_section, "ask by gRPC"),
-	CONF_SECTION_OPTIONAL(struct health_check_conf, tcp, &tcp_check_section, "connect by TCP"),
-	CONF_SECTION_OPTIONAL(struct health_check_conf, tls, &tls_check_section, "shake hands by TLS"),
-	CONF_SCALAR  (struct health_check_conf, CONF_TYPE_IP, address, CONF_OPTIONAL, "ask there, and not at the origin's own address"),
-	CONF_COUNT   (struct health_check_conf, port, 0, 65535, "0", "ask at that port; 0: at the origin's own"),
-	CONF_DURATION(struct health_check_conf, "interval", interval_ms, 50, DAY_MS, "2s", "between two checks, give or take `jitter`"),
-	CONF_DURATION(struct health_check_conf, "fast_interval", fast_interval_ms, 0, DAY_MS, "0s", "instead, while results speak against what the origin is taken for: it begins to fail, or to come back. 0s: `interval`"),
-	CONF_DURATION(struct health_check_conf, "down_interval", down_interval_ms, 0, DAY_MS, "0s", "instead, while it is down and does not come back. 0s: `interval`"),
-	{ .name = "jitter", .type = CONF_TYPE_COUNT, .offset = offsetof(struct health_check_conf, jitter_pct), .suffix = "%", .has_range = true, .min = 0, .max = 50, .initial = "10", .help = "percent by which each interval is shorter or longer by chance, so that edges do not ask in step" },
-	CONF_DURATION(struct health_check_conf, "timeout",  timeout_ms,  10, 60 * S, "2s", "for the whole check"),
-	CONF_COUNT   (struct health_check_conf, rise, 1, 100, "2", "checks in a row that make an origin up"),
-	CONF_COUNT   (struct health_check_conf, fall, 1, 100, "3", "checks in a row that make it down"),
-	CONF_DURATION(struct health_check_conf, "certificate_warn", certificate_warn_ms, 0, 366.0 * DAY_MS, "14d", "with TLS: the log warns once when the origin's certificate holds no longer than this. 0s: never"),
+	CONF_SECTION_OPTIONAL(struct health_check_conf, http, &http_check_section, "Checks each origin with an HTTP request."),
+	CONF_SECTION_OPTIONAL(struct health_check_conf, grpc, &grpc_check_section, "Checks each origin with the gRPC health protocol."),
+	CONF_SECTION_OPTIONAL(struct health_check_conf, tcp, &tcp_check_section, "Checks each origin with a plain TCP connection."),
+	CONF_SECTION_OPTIONAL(struct health_check_conf, tls, &tls_check_section, "Checks each origin with a TLS handshake. The pool must have `tls`."),
+	CONF_SCALAR  (struct health_check_conf, CONF_TYPE_IP, address, CONF_OPTIONAL, "The IP address to check instead of the origin's own."),
+	CONF_COUNT   (struct health_check_conf, port, 0, 65535, "0", "The port to check instead of the origin's own. 0 uses the origin's port."),
+	CONF_DURATION(struct health_check_conf, "interval", interval_ms, 50, DAY_MS, "2s", "The health check interval: the time from the end of one check to the start of the next, varied by `jitter`."),
+	CONF_DURATION(struct health_check_conf, "fast_interval", fast_interval_ms, 0, DAY_MS, "0s", "The time between health checks while a healthy origin has begun to fail, or a down origin has begun to pass. 0s uses `interval`."),
+	CONF_DURATION(struct health_check_conf, "down_interval", down_interval_ms, 0, DAY_MS, "0s", "The time between health checks while an origin is down and still failing. 0s uses `interval`."),
+	{ .name = "jitter", .type = CONF_TYPE_COUNT, .offset = offsetof(struct health_check_conf, jitter_pct), .suffix = "%", .has_range = true, .min = 0, .max = 50, .initial = "10", .help = "The percentage by which each interval varies at random, so that edges do not check at the same moment." },
+	CONF_DURATION(struct health_check_conf, "timeout",  timeout_ms,  10, 60 * S, "2s", "How long to wait for a whole health check, including the connection, before it counts as failed."),
+	CONF_COUNT   (struct health_check_conf, rise, 1, 100, "2", "The number of consecutive passed checks that mark a down origin as up."),
+	CONF_COUNT   (struct health_check_conf, fall, 1, 100, "3", "The number of consecutive failed checks that mark an origin as down."),
+	CONF_DURATION(struct health_check_conf, "certificate_warn", certificate_warn_ms, 0, 366.0 * DAY_MS, "14d", "Warns when an origin's certificate expires within this time. A health check over TLS then logs `origin.certificate-expires`, once per certificate. 0s disables the warning."),
 	CONF_END
 };
 const struct conf_section health_check_section = {
 	.name = "pools[].health_check", .struct_size = sizeof(struct health_check_conf), .keys = health_check_keys,
-	.help = "Each origin is asked by each edge, once for all its workers, in exactly one of the ways `http`, `grpc`, `tcp` and `tls`. Without a check an origin counts as up. See docs/health.md.",
+	.help = "Active health checks. Each edge checks every origin address, and its workers share the result. Set exactly one of `http`, `grpc`, `tcp` and `tls`. See docs/guides/proxy/health-checks.md.",
 };

@@ -50,12 +50,12 @@ extern const struct conf_section redirect_section; /* conf_redirect.c */
 /* clang-format off */
 #define POLISH_KEYS(type_)                                                                                                                                              \
 	{ .name = "security_headers", .type = CONF_TYPE_CHOICE, .offset = offsetof(type_, polish.security_headers), .choices = security_sets,                           \
-	  .help = "a set of fields that browsers protect their users by: `basic` breaks hardly a site, `strict` wants one that is made for it; what an origin says stays. A route's holds in place of its service's" }, \
+	  .help = "Adds a preset of security headers, except those that the origin sends. `basic` suits most sites; `strict` also blocks framing, inline scripts and content from other sites. A route's setting overrides its service's." }, \
 	{ .name = "cors", .type = CONF_TYPE_SECTION, .offset = offsetof(type_, polish.cors), .set_offset = offsetof(type_, polish.cors.set), .section = &cors_section,   \
-	  .help = "whose pages may read responses. A route's holds in place of its service's" },                                                                        \
+	  .help = "Cross-origin resource sharing (CORS) policy. A route's policy replaces its service's." },                                                                        \
 	{ .name = "cookies", .type = CONF_TYPE_SECTION, .offset = offsetof(type_, polish.cookies), .set_offset = offsetof(type_, polish.cookies.set), .section = &cookies_section, \
-	  .help = "what all cookies have. A route's holds in place of its service's" },                                                                                 \
+	  .help = "Security attributes for all cookies in responses. A route's section replaces its service's." },                                                                                 \
 	{ .name = "hide_server", .type = CONF_TYPE_BOOL, .offset = offsetof(type_, polish.hide_server), .initial = "false",                                             \
 	  .set_offset = offsetof(type_, polish.hide_server_set),                                                                                                        \
-	  .help = "take `Server`, `X-Powered-By`, `X-AspNet-Version` and `X-AspNetMvc-Version` out of responses. A route that sets this key overrides its service" }
+	  .help = "Removes `Server`, `X-Powered-By`, `X-AspNet-Version` and `X-AspNetMvc-Version` from responses. A route's setting overrides its service's." }
 /* clang-format on */

@@ -8,67 +8,71 @@
 
 /* clang-format off */
 static const struct conf_key purge_keys[] = {
-	CONF_DURATION(struct purge_section_conf, "keep", keep_ms, 1 * S, 7 * DAY_MS, "1h", "how long an edge that was away can have the purges that it missed; one that was away for longer asks origins about all that it has stored. 16,384 from each edge are kept at most. A change needs a restart"),
-	CONF_DURATION(struct purge_section_conf, "strict", strict_ms, 0, DAY_MS, "0s", "while nothing was heard from edges of other regions for so long, and when it starts, this edge serves nothing that it has stored before its origin was asked: it may have missed a purge. 0s: it goes on, and catches up when it hears from them. A change needs a restart"),
+	CONF_DURATION(struct purge_section_conf, "keep", keep_ms, 1 * S, 7 * DAY_MS, "1h", "How long purges are kept for an edge that is down or disconnected, up to 16,384 from each edge. After a longer absence, that edge revalidates its whole cache. A change needs a restart."),
+	CONF_DURATION(struct purge_section_conf, "strict", strict_ms, 0, DAY_MS, "0s", "After this long without contact with other regions, the edge revalidates cached responses before serving them, because it may have missed a purge. It also does so after a start. 0s turns it off. A change needs a restart."),
 	CONF_END
 };
 static const struct conf_section purge_section = {
 	.name = "purge", .struct_size = sizeof(struct purge_section_conf), .keys = purge_keys,
-	.help = "Purges of the whole cluster.",
+	.aliases = CONF_ALIASES({ "keep", "retention" }),
+	.help = "Recovery of cluster-wide cache purges that an edge has missed. See docs/guides/proxy/purge.md.",
 };
 
 static const struct conf_key timeouts_keys[] = {
-	CONF_DURATION(struct timeouts_conf, "client_header", client_header_ms, 10, DAY_MS,   "30s", "for the whole head of a request, and for a PROXY header"),
-	CONF_DURATION(struct timeouts_conf, "client_body",   client_body_ms,   10, DAY_MS,   "60s", "without progress in a request's body"),
-	CONF_DURATION(struct timeouts_conf, "client_write",  client_write_ms,  10, DAY_MS,   "60s", "without progress in sending to a client"),
-	CONF_DURATION(struct timeouts_conf, "keep_alive",    keep_alive_ms,    10, DAY_MS,   "75s", "until the next request on a connection"),
-	CONF_DURATION(struct timeouts_conf, "tls_handshake", tls_handshake_ms, 10, 600 * S,  "10s", "for a client's TLS handshake"),
-	CONF_DURATION(struct timeouts_conf, "linger",        linger_ms,        0,  600 * S,  "5s",  "how long what still comes is read and dropped after a connection's last response"),
-	CONF_DURATION(struct timeouts_conf, "total",         total_ms,         0,  DAY_MS,   "0s",  "for a whole exchange; 0s: no limit"),
-	CONF_DURATION(struct timeouts_conf, "tunnel_idle",   tunnel_idle_ms,   10, 7 * DAY_MS, "1h", "without a byte either way in a tunnel (WebSocket); `total` does not count for these"),
-	CONF_DURATION(struct timeouts_conf, "drain_notice",  drain_notice_ms,  0,  DAY_MS,   "5s",  "after SIGTERM: how long everything is still served, while the GTMs move clients away"),
-	CONF_DURATION(struct timeouts_conf, "drain",         drain_ms,         0,  DAY_MS,   "30s", "then: how long requests under way may take"),
+	CONF_DURATION(struct timeouts_conf, "client_header", client_header_ms, 10, DAY_MS,   "30s", "Time to wait for all request headers from a client, and for a PROXY protocol header. A late request gets 408."),
+	CONF_DURATION(struct timeouts_conf, "client_body",   client_body_ms,   10, DAY_MS,   "60s", "Period over which a client must send its request body at an average of `limits.client_rate` or more. A slower request gets 408."),
+	CONF_DURATION(struct timeouts_conf, "client_write",  client_write_ms,  10, DAY_MS,   "60s", "Period over which a client must read its response at an average of `limits.client_rate` or more. Otherwise the response is aborted."),
+	CONF_DURATION(struct timeouts_conf, "keep_alive",    keep_alive_ms,    10, DAY_MS,   "75s", "Time to wait for the next request on an idle keep-alive connection from a client."),
+	CONF_DURATION(struct timeouts_conf, "tls_handshake", tls_handshake_ms, 10, 600 * S,  "10s", "Time to wait for a client to complete the TLS handshake."),
+	CONF_DURATION(struct timeouts_conf, "linger",        linger_ms,        0,  600 * S,  "5s",  "Time to wait for the client to close after the last response (lingering close). Data that arrives meanwhile is read and discarded."),
+	CONF_DURATION(struct timeouts_conf, "total",         total_ms,         0,  DAY_MS,   "0s",  "Total request timeout: the longest time for a whole request and its response. Tunnels such as WebSocket are exempt. 0s means no limit."),
+	CONF_DURATION(struct timeouts_conf, "tunnel_idle",   tunnel_idle_ms,   10, 7 * DAY_MS, "1h", "Time to wait for data in either direction of a WebSocket or other tunnel before it is closed."),
+	CONF_DURATION(struct timeouts_conf, "drain_notice",  drain_notice_ms,  0,  DAY_MS,   "5s",  "Time after SIGTERM during which the edge keeps serving, while it waits for GTMs to move clients away."),
+	CONF_DURATION(struct timeouts_conf, "drain",         drain_ms,         0,  DAY_MS,   "30s", "Time to wait for requests in flight, tunnels and TCP connections during a graceful shutdown or binary upgrade. At a shutdown it follows `drain_notice`."),
 	CONF_END
 };
 static const struct conf_section timeouts_section = {
 	.name = "timeouts", .struct_size = sizeof(struct timeouts_conf), .keys = timeouts_keys,
-	.help = "How long each step may take. Those towards origins are the pools'.",
+	.help = "Timeouts for clients and for shutdown. Timeouts for origins are set in `pools[]`.",
 };
 
 static const struct conf_key limits_keys[] = {
-	CONF_SIZE (struct limits_conf, "request_line",  request_line_bytes,  256,  HTTP_MAX_HEAD_BYTES, "8KiB",  "maximum size of the request line; a longer one gets 414. It also counts towards `request_head`"),
-	CONF_SIZE (struct limits_conf, "request_head",  request_head_bytes,  1024, HTTP_MAX_HEAD_BYTES, "32KiB", "maximum size of the request line and all request headers; a larger request gets 431"),
-	CONF_COUNT(struct limits_conf, request_fields,  1, HTTP_MAX_RECEIVED_FIELDS, "1000", "maximum number of request headers; a request with more gets 431. HTTP/2 cookie crumbs count as one"),
-	CONF_SIZE (struct limits_conf, "response_head", response_head_bytes, 1024, HTTP_MAX_HEAD_BYTES, "32KiB", "maximum size of an origin's status line and response headers; a larger response becomes 502"),
-	CONF_COUNT(struct limits_conf, response_fields, 1, HTTP_MAX_RECEIVED_FIELDS, "1000", "maximum number of an origin's response headers; a response with more becomes 502"),
-	CONF_COUNT(struct limits_conf, connections, 1, 10000000, "1000000", "of clients, over all listeners and workers. For one more an idle one is closed, of the client that has the most; while none is idle, the new one. The same holds when descriptors run out, of which some are kept for origins, health checks and the admin port"),
-	CONF_COUNT(struct limits_conf, client_connections, 0, 1000000, "0", "of one client, over all listeners and workers; more are closed at once. 0: any number. Behind proxies that send a PROXY header, the client is who they say; connections of other proxies in front of you are theirs, so leave it off there"),
-	CONF_COUNT(struct limits_conf, client_v4_bits, 8, 32, "32", "whose IPv4 address begins with the same so many bits is one client"),
-	CONF_COUNT(struct limits_conf, client_v6_bits, 16, 128, "56", "the same of IPv6, where a household has a whole network"),
-	CONF_BANDWIDTH(struct limits_conf, "client_rate",   client_rate_bytes, 0, 1 << 20, "100B", "that a client must send of a body each second, or take of a response, while it is waited for: on average over `timeouts.client_body` and `client_write`, and who does not is timed out. Not asked of requests of gRPC, nor of a body once its response has begun. 0: any byte is enough"),
-	CONF_DURATION(struct limits_conf, "lag", lag_ms, 0, 60 * S, "1s", "that what comes has to wait for its turn in a worker. While all do, there is more to do than can be done, and some requests get 503 at once, those of routes of low `priority` first. 0s: none do"),
-	CONF_SIZE (struct limits_conf, "buffers",       buffers_bytes, 1 << 20, 1ULL << 40, "512MiB", "of one worker, for bytes on their way"),
-	CONF_COUNT(struct limits_conf, splice_pipes, 0, 1024, "32", "of one worker: large bodies pass in so many pipes of 1 MiB of the kernel's where neither side has TLS; what finds none is copied. 0: all are copied"),
-	CONF_SIZE (struct limits_conf, "compression", compression_bytes, 0, 1ULL << 40, "128MiB", "of one worker, for compressing responses as they pass: some 0.5 MiB each for gzip, 1.5 MiB for br and zstd; what finds none left is sent as it is"),
+	CONF_SIZE (struct limits_conf, "request_line",  request_line_bytes,  256,  HTTP_MAX_HEAD_BYTES, "8KiB",  "Maximum size of the request line, which contains the URL. A longer line gets 414. It also counts towards `request_header_size`."),
+	CONF_SIZE (struct limits_conf, "request_head",  request_head_bytes,  1024, HTTP_MAX_HEAD_BYTES, "32KiB", "Maximum size of the request line and all request headers together. A larger request gets 431."),
+	CONF_COUNT(struct limits_conf, request_fields,  1, HTTP_MAX_RECEIVED_FIELDS, "1000", "Maximum number of request headers. A request with more gets 431. HTTP/2 cookie crumbs count as one header."),
+	CONF_SIZE (struct limits_conf, "response_head", response_head_bytes, 1024, HTTP_MAX_HEAD_BYTES, "32KiB", "Maximum size of an origin's status line and response headers together. A larger response becomes 502."),
+	CONF_COUNT(struct limits_conf, response_fields, 1, HTTP_MAX_RECEIVED_FIELDS, "1000", "Maximum number of headers in an origin's response. A response with more becomes 502."),
+	CONF_COUNT(struct limits_conf, connections, 1, 10000000, "1000000", "Maximum number of client connections over all listeners and workers. At the limit, an idle connection is closed to admit a new one. If none is idle, the new one is closed."),
+	CONF_COUNT(struct limits_conf, client_connections, 0, 1000000, "0", "Maximum number of connections per client IP address; further ones are closed at once. 0 means no limit. Leave it at 0 behind a proxy that does not use the PROXY protocol."),
+	CONF_COUNT(struct limits_conf, client_v4_bits, 8, 32, "32", "IPv4 prefix length that identifies one client for connection limits."),
+	CONF_COUNT(struct limits_conf, client_v6_bits, 16, 128, "56", "IPv6 prefix length that identifies one client for connection limits. A household usually has a whole /56."),
+	CONF_BANDWIDTH(struct limits_conf, "client_rate",   client_rate_bytes, 0, 1 << 20, "100B", "Minimum bytes per second for uploads and downloads, averaged over `timeouts.client_body` or `client_write`. Slower clients time out. gRPC requests, and uploads whose response has begun, are exempt. 0 accepts any progress."),
+	CONF_DURATION(struct limits_conf, "lag", lag_ms, 0, 60 * S, "1s", "Longest time that requests may wait for a busy worker before load shedding starts. Shed requests get 503, lowest route `priority` first. 0s turns load shedding off."),
+	CONF_SIZE (struct limits_conf, "buffers",       buffers_bytes, 1 << 20, 1ULL << 40, "512MiB", "Memory per worker for request and response data in transit. A change needs a restart."),
+	CONF_COUNT(struct limits_conf, splice_pipes, 0, 1024, "32", "Number of 1 MiB kernel pipes per worker for zero-copy transfer (splice) of large bodies without TLS. A body that gets no pipe is copied. 0 turns splicing off."),
+	CONF_SIZE (struct limits_conf, "compression", compression_bytes, 0, 1ULL << 40, "128MiB", "Memory per worker for streaming compression. A response takes about 0.5 MiB with gzip, and 1.5 MiB with br or zstd. Beyond the limit, responses are sent uncompressed."),
 	CONF_END
 };
 static const struct conf_section limits_section = {
 	.name = "limits", .struct_size = sizeof(struct limits_conf), .keys = limits_keys,
-	.help = "How much of something a stranger may make us hold.",
+	.aliases = CONF_ALIASES({ "request_head", "request_header_size" }, { "request_fields", "request_header_count" },
+				{ "response_head", "response_header_size" }, { "response_fields", "response_header_count" },
+				{ "lag", "max_queue_delay" }),
+	.help = "Limits on header sizes, client connections, queueing and memory. See docs/guides/proxy/load-shedding.md.",
 };
 
 static const struct conf_key http2_keys[] = {
-	CONF_COUNT(struct http2_section, max_streams, 1, 256, "100", "requests of one connection at a time"),
-	CONF_SIZE (struct http2_section, "window", window_bytes, 65535, 192 * 1024, "128KiB", "of a request's body that is on its way and was not taken"),
-	CONF_COUNT(struct http2_section, resets, 1, 1000000, "200", "requests that a connection may have broken off before their end, by the client's doing"),
-	CONF_COUNT(struct http2_section, resets_per_s, 1, 1000000, "20", "how many of them are forgiven each second"),
-	CONF_COUNT(struct http2_section, control_frames, 1, 10000000, "2000", "frames of a connection that carry nothing (pings, settings, window updates, empty data)"),
-	CONF_COUNT(struct http2_section, control_frames_per_s, 1, 10000000, "1000", "how many of them are forgiven each second"),
+	CONF_COUNT(struct http2_section, max_streams, 1, 256, "100", "Maximum number of concurrent requests (streams) on one HTTP/2 connection."),
+	CONF_SIZE (struct http2_section, "window", window_bytes, 65535, 192 * 1024, "128KiB", "Flow-control window for a request body: how much a client may send before the edge has consumed it."),
+	CONF_COUNT(struct http2_section, resets, 1, 1000000, "200", "Number of streams that a client may cancel, or cause to be reset, in one burst on a connection (rapid reset protection)."),
+	CONF_COUNT(struct http2_section, resets_per_s, 1, 1000000, "20", "Sustained number of stream resets per second that one connection may cause."),
+	CONF_COUNT(struct http2_section, control_frames, 1, 10000000, "2000", "Number of frames without payload data that one connection may send in one burst: PING, SETTINGS, WINDOW_UPDATE and empty DATA."),
+	CONF_COUNT(struct http2_section, control_frames_per_s, 1, 10000000, "1000", "Sustained number of frames without payload data per second that one connection may send."),
 	CONF_END
 };
 static const struct conf_section http2_section = {
 	.name = "http2", .struct_size = sizeof(struct http2_section), .keys = http2_keys,
-	.help = "HTTP/2 with clients. A connection over one of its budgets is closed, and counted as `client-abuse`.",
+	.help = "HTTP/2 settings for client connections. A connection that exceeds a rate limit is closed with the reason `client-abuse`.",
 };
 
 static const struct conf_choice forward_choices[] = {
@@ -79,67 +83,67 @@ static const struct conf_choice client_froms[] = {
 	{ "any", CLIENT_FROM_ANY }, { "x_forwarded_for", CLIENT_FROM_X_FORWARDED_FOR }, { "forwarded", CLIENT_FROM_FORWARDED }, { NULL, 0 }
 };
 static const struct conf_key forwarded_keys[] = {
-	{ .name = "trusted", .type = CONF_TYPE_LIST, CONF_AT(struct forward_conf, client.trusted), .n_offset = offsetof(struct forward_conf, client.n_trusted), .item = CONF_TYPE_PREFIX, .help = "prefixes of the proxies in front of us: what they say of clients is believed and passed on; what anyone else says is dropped" },
-	{ .name = "client_from", .type = CONF_TYPE_CHOICE, CONF_AT(struct forward_conf, client.from), .choices = client_froms, .initial = "any", .help = "where they say who the client is. `any`: in X-Forwarded-For, and without it in Forwarded; name the one that your proxies write if they let the other through as it comes" },
-	CONF_CHOICE(struct forward_conf, x_forwarded_for, forward_choices, "append", "the address of who speaks to us: behind what a trusted proxy said, instead of it, or not at all"),
-	CONF_BOOL  (struct forward_conf, x_forwarded_proto, "true", "`http` or `https`, as the client came, or as a trusted proxy says that it came"),
-	CONF_BOOL  (struct forward_conf, x_forwarded_host,  "true", "the Host that the client asked for; likewise"),
-	CONF_BOOL  (struct forward_conf, x_forwarded_port,  "false", "our port; likewise"),
-	CONF_BOOL  (struct forward_conf, x_real_ip, "false", "the client's address alone, in X-Real-IP, whoever said it"),
-	CONF_BOOL  (struct forward_conf, forwarded, "false", "all of it in one field, Forwarded (RFC 7239)"),
-	CONF_BOOL  (struct forward_conf, client_certificate, "false", "what the client's certificate says: X-SSL-Client-Verify, -Subject, -Fingerprint, and Client-Cert (RFC 9440); what a client sends of these is dropped"),
-	{ .name = "request_id", .type = CONF_TYPE_BOOL, CONF_AT(struct forward_conf, client.request_id), .initial = "false", .help = "each request has a number of its own, for the origin and in `$request_id`" },
-	{ .name = "request_id_header", .type = CONF_TYPE_STRING, CONF_AT(struct forward_conf, client.request_id_header), .initial = "X-Request-ID", .help = "the field it stands in" },
-	{ .name = "request_id_accept", .type = CONF_TYPE_CHOICE, CONF_AT(struct forward_conf, client.request_id_accept), .choices = request_id_accepts, .initial = "trusted", .help = "whose number is kept; else one is made" },
-	CONF_STRING(struct forward_conf, via, CONF_OPTIONAL, "meridian", "our name in Via, both ways; empty: no Via"),
+	{ .name = "trusted", .type = CONF_TYPE_LIST, CONF_AT(struct forward_conf, client.trusted), .n_offset = offsetof(struct forward_conf, client.n_trusted), .item = CONF_TYPE_PREFIX, .help = "Addresses (CIDR) of trusted proxies in front of the edge. Their forwarding headers give the real client IP and are passed on. Forwarding headers from other senders are dropped." },
+	{ .name = "client_from", .type = CONF_TYPE_CHOICE, CONF_AT(struct forward_conf, client.from), .choices = client_froms, .initial = "any", .help = "Header in which trusted proxies name the client. `any` reads X-Forwarded-For, or Forwarded if that is absent. If the proxies set only one of the two, name it, or clients can spoof their address in the other." },
+	CONF_CHOICE(struct forward_conf, x_forwarded_for, forward_choices, "append", "How the address of the connecting client or proxy is sent in X-Forwarded-For. `append` adds it to a trusted proxy's list, `replace` sends it alone, and `off` adds nothing."),
+	CONF_BOOL  (struct forward_conf, x_forwarded_proto, "true", "Sends the client's scheme, `http` or `https`, to origins in X-Forwarded-Proto. A trusted proxy's value is kept."),
+	CONF_BOOL  (struct forward_conf, x_forwarded_host,  "true", "Sends the client's Host to origins in X-Forwarded-Host. A trusted proxy's value is kept."),
+	CONF_BOOL  (struct forward_conf, x_forwarded_port,  "false", "Sends the port that the client connected to in X-Forwarded-Port. A trusted proxy's value is kept."),
+	CONF_BOOL  (struct forward_conf, x_real_ip, "false", "Sends the real client IP address, `$client_address`, to origins in X-Real-IP."),
+	CONF_BOOL  (struct forward_conf, forwarded, "false", "Sends the address of the connecting client or proxy, the edge's address, the scheme and the host to origins in the Forwarded header (RFC 7239)."),
+	CONF_BOOL  (struct forward_conf, client_certificate, "false", "Sends the client certificate (mTLS) to origins in X-SSL-Client-Verify, X-SSL-Client-Subject, X-SSL-Client-Fingerprint and Client-Cert (RFC 9440). A client's own copies of these headers are dropped."),
+	{ .name = "request_id", .type = CONF_TYPE_BOOL, CONF_AT(struct forward_conf, client.request_id), .initial = "false", .help = "Gives each request a unique request ID, which is sent to the origin and is available as `$request_id`." },
+	{ .name = "request_id_header", .type = CONF_TYPE_STRING, CONF_AT(struct forward_conf, client.request_id_header), .initial = "X-Request-ID", .help = "Name of the header that carries the request ID." },
+	{ .name = "request_id_accept", .type = CONF_TYPE_CHOICE, CONF_AT(struct forward_conf, client.request_id_accept), .choices = request_id_accepts, .initial = "trusted", .help = "When an incoming request ID is kept instead of a generated one. `trusted` keeps only those from `forwarded.trusted` proxies." },
+	CONF_STRING(struct forward_conf, via, CONF_OPTIONAL, "meridian", "Name of the edge in the Via header of requests and responses. An empty string sends no Via header."),
 	CONF_END
 };
 static const struct conf_section forwarded_section = {
 	.name = "forwarded", .struct_size = sizeof(struct forward_conf), .keys = forwarded_keys,
-	.help = "What is added to requests and responses on their way through.",
+	.help = "Forwarding headers that tell origins about the client, and trusted proxies. See docs/guides/proxy/headers.md.",
 };
 
 static const struct conf_key resolver_keys[] = {
-	CONF_LIST_OF (struct resolver_section, servers, n_servers, CONF_TYPE_NAME_SERVER, CONF_OPTIONAL, "name servers; the default port is 53. Default: those of `/etc/resolv.conf`"),
-	CONF_DURATION(struct resolver_section, "timeout", timeout_ms, 10, 60 * S, "2s", "of one try"),
-	CONF_COUNT   (struct resolver_section, tries, 1, 10, "3", "before a question has failed"),
-	CONF_DURATION(struct resolver_section, "max_ttl", max_ttl_ms, 1 * S, DAY_MS, "5m", "ask again after this time at the latest"),
+	CONF_LIST_OF (struct resolver_section, servers, n_servers, CONF_TYPE_NAME_SERVER, CONF_OPTIONAL, "Name servers to query, on port 53 unless one is given. Without this key, those of `/etc/resolv.conf` are used."),
+	CONF_DURATION(struct resolver_section, "timeout", timeout_ms, 10, 60 * S, "2s", "Time to wait for a name server to answer one DNS query."),
+	CONF_COUNT   (struct resolver_section, tries, 1, 10, "3", "Number of attempts before a DNS lookup fails."),
+	CONF_DURATION(struct resolver_section, "max_ttl", max_ttl_ms, 1 * S, DAY_MS, "5m", "Longest time that a DNS answer is used before the name is resolved again, whatever its TTL."),
 	CONF_END
 };
 static const struct conf_section resolver_section = {
 	.name = "resolver", .struct_size = sizeof(struct resolver_section), .keys = resolver_keys,
-	.help = "How names of origins are resolved.",
+	.help = "The DNS resolver for the host names of origins.",
 };
 
 static const struct conf_key edge_keys[] = {
-	CONF_SECTION(struct edge_conf, node, &node_section, CONF_REQUIRED, "who this node is"),
+	CONF_SECTION(struct edge_conf, node, &node_section, CONF_REQUIRED, "The name, region and public addresses of this edge."),
 	{ .name = "cluster", .type = CONF_TYPE_SECTION, .offset = offsetof(struct edge_conf, cluster.conf), .section = &cluster_section,
-	  .set_offset = offsetof(struct edge_conf, cluster.set), .help = "the cluster it belongs to; without it the edge runs alone" },
-	CONF_SECTION(struct edge_conf, drills, &drills_section, CONF_OPTIONAL, "whether it takes part in drills"),
-	CONF_SECTION_OPTIONAL(struct edge_conf, admin, &admin_section, "the operator's port"),
-	CONF_SECTION(struct edge_conf, log,     &log_section,     CONF_OPTIONAL, "where the program says what it does"),
-	CONF_SECTION(struct edge_conf, process, &process_section, CONF_OPTIONAL, "the process itself"),
-	CONF_COUNT  (struct edge_conf, workers, 0, 512, "auto", "worker threads. `auto` or 0: one for each CPU that the affinity mask and the cgroup's CPU quota allow. A change needs a restart"),
-	CONF_LIST   (struct edge_conf, listeners, n_listeners, &listener_section, CONF_REQUIRED, "where clients connect"),
-	CONF_SECTION_OPTIONAL(struct edge_conf, acme, &acme_section, "certificates that are ordered and renewed by themselves"),
-	CONF_LIST   (struct edge_conf, pools,     n_pools,     &pool_section,     CONF_OPTIONAL, "groups of origins"),
-	CONF_LIST   (struct edge_conf, stores,    n_stores,    &store_section,    CONF_OPTIONAL, "memory for responses"),
-	CONF_LIST   (struct edge_conf, guards,    n_guards,    &guard_section,    CONF_OPTIONAL, "rules for who may come, and how often"),
-	CONF_LIST   (struct edge_conf, maps,      n_maps,      &map_section,      CONF_OPTIONAL, "variables of your own"),
-	CONF_LIST   (struct edge_conf, services,  n_services,  &service_section,  CONF_OPTIONAL, "what is served by HTTP"),
-	CONF_SECTION(struct edge_conf, purge,     &purge_section,     CONF_OPTIONAL, "what is done about purges that this edge may have missed"),
-	CONF_SECTION(struct edge_conf, timeouts,  &timeouts_section,  CONF_OPTIONAL, "how long each step may take"),
-	CONF_SECTION(struct edge_conf, limits,    &limits_section,    CONF_OPTIONAL, "how much is held"),
-	CONF_SECTION(struct edge_conf, tls,       &tls_section,       CONF_OPTIONAL, "sessions and tickets"),
-	CONF_SECTION(struct edge_conf, http2,     &http2_section,     CONF_OPTIONAL, "HTTP/2 with clients"),
-	CONF_SECTION(struct edge_conf, forwarded, &forwarded_section, CONF_OPTIONAL, "what is added on the way through"),
-	CONF_LIST   (struct edge_conf, error_pages, n_error_pages, &error_page_section, CONF_OPTIONAL, "what an error's answer says, where the service does not"),
+	  .set_offset = offsetof(struct edge_conf, cluster.set), .help = "Cluster membership. Without this section, the edge runs as a standalone reverse proxy." },
+	CONF_SECTION(struct edge_conf, drills, &drills_section, CONF_OPTIONAL, "Whether and how this edge takes part in failure drills."),
+	CONF_SECTION_OPTIONAL(struct edge_conf, admin, &admin_section, "The admin API, which also serves metrics and the dashboard."),
+	CONF_SECTION(struct edge_conf, log,     &log_section,     CONF_OPTIONAL, "The program's own log. Requests are logged by `access_log`."),
+	CONF_SECTION(struct edge_conf, process, &process_section, CONF_OPTIONAL, "Process settings, such as the user, the PID file and binary upgrades."),
+	CONF_COUNT  (struct edge_conf, workers, 0, 512, "auto", "Number of worker threads. `auto` or 0 starts one for each CPU that the affinity mask and the cgroup's CPU quota allow. A change needs a restart."),
+	CONF_LIST   (struct edge_conf, listeners, n_listeners, &listener_section, CONF_REQUIRED, "The addresses and ports on which clients connect."),
+	CONF_SECTION_OPTIONAL(struct edge_conf, acme, &acme_section, "Automatic certificates from an ACME CA, such as Let's Encrypt."),
+	CONF_LIST   (struct edge_conf, pools,     n_pools,     &pool_section,     CONF_OPTIONAL, "Groups of origins to balance requests over (nginx `upstream`, HAProxy `backend`)."),
+	CONF_LIST   (struct edge_conf, stores,    n_stores,    &store_section,    CONF_OPTIONAL, "Cache stores, which hold cached responses in memory and on disk."),
+	CONF_LIST   (struct edge_conf, guards,    n_guards,    &guard_section,    CONF_OPTIONAL, "Named sets of access control, rate limiting, authentication and WAF rules."),
+	CONF_LIST   (struct edge_conf, maps,      n_maps,      &map_section,      CONF_OPTIONAL, "Lookup tables that define custom variables (nginx `map`)."),
+	CONF_LIST   (struct edge_conf, services,  n_services,  &service_section,  CONF_OPTIONAL, "Virtual hosts, each with its host names and routes."),
+	CONF_SECTION(struct edge_conf, purge,     &purge_section,     CONF_OPTIONAL, "How an edge catches up on cache purges that it missed while down or disconnected."),
+	CONF_SECTION(struct edge_conf, timeouts,  &timeouts_section,  CONF_OPTIONAL, "Timeouts for clients and for shutdown."),
+	CONF_SECTION(struct edge_conf, limits,    &limits_section,    CONF_OPTIONAL, "Limits on header sizes, client connections, queueing and memory."),
+	CONF_SECTION(struct edge_conf, tls,       &tls_section,       CONF_OPTIONAL, "TLS session resumption settings for all listeners."),
+	CONF_SECTION(struct edge_conf, http2,     &http2_section,     CONF_OPTIONAL, "HTTP/2 settings for client connections."),
+	CONF_SECTION(struct edge_conf, forwarded, &forwarded_section, CONF_OPTIONAL, "Trusted proxies, forwarding headers such as X-Forwarded-For, and request IDs."),
+	CONF_LIST   (struct edge_conf, error_pages, n_error_pages, &error_page_section, CONF_OPTIONAL, "Custom error pages for all services. A service's own pages take precedence."),
 	{ .name = "access_log", .type = CONF_TYPE_LIST, .offset = offsetof(struct edge_conf, access_logs), .n_offset = offsetof(struct edge_conf, n_access_logs), .item = CONF_TYPE_SECTION, .section = &access_log_section,
-	  .max_items = 16, .one_will_do = true, .help = "a line for each request: one log, or a list of them; not given: none" },
-	CONF_SECTION_OPTIONAL(struct edge_conf, tracing, &tracing_section, "requests as spans of traces; not given: traceparent passes as any field does"),
-	CONF_SECTION(struct edge_conf, geography, &geography_section, CONF_OPTIONAL, "where clients are"),
-	CONF_SECTION(struct edge_conf, resolver,  &resolver_section,  CONF_OPTIONAL, "how names are resolved"),
-	CONF_PATH   (struct edge_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "a folder for what shall outlast a restart: certificates by ACME, the servers that were discovered last, the addresses of their names, and what was changed by hand, once it is saved"),
+	  .max_items = 16, .one_will_do = true, .help = "One access log, or a list of them. Without this key, requests are not logged." },
+	CONF_SECTION_OPTIONAL(struct edge_conf, tracing, &tracing_section, "OpenTelemetry tracing of requests. Without this section, `traceparent` is forwarded like any other header."),
+	CONF_SECTION(struct edge_conf, geography, &geography_section, CONF_OPTIONAL, "The GeoIP database that maps client addresses to countries."),
+	CONF_SECTION(struct edge_conf, resolver,  &resolver_section,  CONF_OPTIONAL, "The DNS resolver for the host names of origins."),
+	CONF_PATH   (struct edge_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "Directory for state that survives a restart: ACME certificates, discovered origins, their resolved addresses, and saved runtime changes. A change needs a restart."),
 	CONF_END
 };
 const struct conf_section edge_section = {

@@ -104,10 +104,11 @@ static void conditions_warn(struct conf *conf, const char *const *conditions, si
 {
 	for (size_t i = 0; i < n; i++) {
 		if (strlen(conditions[i]) > 1 && !strchr(conditions[i], '$'))
-			conf_warn(conf, &conditions[i],
-				  "\"%.60s\" has no variable, so it holds for every request: write "
-				  "one, such as $cookie_session",
-				  conditions[i]);
+			conf_warn(
+				conf, &conditions[i],
+				"\"%.60s\" has no variable, so it is true for every request: write "
+				"one, such as $cookie_session",
+				conditions[i]);
 	}
 }
 

@@ -122,8 +122,10 @@ static void limits_warn(struct conf *conf, const struct limits_conf *limits)
 	if (conf_is_given(conf, &limits->request_line_bytes) &&
 	    limits->request_line_bytes > limits->request_head_bytes)
 		conf_warn(conf, &limits->request_line_bytes,
-			  "`request_line` has no effect above `request_head` (%zu bytes), which "
-			  "includes the request line: raise `request_head` to at least %zu bytes",
+			  "`request_line` has no effect above `request_header_size` (%zu bytes), "
+			  "which "
+			  "includes the request line: raise `request_header_size` to at least %zu "
+			  "bytes",
 			  (size_t)limits->request_head_bytes, (size_t)limits->request_line_bytes);
 }
 

@@ -26,8 +26,8 @@ static void ignored_if(const struct audit *audit, bool is_set, const void *place
 #define IGNORED(audit, field, key)                                                                 \
 	ignored_if(audit, (audit)->pool->field != (audit)->defaults->field, &(audit)->pool->field, \
 		   key)
-#define IGNORED_SECTION(audit, field)                                                              \
-	ignored_if(audit, (audit)->pool->field.set, &(audit)->pool->field, #field)
+#define IGNORED_SECTION(audit, field, key)                                                         \
+	ignored_if(audit, (audit)->pool->field.set, &(audit)->pool->field, key)
 
 static void when(struct audit *audit, bool applies, const char *why)
 {
@@ -140,8 +140,8 @@ static void health_audit(struct audit *audit)
 	     "key");
 	IGNORED(audit, health_check.fast_interval_ms, "fast_interval");
 	when(audit, !can_be_down(pool),
-	     "while no origin can be down; add `health_check`, `max_fails` or `outliers`");
-	IGNORED(audit, panic_below_pct, "panic_below");
+	     "while no origin can be down; add `health_check`, `max_fails` or `outlier_detection`");
+	IGNORED(audit, panic_below_pct, "panic_threshold");
 }
 
 static void ejection_audit(struct audit *audit, const struct origin_summary *origins)
@@ -152,17 +152,17 @@ static void ejection_audit(struct audit *audit, const struct origin_summary *ori
 	IGNORED(audit, fail_timeout_ms, "fail_timeout");
 	when(audit, !pool->outliers.failure_rate.set && !pool->outliers.latency.set,
 	     "without `failure_rate` or `latency`; add one, or remove the key");
-	IGNORED(audit, outliers.window_ms, "outliers.window");
+	IGNORED(audit, outliers.window_ms, "outlier_detection.window");
 	when(audit, !pool->health_check.set, "without `health_check`; add one, or remove the key");
-	IGNORED(audit, outliers.return_on_check, "outliers.return_on_check");
+	IGNORED(audit, outliers.return_on_check, "outlier_detection.return_on_check");
 	when(audit, origins->max_addresses == 1,
 	     "with a single origin, because the last origin is never ejected; use `health_check`");
 	IGNORED(audit, max_fails, "max_fails");
-	IGNORED_SECTION(audit, outliers);
+	IGNORED_SECTION(audit, outliers, "outlier_detection");
 	when(audit, origins->max_addresses == 2,
 	     "with two origins, because a comparison needs three; use `consecutive_5xx`");
-	IGNORED_SECTION(audit, outliers.failure_rate);
-	IGNORED_SECTION(audit, outliers.latency);
+	IGNORED_SECTION(audit, outliers.failure_rate, "outlier_detection.failure_rate");
+	IGNORED_SECTION(audit, outliers.latency, "outlier_detection.latency");
 }
 
 /* ---- HTTP ----------------------------------------------------------------------------------- */
@@ -197,12 +197,12 @@ static void retry_audit(struct audit *audit, const struct origin_summary *origin
 	     "origin, or remove the key");
 	if (pool->retries)
 		IGNORED(audit, retries, "retries");
-	IGNORED_SECTION(audit, hedge);
+	IGNORED_SECTION(audit, hedge, "hedge");
 	if (!is_alone)
 		when(audit, !pool->retries, "with `retries: 0`; raise that, or remove the key");
 	IGNORED(audit, retry.on, "retry.on");
 	if (!pool->hedge.set)
-		IGNORED(audit, breaker.retries, "breaker.retries");
+		IGNORED(audit, breaker.retries, "circuit_breaker.retries");
 	when(audit, !repeats && !pool->hedge.set,
 	     "unless `retry.on` lists `reset`, `timeout` or a status, or `hedge` is set; add one, "
 	     "or remove the key");
@@ -210,7 +210,7 @@ static void retry_audit(struct audit *audit, const struct origin_summary *origin
 	when(audit, !pool->retry.budget && !pool->retry.budget_floor,
 	     "while `retry.budget` and `retry.budget_floor` are 0; raise one of them");
 	ignored_if(audit, repeats, &pool->retry.on, "retry.on");
-	IGNORED_SECTION(audit, hedge);
+	IGNORED_SECTION(audit, hedge, "hedge");
 	when(audit, true, "because it is longer than `first_byte_timeout`; lower it");
 	ignored_if(audit, pool->retry.try_timeout_ms > pool->first_byte_timeout_ms,
 		   &pool->retry.try_timeout_ms, "retry.try_timeout");
@@ -244,7 +244,7 @@ static void connections_audit(struct audit *audit)
 		     !breaker->retries,
 	     "while all its limits are 0; set `connections`, `connecting`, `requests` or "
 	     "`retries`");
-	IGNORED_SECTION(audit, breaker);
+	IGNORED_SECTION(audit, breaker, "circuit_breaker");
 }
 
 /* ---- TCP ------------------------------------------------------------------------------------ */
@@ -253,9 +253,9 @@ static void tcp_audit(struct audit *audit, const struct origin_summary *origins)
 {
 	when(audit, true,
 	     "in a pool that only `tcp` listeners use, because it is for HTTP; remove the key");
-	IGNORED_SECTION(audit, sticky);
-	IGNORED_SECTION(audit, hedge);
-	IGNORED_SECTION(audit, breaker);
+	IGNORED_SECTION(audit, sticky, "sticky");
+	IGNORED_SECTION(audit, hedge, "hedge");
+	IGNORED_SECTION(audit, breaker, "circuit_breaker");
 	IGNORED(audit, retry.on, "retry.on");
 	IGNORED(audit, retry.max_body_bytes, "retry.max_body");
 	retry_limits_audit(audit);

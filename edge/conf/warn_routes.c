@@ -270,8 +270,8 @@ static void compress_warn(struct conf *conf, const struct compress_conf *compres
 	for (size_t i = 0; i < N_CODINGS; i++) {
 		if (levels->is_set[i] && !is_used[i])
 			conf_warn(conf, places[i],
-				  "this level has no effect, because its coding is not in "
-				  "`codings`: add it there, or remove the level");
+				  "this level has no effect, because its encoding is not in "
+				  "`encodings`: add it there, or remove the level");
 	}
 	if (compress->types_set && compress->n_types == 0)
 		conf_warn(conf, &compress->types,

@@ -233,8 +233,9 @@ static void tell(struct discover *discover, const struct discover_answer *answer
 		snprintf(trouble, sizeof(trouble), "%zu servers: %s", answer->n,
 			 err_text(r < 0 ? r : -E2BIG));
 	else if (answer->n < min_servers)
-		snprintf(trouble, sizeof(trouble), "it lists %zu servers, and min_servers is %u",
-			 answer->n, min_servers);
+		snprintf(trouble, sizeof(trouble),
+			 "the source lists %zu servers, and min_servers is %u", answer->n,
+			 min_servers);
 	if (r == 0 && (answer->unready || !trouble[0] || n >= discover->list.n))
 		list_take(discover, &list);
 	if (r == 0)

@@ -7,24 +7,24 @@
 
 /* clang-format off */
 static const struct conf_key origin_keys[] = {
-	CONF_SCALAR(struct origin_conf, CONF_TYPE_ENDPOINT, address, CONF_REQUIRED, "host:port; each address of a name is an origin of its own"),
-	CONF_COUNT (struct origin_conf, weight, 0, 10000, "1", "its share of the requests, beside the others'; 0: no new client gets it, and those who stick to it stay"),
-	CONF_COUNT (struct origin_conf, max_connections, 0, 1000000, "0", "requests that it has in hand at a time, of all workers of this edge; 0: any number"),
-	CONF_BOOL  (struct origin_conf, backup, "false", "asked only when no other can be"),
-	CONF_STRING(struct origin_conf, zone, CONF_OPTIONAL, CONF_NO_INITIAL, "where it stands: those in `node.zone` are asked first; none: near to all"),
+	CONF_SCALAR(struct origin_conf, CONF_TYPE_ENDPOINT, address, CONF_REQUIRED, "The origin's `host:port`. Each address of a host name becomes a separate origin."),
+	CONF_COUNT (struct origin_conf, weight, 0, 10000, "1", "The origin's share of the requests, relative to the other weights. 0 drains the origin: only clients with a sticky session still reach it."),
+	CONF_COUNT (struct origin_conf, max_connections, 0, 1000000, "0", "The maximum number of requests in flight to this origin, across all workers and HTTP/2 streams. When all origins are at their limit, requests wait in `queue`. 0 means no limit."),
+	CONF_BOOL  (struct origin_conf, backup, "false", "Makes this a backup server, which is used only when every other origin is down or has already been tried for the request."),
+	CONF_STRING(struct origin_conf, zone, CONF_OPTIONAL, CONF_NO_INITIAL, "The origin's availability zone. Origins in `node.zone` are preferred. An origin without a zone counts as local."),
 	CONF_END
 };
 const struct conf_section origin_section = {
 	.name = "pools[].origins[]", .struct_size = sizeof(struct origin_conf), .keys = origin_keys,
-	.help = "A server behind us.",
+	.help = "An origin: an upstream or backend server of the application.",
 };
 
 static const struct conf_key origin_list_keys[] = {
-	CONF_LIST(struct origin_list_conf, origins, n_origins, &origin_section, CONF_REQUIRED, "the servers"),
+	CONF_LIST(struct origin_list_conf, origins, n_origins, &origin_section, CONF_REQUIRED, "The origins that the file adds to the pool."),
 	CONF_END
 };
 const struct conf_section origin_list_section = {
 	.name = "a list of servers", .struct_size = sizeof(struct origin_list_conf), .keys = origin_list_keys,
-	.help = "What stands in a watched file.",
+	.help = "The contents of a file that `discover.file` watches.",
 };
 /* clang-format on */

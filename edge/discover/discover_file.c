@@ -170,7 +170,7 @@ static int file_read(struct listed *file, struct listed *before, char *ret_reaso
 		return 0;
 	}
 	if (stat(file->path, &st) == 0 && !S_ISREG(st.st_mode)) { /* a pipe would hold us up */
-		snprintf(ret_reason, REASON_BYTES, "%s: no regular file", file->path);
+		snprintf(ret_reason, REASON_BYTES, "%s: not a regular file", file->path);
 		keep_previous(file, before);
 		return 0;
 	}

@@ -180,7 +180,7 @@ static enum registry_outcome list_hear(struct etcd_state *state, const json_t *a
 	size_t i;
 
 	if (!number_of(header, "revision"))
-		return wrong(reterr, "the answer has no revision");
+		return wrong(reterr, "the etcd response has no revision");
 	json_array_foreach(json_object_get(answer, "kvs"), i, pair)
 	{
 		uint8_t key_bytes[KEY_BYTES];
@@ -259,7 +259,7 @@ static enum registry_outcome token_hear(struct etcd_state *state, const json_t *
 
 	/* It becomes a field of a request. */
 	if (!token || strlen(token) >= sizeof(state->token) || strpbrk(token, "\r\n"))
-		return wrong(reterr, "no token for this user");
+		return wrong(reterr, "etcd returned no token for this user");
 	snprintf(state->token, sizeof(state->token), "%s", token);
 	state->phase = ETCD_LIST;
 	return REGISTRY_HEARD;

@@ -416,7 +416,7 @@ static enum registry_outcome list_hear(struct kubernetes_state *state, const jso
 	size_t i;
 
 	if (!version_take(state, list))
-		return wrong(reterr, "the list has no version");
+		return wrong(reterr, "the EndpointSlice list has no resourceVersion");
 	json_decref(state->slices);
 	state->slices = json_object();
 	state->has_had_ipv4 = false;
@@ -436,7 +436,7 @@ static enum registry_outcome event_hear(struct kubernetes_state *state, const js
 	const char *type = json_string_value(json_object_get(event, "type"));
 
 	if (!type || !json_is_object(object))
-		return wrong(reterr, "an event without a type");
+		return wrong(reterr, "a watch event has no type");
 	if (strcmp(type, "ERROR") == 0)
 		return refusal_hear(state,
 				    (long)json_integer_value(json_object_get(object, "code")),

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * carry: a request that cannot be served here goes to an edge that can (docs/rescue.md). It has
- * passed our guards and our cache; all else that a route does is done there (guest.h). It is the
- * exchange's own fetch that goes there, so nothing of the response is stored.
+ * carry: a request that cannot be served here goes to an edge that can (docs/guides/dns/rescue.md).
+ * It has passed our guards and our cache; all else that a route does is done there (guest.h). It is
+ * the exchange's own fetch that goes there, so nothing of the response is stored.
  *
  * All but carry_is_away() and carry_if_failed() is for a world with havens.
  */

@@ -4,7 +4,7 @@
  * head and drives the rest: where to, from whom, and the bytes both ways. The request's body and
  * the response's are two pumps that do not wait for each other.
  *
- * docs/fsm/exchange.dot draws them. The worker's thread.
+ * docs/internals/fsm/exchange.dot draws them. The worker's thread.
  */
 #pragma once
 

@@ -17,7 +17,7 @@
 #include "core/obj.h"
 
 enum {
-	/* From here on the body goes by pipes: docs/decisions/0010-splice.md. */
+	/* From here on the body goes by pipes: docs/internals/proxy.md. */
 	PIPE_LEAST_BYTES = 64 * 1024,
 	PIECE_BLOCKS = 4, /* that are read at once */
 	PIECE_BYTES = PIECE_BLOCKS * BLOCK_BYTES,

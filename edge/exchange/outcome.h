@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * outcome: decides whether a sampled request succeeded, failed or stalled, for steering by error
- * rate (docs/error-steering.md). The exchange reports each of these events; all are cheap for a
- * request that is not sampled.
+ * rate (docs/guides/dns/error-steering.md). The exchange reports each of these events; all are
+ * cheap for a request that is not sampled.
  */
 #pragma once
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * coder: gzip is two libraries' work. ISA-L's levels cost a fourth of zlib's for the same size, but
- * end where zlib's thorough ones begin (docs/decisions/0013-who-compresses.md).
+ * end where zlib's thorough ones begin (docs/internals/proxy.md).
  */
 #include "core/error.h"
 #include "core/obj.h"

@@ -148,7 +148,7 @@ static void ask_free(struct guard_rule *rule)
 }
 
 static const struct guard_kind ask_kind = {
-	.word = "ask", .admit = ask_admit, .cancel = ask_cancel, .free = ask_free
+	.word = "forward_auth", .admit = ask_admit, .cancel = ask_cancel, .free = ask_free
 };
 
 int ask_rules_make(struct guard_make *make)

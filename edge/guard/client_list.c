@@ -71,8 +71,8 @@ static void bad_say(const struct reading *reading, char *reterr)
 	shown[n] = '\0';
 	if (reading->n_bad > 1)
 		snprintf(more, sizeof(more), " (and %u more)", reading->n_bad - 1);
-	snprintf(reterr, KEPT_ERROR_BYTES, "line %u: \"%s\" is no prefix%s", reading->first_bad,
-		 shown, more);
+	snprintf(reterr, KEPT_ERROR_BYTES, "line %u: \"%s\" is not an IP address or CIDR prefix%s",
+		 reading->first_bad, shown, more);
 }
 
 static void list_free(struct snapshot *snapshot)

@@ -288,8 +288,8 @@ int guard_door_new(const struct guard_set *set, const char *const *names, size_t
 		if (kind->fits_door && kind->fits_door(link->rule))
 			continue;
 		snprintf(reterr, 160,
-			 "the guard \"%.60s\" has rules (\"%s\") that need a request, and who "
-			 "connects has made none",
+			 "the guard \"%.60s\" has \"%s\" rules that need an HTTP request; move it "
+			 "from the listener to a service",
 			 names[link->guard], kind->word);
 		guard_chain_free(chain);
 		return err_new(-EINVAL);

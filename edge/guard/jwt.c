@@ -74,9 +74,9 @@ static enum guard_outcome complain(const struct jwt *jwt, struct guard_visit *vi
 
 static const struct complaint none = { .reason = REASON_GUARD_UNKNOWN };
 static const struct complaint malformed = { REASON_GUARD_UNKNOWN, 400, "invalid_request",
-					    "one token, please" };
+					    "expected exactly one token" };
 static const struct complaint wrong = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
-					"the signature or the form is wrong" };
+					"the token is malformed or its signature is invalid" };
 static const struct complaint too_large = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
 					    "the token exceeds the limit of 16 KiB" };
 static const struct complaint over = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
@@ -84,9 +84,9 @@ static const struct complaint over = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
 static const struct complaint early = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
 					"the token is not valid yet" };
 static const struct complaint foreign = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
-					  "the token is from or for somebody else" };
+					  "the token has the wrong issuer or audience" };
 static const struct complaint poor = { REASON_GUARD_CLAIMS, 0, "insufficient_scope",
-				       "the token lacks a claim" };
+				       "the token lacks a required claim" };
 
 static bool is_for_us(const struct jwt_conf *conf, struct span claims)
 {

@@ -103,7 +103,7 @@ static int key_take(EVP_PKEY *pkey, enum jwt_alg alg, struct jwt_key *ret_key, c
 		fault = "an invalid key; expected kty RSA (n, e), EC (crv, x, y) or OKP (crv "
 			"Ed25519, x)";
 	else if (key.alg == JWT_ALG_NONE)
-		fault = "a key that does not fit its algorithm, or is of a kind that has none here";
+		fault = "a key of an unsupported type, or one that does not match its algorithm";
 	else if (algs[key.alg].pkey == EVP_PKEY_RSA && (bits < MIN_RSA_BITS || bits > MAX_RSA_BITS))
 		fault = "an RSA key of less than 2048 or more than 8192 bits";
 	if (fault) {
@@ -125,7 +125,8 @@ int jwt_key_from_secret(struct span text, enum jwt_alg alg, struct jwt_key *ret_
 	if (text.len < CRYPTO_HASH_BYTES)
 		return wrong(reterr, "expected a secret of 32 bytes or more (RFC 7518 3.2)");
 	if (memmem(text.at, text.len, "-----BEGIN", 10) || memmem(text.at, text.len, "\"kty\"", 5))
-		return wrong(reterr, "a public key is no secret: anybody could sign with it");
+		return wrong(reterr, "a public key cannot be an HMAC secret, because it would let "
+				     "any client sign tokens");
 	uint8_t *secret = malloc(text.len);
 	if (!secret)
 		return err_new(-ENOMEM);
@@ -358,9 +359,9 @@ int jwt_key_from_jwk(const json_t *jwk, enum jwt_alg alg, struct jwt_key *ret_ke
 	const char *named = json_string_value(json_object_get(jwk, "alg"));
 
 	if (use && strcmp(use, "sig") != 0)
-		return wrong(reterr, "a key that is for no signatures");
+		return wrong(reterr, "a key whose `use` is not `sig`");
 	if (named && jwt_alg_lookup(named) == JWT_ALG_NONE)
-		return wrong(reterr, "a key of an algorithm that is not known here");
+		return wrong(reterr, "a key with an unsupported `alg`");
 	EVP_PKEY *pkey = pkey_read(jwk);
 	int r = key_take(pkey, named ? jwt_alg_lookup(named) : alg, ret_key, reterr);
 	ERR_clear_error();

@@ -185,7 +185,8 @@ int jwt_keys_read(struct span text, int alg, struct kept_text **ret_made, char *
 	snprintf(reterr, KEPT_ERROR_BYTES, "expected keys: a JWK set, or public keys in PEM");
 	snapshot_init(&keys->kept.snapshot, keys_free);
 	if (text.len == 0)
-		snprintf(reterr, KEPT_ERROR_BYTES, "expected keys or a secret, but it is empty");
+		snprintf(reterr, KEPT_ERROR_BYTES,
+			 "expected keys or a secret, but the content is empty");
 	int r = text.len ? text_read(keys, text, (enum jwt_alg)alg, reterr) : err_new(-EINVAL);
 	if (r < 0) {
 		if (r == -E2BIG)

@@ -161,7 +161,7 @@ static int file_text(const char *path, struct buf *text, char *reterr)
 	struct stat st;
 
 	if (stat(path, &st) == 0 && S_ISFIFO(st.st_mode)) { /* we would wait for who writes */
-		snprintf(reterr, KEPT_ERROR_BYTES, "it is a pipe");
+		snprintf(reterr, KEPT_ERROR_BYTES, "it is a pipe; use a regular file");
 		return err_new(-EINVAL);
 	}
 	int r = small_file_read(path, text);

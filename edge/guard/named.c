@@ -63,7 +63,7 @@ static bool item_add(struct list *list, struct item *item)
 static const char *duplicate_resolve(struct list *list, struct item *first, const struct item *item)
 {
 	if (!first->is_trimmed && !item->is_trimmed)
-		return "a name that has come before";
+		return "duplicate name; remove one of the lines";
 	size_t ignored = item->is_trimmed ? item->line : first->line;
 
 	if (!item->is_trimmed) {

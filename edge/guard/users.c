@@ -30,8 +30,8 @@ static const char *user_error(const struct named *user)
 		return NULL;
 	return hash[0] == '$' && crypt_checksalt(hash) == CRYPT_SALT_OK
 		       ? NULL
-		       : "expected a hash of bcrypt, yescrypt, SHA-512 or apr1, as `htpasswd -B` "
-			 "makes it";
+		       : "expected a bcrypt, yescrypt, SHA-512 or apr1 hash; create one with "
+			 "`htpasswd -B`";
 }
 
 /* Checks the form only: hashing once for every user would take minutes. */

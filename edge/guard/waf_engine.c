@@ -88,7 +88,8 @@ static void match_add(struct hearing *hearing, struct span text)
 	if (!waf_match_read(text, &match)) {
 		json_object_set_new(object, "rule", json_integer(0));
 		json_object_set_new(object, "message",
-				    json_string("the request holds what looks like this log"));
+				    json_string("the match cannot be parsed, because the request "
+						"contains text in ModSecurity's log format"));
 	} else {
 		json_object_set_new(object, "rule", json_integer((json_int_t)match.rule));
 		json_set_span(object, "message", match.message);

@@ -34,7 +34,10 @@ const struct waf_lib *waf_lib_load(ModSecLogCb on_match, char *reterr)
 	for (size_t i = 0; i < ARRAY_LEN(calls); i++) {
 		void *call = dlsym(library, calls[i].name);
 		if (!call) {
-			snprintf(reterr, 160, "this libmodsecurity has no %s", calls[i].name);
+			snprintf(reterr, 160,
+				 "the installed libmodsecurity lacks the function %s; install "
+				 "libmodsecurity3",
+				 calls[i].name);
 			dlclose(library);
 			return NULL;
 		}
@@ -42,7 +45,7 @@ const struct waf_lib *waf_lib_load(ModSecLogCb on_match, char *reterr)
 	}
 	lib.self = lib.msc_init();
 	if (!lib.self) {
-		snprintf(reterr, 160, "libmodsecurity does not start");
+		snprintf(reterr, 160, "cannot initialize libmodsecurity");
 		return NULL;
 	}
 	lib.msc_set_connector_info(lib.self, "Meridian");

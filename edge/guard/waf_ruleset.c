@@ -31,11 +31,12 @@ static const char basics[] =
 	"SecRule REQUEST_HEADERS:Content-Type \"^application/(?:[a-z0-9.-]+\\+)?json\""
 	" \"id:8500001,phase:1,t:none,t:lowercase,pass,nolog,ctl:requestBodyProcessor=JSON\"\n"
 	"SecRule REQBODY_ERROR \"!@eq 0\" \"id:8500002,phase:2,t:none,log,deny,status:400,"
-	"severity:2,msg:'The body is not what its type says',logdata:'%{reqbody_error_msg}'\"\n"
+	"severity:2,msg:'The body does not match its "
+	"Content-Type',logdata:'%{reqbody_error_msg}'\"\n"
 	"SecRule MULTIPART_STRICT_ERROR \"!@eq 0\" \"id:8500003,phase:2,t:none,log,deny,status:400,"
-	"severity:2,msg:'The body is no clean multipart/form-data'\"\n"
+	"severity:2,msg:'Invalid multipart/form-data body'\"\n"
 	"SecRule &ARGS \"@ge 1000\" \"id:8500004,phase:2,t:none,log,deny,status:400,"
-	"severity:2,msg:'More arguments than are looked at'\"\n";
+	"severity:2,msg:'Too many arguments to inspect'\"\n";
 
 #define SCORE_CRITICAL                                                                             \
 	"setvar:'tx.anomaly_score_pl1=+%{tx.critical_anomaly_score}',"                             \
@@ -58,11 +59,11 @@ static const char core_defaults[] =
 	"SecRule ARGS|ARGS_NAMES|REQUEST_URI_RAW|REQUEST_HEADERS|REQUEST_COOKIES "
 	"\"@rx (?i)[$][{](?:jndi:|::-|(?:lower|upper|env|sys|date):[^}]{0,40}[}])\" "
 	"\"id:8500020,phase:2,pass,log,t:none,t:urlDecodeUni,severity:2,"
-	"msg:'Lookup of Log4j',logdata:'%{MATCHED_VAR} found within "
+	"msg:'Log4j lookup (Log4Shell)',logdata:'%{MATCHED_VAR} found within "
 	"%{MATCHED_VAR_NAME}'," SCORE_CRITICAL "\"\n"
 	"SecRule REQUEST_BODY \"@rx (?i)<!(?:entity|doctype[^>]{0,200}[[])\" "
 	"\"id:8500021,phase:2,pass,log,t:none,severity:2,"
-	"msg:'XML that brings its own entities'," SCORE_CRITICAL "\"\n";
+	"msg:'XML entity declaration (XXE)'," SCORE_CRITICAL "\"\n";
 
 #define DEBIAN_SETUP "/etc/modsecurity/crs/crs-setup.conf"
 #define DEBIAN_RULES "/usr/share/modsecurity-crs/rules"
@@ -164,7 +165,8 @@ static int file_add(const struct making *making, const void *place, const char *
 
 	buf_init(&text, MAX_FILE_BYTES);
 	if (small_file_check_plain(path) < 0) /* the library would wait for a pipe, for ever */
-		return refuse(making, place, "expected plain files: no folder, pipe or device");
+		return refuse(making, place,
+			      "expected a regular file, not a directory, pipe or device");
 	int r = small_file_read(path, &text);
 	struct span content = r == 0 ? buf_span(&text) : SPAN_NONE;
 	making->scan->has_include |= r < 0;
@@ -259,7 +261,7 @@ static int crs_find(const struct making *making, const struct waf_conf *conf, st
 				  "; point crs_directory at an unpacked CRS release"
 				: "there are no core rules in " DEBIAN_RULES
 				  ": install Debian's modsecurity-crs, set `crs_directory`, or "
-				  "say `core_rules: false`");
+				  "set `core_rules: false`");
 	if (conf->crs_setup || !conf->crs_directory)
 		snprintf(crs->setup, PATH_MAX, "%s",
 			 conf->crs_setup ? conf->crs_setup : DEBIAN_SETUP);

@@ -112,13 +112,14 @@ static void on_readable(struct conn *conn, void *arg)
 		if (r == CONN_BLOCKED)
 			return;
 		if (r != CONN_OK) {
-			finish(check, r == CONN_EOF ? "closed before the answer expected"
+			finish(check, r == CONN_EOF ? "closed before the expected reply"
 						    : conn_reason(conn));
 			return;
 		}
 		check->n_got += n;
 		if (is_answered(check) || check->n_got == MAX_ANSWER_BYTES) {
-			finish(check, is_answered(check) ? NULL : "another answer than expected");
+			finish(check,
+			       is_answered(check) ? NULL : "the reply lacks the expected text");
 			return;
 		}
 	}
@@ -132,8 +133,8 @@ static void on_deadline(struct conn *conn, void *arg)
 	if (!check->open)
 		finish(check, "timeout while connecting");
 	else
-		finish(check, check->n_got ? "another answer than expected, until the timeout"
-					   : "timeout while waiting for the answer");
+		finish(check, check->n_got ? "timeout: the reply lacks the expected text"
+					   : "timeout while waiting for the reply");
 }
 
 static void on_failed(struct conn *conn, void *arg)

@@ -20,9 +20,9 @@ static const char *status_meaning(uint64_t status)
 {
 	switch (status) {
 	case STATUS_NOT_FOUND:
-		return ": it does not know the service";
+		return ": unknown service";
 	case STATUS_UNIMPLEMENTED:
-		return ": it has no health checks of gRPC";
+		return ": the gRPC health service is not implemented";
 	default:
 		return "";
 	}
@@ -53,12 +53,12 @@ static bool judge(const struct check_target *target, const struct fetch_response
 	if (response->status != 200)
 		snprintf(reason, CHECK_REASON_BYTES, "status %ld", response->status);
 	else if (!span_to_u64(span_str(response->fields[0]), UINT32_MAX, &status))
-		snprintf(reason, CHECK_REASON_BYTES, "an answer without a status of gRPC");
+		snprintf(reason, CHECK_REASON_BYTES, "the response has no grpc-status");
 	else if (status != 0)
 		snprintf(reason, CHECK_REASON_BYTES, "grpc-status %u%s", (unsigned)status,
 			 status_meaning(status));
 	else if (!grpc_health_read(response->body, &serving))
-		snprintf(reason, CHECK_REASON_BYTES, "another message than expected");
+		snprintf(reason, CHECK_REASON_BYTES, "invalid gRPC health response");
 	else if (serving != GRPC_SERVING)
 		snprintf(reason, CHECK_REASON_BYTES, "the service is %s", serving_name(serving));
 	else

@@ -18,8 +18,8 @@ static bool judge(const struct check_target *target, const struct fetch_response
 	if (!status_set_has(&target->expect, response->status))
 		snprintf(reason, CHECK_REASON_BYTES, "status %ld", response->status);
 	else if (!body_fits(&target->conf->http, response->body))
-		snprintf(reason, CHECK_REASON_BYTES, "status %ld, and the body is another",
-			 response->status);
+		snprintf(reason, CHECK_REASON_BYTES,
+			 "status %ld, but the body lacks the expected text", response->status);
 	else
 		return true;
 	return false;

@@ -105,7 +105,7 @@ static void on_timer(void *arg)
 	MUST(!probe->check);
 	probe->begun_at = loop_now(probe->setup.target.loop);
 	if (probe->setup.plays_dead && probe->setup.plays_dead(probe->setup.id, probe->setup.arg)) {
-		on_result(&(struct check_result){ .reason = "a drill makes it fail" }, probe);
+		on_result(&(struct check_result){ .reason = "failure injected by a drill" }, probe);
 		return;
 	}
 	int r = check_start(&probe->setup.target, on_result, probe, &probe->check);

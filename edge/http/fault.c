@@ -50,7 +50,7 @@ static void limit_describe(const char *side, enum http_fault_kind kind, size_t l
 	snprintf(ret_text->message, sizeof(ret_text->message),
 		 "%s refused: its %s too large (more than %zu %s); raise `%s` to accept it", side,
 		 kind == HTTP_FAULT_LINE_BYTES ? "request line is" : "headers are", limit,
-		 kind == HTTP_FAULT_FIELDS ? "fields" : "bytes", key);
+		 kind == HTTP_FAULT_FIELDS ? "headers" : "bytes", key);
 	memcpy(ret_text->key, key, sizeof(key));
 }
 

@@ -26,7 +26,7 @@ enum {
 	FAR_MS = 3600 * 1000,
 	SCARCE_MS = 20, /* until a try to get a block that was not to be had */
 	/* Pipes are for bodies of which so much is still to come: measured, in
-	 * docs/decisions/0010-splice.md. */
+	 * docs/internals/proxy.md. */
 	PIPE_LEAST_BYTES = 512 * 1024,
 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * h1_repair: one pass over the lines notes faults and, if there is a buffer, writes the repaired
- * head. docs/decisions/0008 says which faults are tolerated and why.
+ * head. docs/reference/http.md says which faults are tolerated and why.
  */
 #include "edge/http1/h1_repair.h"
 

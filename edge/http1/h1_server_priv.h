@@ -25,7 +25,7 @@ enum h1_server_state {
 #undef X
 };
 
-/* Which state may follow which; docs/fsm/h1_server.dot draws it. */
+/* Which state may follow which; docs/internals/fsm/h1_server.dot draws it. */
 extern const unsigned h1_server_may_follow[];
 extern const char *const h1_server_state_names[];
 

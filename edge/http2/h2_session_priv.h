@@ -21,7 +21,7 @@ enum h2_session_state {
 #undef X
 };
 
-/* Which state may follow which; docs/fsm/h2_session.dot draws it. */
+/* Which state may follow which; docs/internals/fsm/h2_session.dot draws it. */
 extern const unsigned h2_session_may_follow[];
 extern const char *const h2_session_state_names[];
 

@@ -169,8 +169,10 @@ static bool place_find(struct listener *listener, int *fd, const _Atomic uint32_
 	if (listener->crowd && crowd_make_room(listener->crowd, n_own - 1) &&
 	    (!high || fd_lower(listener, fd)))
 		return true;
-	LOG_WARN("listener.full", kv_str("listener", listener->name),
-		 kv_str("limit", full ? "limits.connections" : "descriptors"));
+	LOG_WARN(
+		"listener.full", kv_str("listener", listener->name),
+		kv_str("limit", full ? "limits.connections" : "descriptors"),
+		kv_str("do", full ? "raise limits.connections" : "raise LimitNOFILE or ulimit -n"));
 	metric_add(listener->maker->metrics, EDGE_METRIC_CONNECTIONS_REFUSED, 1);
 	return false;
 }
@@ -327,7 +329,7 @@ static void announced_refuse(struct announced *header, const char *why)
 
 static void on_header_timeout(void *arg)
 {
-	announced_refuse(arg, "it did not come in time");
+	announced_refuse(arg, "the header did not arrive in time");
 }
 
 /* The header is whole. The connection begins with what follows it. */
@@ -340,11 +342,11 @@ static void announced_take(struct announced *header, const struct proxy_header *
 	_Atomic uint32_t *count;
 
 	if (!said->local && !guard_lets_in(listener->conf.guards, &from)) {
-		announced_refuse(header, "a guard refuses its client");
+		announced_refuse(header, "a guard denies the client");
 		return;
 	}
 	if (!client_enter(listener, &from, &count)) {
-		announced_refuse(header, "its client has as many connections as it may");
+		announced_refuse(header, "the client is at its connection limit");
 		return;
 	}
 	announced_free(TAKE(arrival->header));
@@ -378,13 +380,13 @@ static void on_header_readable(void *arg)
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
 	if (n <= 0) {
-		announced_refuse(header, "the connection ended before it");
+		announced_refuse(header, "the connection closed before the header");
 		return;
 	}
 	int r = proxy_parse(span_of(header->bytes, header->len + (size_t)n), &said);
 	size_t own = r == PROXY_PARSED ? said.len - header->len : (size_t)n;
 	if (r == PROXY_MALFORMED || !header_consume(header, own))
-		announced_refuse(header, "it is none");
+		announced_refuse(header, "the header is invalid");
 	else if (r == PROXY_PARSED)
 		announced_take(header, &said);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * sampler: asks the kernel how far one worker's clients are: when a connection opens, and now and
- * then while it lasts. Requests pay nothing for it. docs/mechanism/latency.md. The worker's thread.
+ * then while it lasts. Requests pay nothing for it. docs/internals/steering.md. The worker's
+ * thread.
  */
 #pragma once
 

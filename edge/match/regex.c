@@ -50,18 +50,21 @@ static int code_make(struct regex *regex, struct span text, char *reterr)
 	int number;
 
 	if (text.len > REGEX_MAX_BYTES) {
-		snprintf(reterr, REGEX_TEXT, "an expression has at most %d bytes", REGEX_MAX_BYTES);
+		snprintf(reterr, REGEX_TEXT, "a regular expression is limited to %d bytes",
+			 REGEX_MAX_BYTES);
 		return err_new(-EINVAL);
 	}
 	regex->code = pcre2_compile(text.at, text.len, options, &number, &at, NULL);
 	if (!regex->code) {
 		pcre2_get_error_message(number, why, sizeof(why));
-		snprintf(reterr, REGEX_TEXT, "%s, at its byte %zu", (const char *)why, at + 1);
+		snprintf(reterr, REGEX_TEXT, "invalid regular expression: %.100s, at byte %zu",
+			 (const char *)why, at + 1);
 		return err_new(-EINVAL);
 	}
 	pcre2_pattern_info(regex->code, PCRE2_INFO_CAPTURECOUNT, &regex->n_groups);
 	if (regex->n_groups > REGEX_MAX_GROUPS) {
-		snprintf(reterr, REGEX_TEXT, "an expression has at most %d groups, not %u",
+		snprintf(reterr, REGEX_TEXT,
+			 "a regular expression is limited to %d groups, and this one has %u",
 			 REGEX_MAX_GROUPS, regex->n_groups);
 		return err_new(-EINVAL);
 	}

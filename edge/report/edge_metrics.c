@@ -12,7 +12,7 @@ static const struct metric_def defs[EDGE_METRIC_N] = {
 #include "edge/report/edge_metrics.def"
 #undef X
 #define X(ID, word, status, help) \
-	{ "meridian_edge_ended_total{reason=\"" word "\"}", METRIC_COUNTER, "requests, and connections without one, by why they have ended" },
+	{ "meridian_edge_ended_total{reason=\"" word "\"}", METRIC_COUNTER, "Counts finished requests, and connections that closed without a request, by the reason that the access log uses." },
 #include "edge/report/reasons.def"
 #undef X
 };

@@ -50,7 +50,8 @@ static int size_check(const struct var_template *body, size_t n_bytes, char *ret
 
 	if (n_bytes <= ERROR_PAGE_MAX_VARIABLE_BYTES || var_constant(body, &text))
 		return 0;
-	snprintf(reterr, ERROR_PAGE_TEXT, "a page with variables has at most %d bytes, not %zu",
+	snprintf(reterr, ERROR_PAGE_TEXT,
+		 "an error page with variables is limited to %d bytes, and this one has %zu",
 		 ERROR_PAGE_MAX_VARIABLE_BYTES, n_bytes);
 	return err_new(-EFBIG);
 }

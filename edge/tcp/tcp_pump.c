@@ -3,7 +3,7 @@
  * tcp_pump: write what is held, then read more, in turns.
  *
  * A pipe of the kernel's costs less than copying once much comes without a pause
- * (docs/decisions/0010-splice.md); how much will come nobody says, so what has come is the sign.
+ * (docs/internals/proxy.md); how much will come nobody says, so what has come is the sign.
  * Who sends little at a time is copied.
  */
 #include "edge/tcp/tcp_pump.h"

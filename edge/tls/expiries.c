@@ -15,8 +15,8 @@ enum { NAME_TEXT = 256, LABELS_BYTES = 1024 };
 
 /* clang-format off */
 static const struct metric_def metric_defs[] = {
-	{ "meridian_certificate_expiry_timestamp_seconds", METRIC_GAUGE, "when a certificate ends that a listener serves, from a file or by ACME; by its first name" },
-	{ "meridian_certificate_lifetime_seconds", METRIC_GAUGE, "the validity period of that certificate, from notBefore to notAfter" },
+	{ "meridian_certificate_expiry_timestamp_seconds", METRIC_GAUGE, "Reports the Unix time at which a listener's TLS certificate expires, whether it comes from a file or from ACME. The label is the certificate's first name." },
+	{ "meridian_certificate_lifetime_seconds", METRIC_GAUGE, "Reports the validity period of a listener's TLS certificate, from notBefore to notAfter, in seconds." },
 };
 /* clang-format on */
 

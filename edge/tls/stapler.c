@@ -196,7 +196,7 @@ static void on_answer(const struct fetch_response *response, void *arg)
 		bad(entry, "unknown");
 		return;
 	case OCSP_USELESS:
-		failed(entry, "the answer does not verify, or is out of time");
+		failed(entry, "the response does not verify, or is outside its validity period");
 		return;
 	}
 	UNREACHABLE();

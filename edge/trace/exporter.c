@@ -19,8 +19,8 @@ enum { MAX_BATCH = 1024, MAX_BODY_BYTES = 4 << 20, MAX_ANSWER_BYTES = 4096 };
 enum { SENT, FAILED, N_METRICS };
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
-	[SENT]   = { "meridian_edge_spans_sent_total", METRIC_COUNTER, "spans that the collector has taken" },
-	[FAILED] = { "meridian_edge_spans_dropped_total{cause=\"failed\"}", METRIC_COUNTER, "spans that were lost: the queue was full, or their batch has failed" },
+	[SENT]   = { "meridian_edge_spans_sent_total", METRIC_COUNTER, "Counts trace spans that the collector accepted." },
+	[FAILED] = { "meridian_edge_spans_dropped_total{cause=\"failed\"}", METRIC_COUNTER, "Counts trace spans that were dropped because the queue was full or the export failed, by cause." },
 };
 /* clang-format on */
 
@@ -74,7 +74,7 @@ static void batch_fail(struct trace_exporter *exporter, const char *why, long st
 	if (endpoint && !exporter->is_failing)
 		LOG_WARN("tracing.failing", kv_str("endpoint", endpoint), kv_str("why", why),
 			 kv_uint("status", (uint64_t)status),
-			 kv_str("then", "spans are dropped until it takes them again"));
+			 kv_str("then", "spans are dropped until the collector accepts them"));
 	batch_end(exporter, FAILED, AFTER_FAILURE_MS);
 }
 
@@ -115,7 +115,7 @@ static const char *batch_post(struct trace_exporter *exporter, const struct trac
 
 	buf_init(&body, MAX_BODY_BYTES);
 	if (!conf->endpoint)
-		return "a reload has taken it away";
+		return "a reload removed the endpoint";
 	int r = otlp_write(&sender, exporter->batch, exporter->n_batch, &body);
 	const struct fetch_request request = {
 		.url = conf->endpoint,

@@ -30,7 +30,7 @@ struct disk_slot {
 	uint32_t place; /* offset / 16 */
 	uint32_t next;  /* number + 1 of the next in its chain, or of those given back */
 } __attribute__((packed, aligned(4)));
-_Static_assert(sizeof(struct disk_slot) == 36, "as the decision record counts");
+_Static_assert(sizeof(struct disk_slot) == 36, "docs/internals/cache.md states this size");
 
 struct spot {
 	struct disk_shard *shard;

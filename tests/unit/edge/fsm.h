@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fsm: compares a drawing in docs/fsm/ with a machine's table. The tests run in the source folder.
+ * fsm: compares a drawing in docs/internals/fsm/ with a machine's table. The tests run in the
+ * source folder.
  */
 #pragma once
 

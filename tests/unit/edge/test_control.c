@@ -15,7 +15,7 @@ static void drawing_and_code_agree(void **state)
 	(void)state;
 	for (size_t i = 0; i < CONTROL_N_PHASES; i++)
 		names[i] = control_phase_name((enum control_phase)i);
-	const struct fsm fsm = { "docs/fsm/control.dot", names, control_may_follow,
+	const struct fsm fsm = { "docs/internals/fsm/control.dot", names, control_may_follow,
 				 CONTROL_N_PHASES };
 	fsm_compare(&fsm);
 }
@@ -58,7 +58,7 @@ static void nothing_is_purged_before_it_serves(void **state)
 	stage.control->phase = CONTROL_STARTING;
 	assert_int_equal(control_purge(stage.control, &purge, reterr, on_purged, &n_purged),
 			 -EAGAIN);
-	assert_non_null(strstr(reterr, "ask again"));
+	assert_non_null(strstr(reterr, "try again"));
 	stage.control->phase = phase;
 	assert_int_equal(control_purge(stage.control, &purge, reterr, on_purged, &n_purged), 0);
 	assert_int_equal(n_purged, 1);

@@ -59,7 +59,7 @@ static void it_is_for_its_key_and_the_very_hosts(void **state)
 	const char *right = "DNS:*.a.test,DNS:A.test";
 
 	assert_null(judged(right, true, ""));
-	assert_string_equal(judged(right, false, ""), "it is for another key");
+	assert_string_equal(judged(right, false, ""), "it does not match the private key");
 	assert_non_null(judged(right, true, "-----BEGIN CERTIFICATE-----\nAAAA\n"));
 	assert_non_null(judged("DNS:a.test,DNS:www.a.test", true, ""));
 	assert_non_null(judged("DNS:*.a.test,DNS:a.test,DNS:bank.test", true, ""));

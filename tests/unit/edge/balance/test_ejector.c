@@ -125,7 +125,7 @@ static void who_fails_is_out_until_a_request_is_answered(void **state)
 	assert_int_equal(metric("meridian_edge_pool_ejected"), 1);
 	assert_int_equal(metric("meridian_edge_pool_panics"), 1);
 	assert_string_equal(ejector_find(stage.ejector, 2)->why,
-			    "2 requests without an answer within 0.1 s");
+			    "2 requests without a response within 0.1 s");
 	EDGE_LOOP_UNTIL(stage.loop, standing(&stage, 1) == ORIGIN_ON_TRIAL);
 	assert_true(origin_trial_take(&stage.stats[1]->record));
 	origin_trial_end(&stage.stats[1]->record, ORIGIN_FINE);

@@ -68,7 +68,7 @@ static void fails_count_within_their_time_alone(void **state)
 		outlier_stage_wait(&stage, 2000);
 	}
 	assert_int_equal(standing(&stage, 0), ORIGIN_EJECTED);
-	assert_string_equal(stage.outliers[0].why, "3 requests without an answer within 10 s");
+	assert_string_equal(stage.outliers[0].why, "3 requests without a response within 10 s");
 }
 
 static void max_fails_puts_out_for_its_time_and_then_one_request_tries(void **state)
@@ -209,7 +209,7 @@ static void who_is_out_is_used_when_nobody_else_is_left(void **state)
 	stage.members[1].up = false;
 	outlier_stage_look(&stage);
 	assert_int_equal(standing(&stage, 0), ORIGIN_IN);
-	assert_string_equal(stage.outliers[0].why, "nobody else is left");
+	assert_string_equal(stage.outliers[0].why, "no other origin is usable");
 }
 
 static void who_gets_no_new_clients_needs_no_trial(void **state)
@@ -283,7 +283,7 @@ static void latency_is_compared_with_the_median(void **state)
 			outlier_stage_result(&stage, j % 4, ORIGIN_FINE, rows[i].ms[j % 4] * 1000);
 		outlier_stage_wait(&stage, 10000);
 		assert_int_equal(n_out(&stage), rows[i].n_out);
-		assert_int_equal(strncmp(stage.outliers[0].why, "answers take ", 13) == 0,
+		assert_int_equal(strncmp(stage.outliers[0].why, "responses take ", 15) == 0,
 				 rows[i].n_out > 0);
 	}
 }

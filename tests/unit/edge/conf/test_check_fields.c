@@ -32,20 +32,23 @@ static void each_mistake_is_told_at_its_line(void **state)
 		const char *keys, *word;
 	} rows[] = {
 		{ "respond: {}, response_headers: {set: {Content-Length: 1}}",
-		  "of the connection" },
+		  "hop-by-hop or framing header" },
 		{ "respond: {}, response_headers: {remove: [Transfer-Encoding]}",
-		  "of the connection" },
+		  "hop-by-hop or framing header" },
 		{ "respond: {}, request_headers: {add: {Expect: 100-continue}}",
 		  "cannot be changed" },
 		{ "respond: {}, request_headers: {add: {'': a}}", "expected a key" },
-		{ "respond: {}, request_headers: {add: {'a b': a}}", "no name of a field" },
-		{ "respond: {}, request_headers: {add: {Host: a}}", "it can be \"set\"" },
-		{ "respond: {}, request_headers: {remove: [host]}", "it can be \"set\"" },
-		{ "respond: {}, response_headers: {set: {Host: a}}", "one \"Host\"" },
+		{ "respond: {}, request_headers: {add: {'a b': a}}", "not a valid header name" },
+		{ "respond: {}, request_headers: {add: {Host: a}}",
+		  "only with \"request_headers.set\"" },
+		{ "respond: {}, request_headers: {remove: [host]}",
+		  "only with \"request_headers.set\"" },
+		{ "respond: {}, response_headers: {set: {Host: a}}",
+		  "\"Host\" can be changed only" },
 		{ "respond: {}, response_headers: {set: {A: \"b\\r\\nC: d\"}}", "one line" },
 		{ "respond: {}, response_headers: {append: {A: $regoin}}", "$region" },
 		{ "respond: {}, request_headers: {set: {Authorization: a$ecret}}",
-		  "that begins no variable" },
+		  "does not start a variable" },
 		{ "respond: {body: $bdy}", "unknown variable" },
 		{ "redirect: {}", "expected either \"location\"" },
 		{ "redirect: {location: /a, host: b}", "expected either \"location\"" },
@@ -85,7 +88,8 @@ static void redirect_to_itself_is_warned_of(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		check(rows[i].keys, &said, EDGE_PLAN_MADE);
-		bool warns = strstr(buf_text(&said), ":4:") && strstr(buf_text(&said), "again");
+		bool warns =
+			strstr(buf_text(&said), ":4:") && strstr(buf_text(&said), "redirect loop");
 		if (warns != rows[i].warns)
 			fail_msg("%s: %s", rows[i].keys, buf_text(&said));
 		buf_fini(&said);

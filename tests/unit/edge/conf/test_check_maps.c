@@ -51,10 +51,10 @@ static void each_mistake_is_told_at_its_line(void **state)
 		{ "[{name: a, from: $map_b}, {name: b, from: $host}]", "", "before this one", 3 },
 		{ "[{name: a, from: $hots}]", "", "did you mean \"$host\"", 3 },
 		{ "[{name: a, from: $host}, {name: a, from: $host}]", "", "another map", 3 },
-		{ "[{name: A-b, from: $host}]", "", "no name of a map", 3 },
+		{ "[{name: A-b, from: $host}]", "", "not a valid map name", 3 },
 		{ "[{name: a}]", "", "from", 3 },
-		{ "[{name: a, from: $host, wildcard: {x.y: z}}]", "", "behind \"*.\"", 3 },
-		{ "[{name: a, from: $host, exact: {x: \"y\\nz\"}}]", "", "control bytes", 3 },
+		{ "[{name: a, from: $host, wildcard: {x.y: z}}]", "", "begins with \"*.\"", 3 },
+		{ "[{name: a, from: $host, exact: {x: \"y\\nz\"}}]", "", "control characters", 3 },
 	};
 
 	(void)state;

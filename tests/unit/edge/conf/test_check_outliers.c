@@ -62,8 +62,8 @@ static void each_mistake_is_told(void **state)
 	static const struct {
 		const char *keys, *word;
 	} rows[] = {
-		{ "outliers: {}", "nobody is ever put out" },
-		{ "outliers: {ejection_time: 1s}", "nobody is ever put out" },
+		{ "outliers: {}", "has no rule" },
+		{ "outliers: {ejection_time: 1s}", "has no rule" },
 		{ "outliers: {consecutive_5xx: 5, ejection_time: 10m}",
 		  "at least \"ejection_time\"" },
 		{ "outliers: {consecutive_5xx: 5, max_ejected: 0}", "1" },

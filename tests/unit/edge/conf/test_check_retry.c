@@ -36,10 +36,10 @@ static void mistakes_are_told_and_nothing_else(void **state)
 		  NULL },
 		{ "retry: {on: [timeout], try_timeout: 1s, methods: [GET, POST]}", NULL },
 		{ "retry: {on: [resets]}", "did you mean \"reset\"" },
-		{ "retry: {on: [200]}", "no error" },
+		{ "retry: {on: [200]}", "not an error status" },
 		{ "retry: {on: [600]}", "expected connect_failure" },
 		{ "retry: {methods: [get]}", NULL },
-		{ "retry: {methods: [GOT]}", "no method" },
+		{ "retry: {methods: [GOT]}", "not a known method" },
 		{ "retry: {try_timeout: 1s}", "needs \"timeout\"" },
 	};
 
@@ -48,7 +48,8 @@ static void mistakes_are_told_and_nothing_else(void **state)
 		struct conf *conf = check(rows[i].keys);
 		const struct conf_error *error = conf_error_at(conf, 0);
 		if (rows[i].word ? !error || !strstr(error->text, rows[i].word) : error != NULL)
-			fail_msg("%s: %s", rows[i].keys, error ? error->text : "no error");
+			fail_msg("%s: %s", rows[i].keys,
+				 error ? error->text : "not an error status");
 		conf_free(conf);
 	}
 }

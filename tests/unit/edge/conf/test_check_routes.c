@@ -34,20 +34,21 @@ static void each_mistake_is_told_at_its_line(void **state)
 		{ "{path: {exact: /a, prefix: /a}, respond: {}}",
 		  ":5:", "expected either \"exact\"" },
 		{ "{path: {exact: a}, respond: {}}", ":5:", "a path that begins with \"/\"" },
-		{ "{path: {exact: '/a?b'}, respond: {}}", ":5:", "ends before its \"?\"" },
-		{ "{path: {regex: '(a'}, respond: {}}", ":5:", "parenthesis, at its byte 3" },
-		{ "{path: {regex: a, before_regex: true}, respond: {}}", ":5:", "comes first" },
+		{ "{path: {exact: '/a?b'}, respond: {}}", ":5:", "cannot contain \"?\"" },
+		{ "{path: {regex: '(a'}, respond: {}}", ":5:", "parenthesis, at byte 3" },
+		{ "{path: {regex: a, before_regex: true}, respond: {}}",
+		  ":5:", "needs a \"prefix\" without" },
 		{ "{path: {prefix: /},\nmatch: {methods: ['G T']}, respond: {}}",
-		  ":6:", "no method" },
+		  ":6:", "not a valid method" },
 		{ "{path: {prefix: /},\nmatch: {headers: [{name: 'a b'}]}, respond: {}}",
-		  ":6:", "no name of a field" },
+		  ":6:", "not a valid header name" },
 		{ "{path: {prefix: /},\nmatch: {headers: [{name: connection}]}, respond: {}}",
-		  ":6:", "speaks of the connection" },
+		  ":6:", "hop-by-hop or framing header" },
 		{ "{path: {prefix: /},\nmatch: {query: [{name: a, value: b, prefix: c}]}, "
 		  "respond: {}}",
 		  ":6:", "at most one of" },
 		{ "{path: {prefix: /},\nmatch: {query: [{name: a, regex: '['}]}, respond: {}}",
-		  ":6:", "at its byte" },
+		  ":6:", "at byte" },
 		{ "{path: {prefix: /},\nmatch: {cookies: [{name: ''}]}, respond: {}}",
 		  ":6:", "expected a name" },
 		{ "{path: {prefix: /},\nmatch: {clients: [10.0.0.1/8]}, respond: {}}",
@@ -57,13 +58,13 @@ static void each_mistake_is_told_at_its_line(void **state)
 		{ "{path: {prefix: /},\nproxy: {pool: app, split: {app: 1}}}",
 		  ":6:", "either \"pool\" or \"split\"" },
 		{ "{path: {prefix: /}, proxy: {split: {\nap: 1}}}", ":6:", "unknown pool" },
-		{ "{path: {prefix: /}, proxy: {\nsplit: {app: 0}}}", ":6:", "not 0" },
+		{ "{path: {prefix: /}, proxy: {\nsplit: {app: 0}}}", ":6:", "weight above 0" },
 		{ "{path: {prefix: /}, proxy: {split: {app: 1},\nsplit_by: $x}}",
 		  ":6:", "unknown variable" },
 		{ "{path: {prefix: /}, proxy: {split: {app: 1},\nsplit_cookie: a=b}}",
-		  ":6:", "no name of a cookie" },
+		  ":6:", "not a valid cookie name" },
 		{ "{path: {prefix: /}, proxy: {pool: app,\nsplit_cookie: a}}",
-		  ":6:", "no \"split\"" },
+		  ":6:", "needs \"split\"" },
 		{ "{path: {prefix: /}, proxy: {pool: app}, rewrite: {\npath: a}}",
 		  ":6:", "begins with \"/\"" },
 		{ "{path: {prefix: /}, proxy: {pool: app}, rewrite: {\npath: '/a?b=$capture_1'}}",
@@ -71,11 +72,11 @@ static void each_mistake_is_told_at_its_line(void **state)
 		{ "{path: {prefix: /}, proxy: {pool: app}, rewrite: {prefix: /,\npath: /}}",
 		  ":6:", "not both" },
 		{ "{path: {exact: /}, proxy: {pool: app}, rewrite: {\nprefix: /}}",
-		  ":6:", "whose place" },
+		  ":6:", "needs a route with \"path.prefix\"" },
 		{ "{path: {prefix: /}, proxy: {pool: app}, rewrite: {query: {set: {\n'a&b': c}}}}",
-		  ":6:", "name of a parameter" },
+		  ":6:", "query parameter name" },
 		{ "{path: {prefix: /}, respond: {},\nrewrite: {path: /}}",
-		  ":6:", "nobody is asked" },
+		  ":6:", "\"rewrite\" needs \"proxy\"" },
 	};
 
 	(void)state;
@@ -96,15 +97,18 @@ static void route_that_can_never_match_is_warned_of(void **state)
 		const char *routes, *said;
 	} rows[] = {
 		{ "{path: {prefix: /}, respond: {}},\n{path: {prefix: /}, respond: {}}",
-		  ":6:17: warning: this route can never match: the one on line 5 takes all that it "
-		  "would\n" },
+		  ":6:17: warning: this route can never match: the route on line 5 takes "
+		  "precedence for all of its requests\n" },
 		{ "{path: {regex: '^a'}, respond: {}}",
-		  ":5:16: warning: this route can never match: no path fits its expression" },
+		  ":5:16: warning: this route can never match: no path matches its regular "
+		  "expression" },
 		{ "{path: {prefix: /}, match: {methods: [TRACE]}, respond: {}}",
-		  "warning: this route can never match: such requests are refused\n" },
+		  "warning: this route can never match: CONNECT is always refused, and TRACE needs "
+		  "`trace: true` on the service\n" },
 		{ "{path: {prefix: /}, match: {headers: [{name: a},\n{name: A, not: true}]}, "
 		  "respond: {}}",
-		  ":6:8: warning: this route can never match: its conditions contradict\n" },
+		  ":6:8: warning: this route can never match: its conditions contradict each "
+		  "other\n" },
 	};
 	struct buf said;
 

@@ -38,10 +38,13 @@ static void each_mistake_is_told_at_its_line(void **state)
 		{ "      pool: dv", 7, "unknown pool \"dv\": did you mean \"db\"?" },
 		{ "      routes:\n        - {server_names: [a], pool: d}", 8,
 		  "unknown pool \"d\"" },
-		{ "      routes:\n        - {server_names: [a/b], pool: db}", 8, "is no name" },
-		{ "      routes:\n        - {server_names: ['*'], pool: db}", 8, "is no name" },
-		{ "      routes:\n        - {pool: db}", 8, "a route for all" },
-		{ "      routes:\n        - {alpn: [''], pool: db}", 8, "expected a protocol" },
+		{ "      routes:\n        - {server_names: [a/b], pool: db}", 8,
+		  "is not a valid server name" },
+		{ "      routes:\n        - {server_names: ['*'], pool: db}", 8,
+		  "is not a valid server name" },
+		{ "      routes:\n        - {pool: db}", 8, "has no condition" },
+		{ "      routes:\n        - {alpn: [''], pool: db}", 8,
+		  "expected an ALPN protocol" },
 	};
 
 	(void)state;
@@ -68,9 +71,8 @@ static void name_that_nobody_comes_by_is_warned_of(void **state)
 	(void)state;
 	buf_init(&text, FILE_BYTES);
 	conf_print_warnings(conf, &text);
-	assert_non_null(strstr(buf_text(&text),
-			       "edge.yaml:10:27: warning: nobody comes here by this "
-			       "name: the route on line 9 takes them all\n"));
+	assert_non_null(strstr(buf_text(&text), "edge.yaml:10:27: warning: this name can never "
+						"match: the route on line 9 matches it first\n"));
 	assert_null(strstr(buf_text(&text), ":8:"));
 	buf_fini(&text);
 	conf_free(conf);

@@ -72,15 +72,15 @@ static void each_mistake_is_told_at_its_line(void **state)
 		{ { .pools =
 			    "[{name: app, hash: {key: x}, origins: [{address: '127.0.0.1:81'}]}]" },
 		  3,
-		  "with \"balance: hash\" alone" },
+		  "needs \"balance: hash\"" },
 		{ { .pools = "[{name: app, hash: {load_factor: 100}, origins: [{address: "
 			     "'127.0.0.1:81'}]}]" },
 		  3,
-		  "more than 100" },
+		  "above 100" },
 		{ { .pools = "[{name: app, sticky: {cookie: 'a b'}, origins: [{address: "
 			     "'127.0.0.1:81'}]}]" },
 		  3,
-		  "is no name of a cookie" },
+		  "is not a valid cookie name" },
 		{ { .pools = "[{name: app, sticky: {cookie: a, path: '/;'}, origins: [{address: "
 			     "'127.0.0.1:81'}]}]" },
 		  3,
@@ -95,14 +95,14 @@ static void each_mistake_is_told_at_its_line(void **state)
 		  "at least 16" },
 		{ { .pools = "[{name: app, origins: [{address: '127.0.0.1:81', zone: a}]}]" },
 		  3,
-		  "cannot be told what is near" },
+		  "needs \"node.zone\"" },
 		{ { .pools = "[{name: app, origins: [{address: '127.0.0.1:81', weight: 0}]}]" },
 		  3,
 		  "a weight above 0" },
 		{ { .pools = "[{name: app, origins: [{address: '127.0.0.1:81', backup: true}]}]" },
 		  3,
-		  "that is no backup" },
-		{ { .rest = "{request_id_header: 'a b'}" }, 5, "is no name of a field" },
+		  "that is not a backup" },
+		{ { .rest = "{request_id_header: 'a b'}" }, 5, "is not a valid header name" },
 		{ { .rest = "{request_id_header: cookie}" }, 5, "another meaning" },
 		{ { .pools = "[{name: app, proxy_protocol: v2, protocol: http2, origins: "
 			     "[{address: 'a:1'}]}]" },
@@ -130,12 +130,12 @@ static void each_mistake_is_told_at_its_line(void **state)
 			    "[{name: web, hosts: ['a:80/'], routes: [{path: {prefix: /}, proxy: "
 			    "{pool: app}}]}]" },
 		  4,
-		  "is no host" },
+		  "is not a valid host" },
 		{ { .services =
 			    "[{name: web, hosts: [A.example, a.example], routes: [{path: {prefix: "
 			    "/}, proxy: {pool: app}}]}]" },
 		  4,
-		  "is served already" },
+		  "is listed already" },
 		{ { .services =
 			    "[{name: web, hosts: [], routes: [{path: {prefix: /}, proxy: {pool: "
 			    "app}}]}]" },
@@ -158,20 +158,20 @@ static void each_mistake_is_told_at_its_line(void **state)
 				"{status: 204, body: x}}]}]" },
 		  4,
 		  "no body" },
-		{ { .rest = "{via: 'a b'}" }, 5, "no pseudonym" },
+		{ { .rest = "{via: 'a b'}" }, 5, "not a valid name for the Via header" },
 		{ { .services = "[{name: web, hosts: [a], routes: [{path: {prefix: /}, respond: "
 				"{content_type: \"a\\r\\nEvil: 1\"}}]}]" },
 		  4,
-		  "the value of a field" },
+		  "a header value" },
 		{ { .services = "[{name: web, hosts: [a], error_pages: [{status: [502], body: x, "
 				"content_type: ' a'}], routes: [{path: {prefix: /}, proxy: {pool: "
 				"app}}]}]" },
 		  4,
-		  "the value of a field" },
+		  "a header value" },
 		{ { .services = "[{name: web, hosts: [a], routes: [{path: {prefix: \"/a b\"}, "
 				"proxy: {pool: app}}]}]" },
 		  4,
-		  "a prefix as it is sent" },
+		  "a prefix as clients send it" },
 		{ { .services = "[{name: web, hosts: [a], routes: [{path: {prefix: /}, proxy: "
 				"{pool: app, upgrade: [\"x\\r\\ny\"]}}]}]" },
 		  4,
@@ -184,7 +184,7 @@ static void each_mistake_is_told_at_its_line(void **state)
 			    "[{name: app, origins: [{address: 'a:1'}], health_check: {http: {path: "
 			    "\"/a\\r\\nb\"}}}]" },
 		  3,
-		  "a path as it is sent" },
+		  "a path as clients send it" },
 		{ { .pools =
 			    "[{name: app, origins: [{address: 'a:1'}], health_check: {http: {host: "
 			    "\"a\\r\\nb\"}}}]" },
@@ -193,17 +193,17 @@ static void each_mistake_is_told_at_its_line(void **state)
 		{ { .pools = "[{name: app, origins: [{address: 'a:1'}], tls: {server_name: 'a "
 			     "b'}}]" },
 		  3,
-		  "the name of a server" },
+		  "expected a host name" },
 		{ { .services = "[{name: web, hosts: [a], routes: [{path: {prefix: /}, proxy: "
 				"{pool: app}, cache: {store: main, slice: 63KiB}}]}]",
 		    .rest = "{}\nstores: [{name: main}]" },
 		  4,
-		  "a slice has 64KiB at least" },
+		  "expected at least 64KiB" },
 		{ { .services =
 			    "[{name: web, hosts: [a], routes: [{path: {prefix: /}, proxy: {pool: "
 			    "app}, compress: {min_size: 2KiB}}]}]" },
 		  4,
-		  "expected codings" },
+		  "expected a list of encodings" },
 		{ { .services =
 			    "[{name: web, hosts: [a], routes: [{path: {prefix: /}, proxy: {pool: "
 			    "app}, compress: [gzip, deflate]}]}]" },
@@ -218,7 +218,7 @@ static void each_mistake_is_told_at_its_line(void **state)
 			    "[{name: web, hosts: [a], routes: [{path: {prefix: /}, proxy: {pool: "
 			    "app}, compress: {codings: [br], types: [html]}}]}]" },
 		  4,
-		  "is no content type" },
+		  "is not a valid content type" },
 		{ { .services =
 			    "[{name: web, hosts: [a], routes: [{path: {prefix: /}, proxy: {pool: "
 			    "app}, compress: {codings: [br], levels: {br: 11}}}]}]" },

@@ -85,7 +85,7 @@ static const struct {
 	{ ROUTE("{path: {prefix: /}, respond: {}, cookies: {except: ['@'], http_only: true}}"),
 	  "a*", "a", "list each cookie" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {codings: [gzip], levels: {@: 3}}}"),
-	  "br", "gzip", "not in `codings`" },
+	  "br", "gzip", "not in `encodings`" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {codings: [gzip], types: [@]}}"),
 	  "", "text/html", "nothing is compressed" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {codings: [gzip], types: [application/@]}}"),
@@ -275,7 +275,7 @@ static const struct {
 	{ POOL "listeners: [{name: t, address: 'unix:@/a.sock', tcp: {pool: app}}]",
 	  "/nonexistent", "/run/meridian-edge", "does not exist" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nlimits: {@}",
-	  "request_line: 64KiB", "request_head: 4KiB", "raise `request_head`" },
+	  "request_line: 64KiB", "request_head: 4KiB", "raise `request_header_size`" },
 };
 /* clang-format on */
 
@@ -329,8 +329,8 @@ static void invalid_host_gets_a_remedy(void **state)
 	check(text, "'https://a.test/'", EDGE_PLAN_WRONG, "only the host name");
 	check(text, "'~^a'", EDGE_PLAN_WRONG, "regular expressions");
 	check(text, "a.test b.test", EDGE_PLAN_WRONG, "as a list");
-	check(text, "a.test, A.test.", EDGE_PLAN_WRONG, "served already");
-	check(text, "'*.'", EDGE_PLAN_WRONG, "is no host");
+	check(text, "a.test, A.test.", EDGE_PLAN_WRONG, "a host belongs to one service");
+	check(text, "'*.'", EDGE_PLAN_WRONG, "is not a valid host");
 }
 
 static void nginx_variable_gets_its_replacement(void **state)
@@ -343,7 +343,8 @@ static void nginx_variable_gets_its_replacement(void **state)
 		{ "request_headers: {set: {A: $arg_page}}", "use $query_page\n" },
 		{ "request_headers: {set: {A: $proxy_add_x_forwarded_for}}", "by default" },
 		{ "request_headers: {set: {Authorization: $http_x_a}}", "use $header_x_a\n" },
-		{ "request_headers: {set: {Authorization: pa$1word}}", "begins no variable" },
+		{ "request_headers: {set: {Authorization: pa$1word}}",
+		  "does not start a variable" },
 		{ "rewrite: {path: /b/$1}", "use ${capture_1}" },
 	};
 

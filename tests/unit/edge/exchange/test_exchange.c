@@ -13,7 +13,7 @@ static void drawing_and_code_agree(void **state)
 	(void)state;
 	for (size_t i = 0; i < EXCHANGE_N_STATES; i++)
 		names[i] = exchange_state_name((enum exchange_state)i);
-	const struct fsm fsm = { "docs/fsm/exchange.dot", names, exchange_may_follow,
+	const struct fsm fsm = { "docs/internals/fsm/exchange.dot", names, exchange_may_follow,
 				 EXCHANGE_N_STATES };
 	fsm_compare(&fsm);
 }

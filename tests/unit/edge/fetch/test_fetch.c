@@ -14,7 +14,8 @@ static void drawing_and_code_agree(void **state)
 	(void)state;
 	for (size_t i = 0; i < FETCH_N_STATES; i++)
 		names[i] = fetch_state_name((enum fetch_state)i);
-	const struct fsm fsm = { "docs/fsm/fetch.dot", names, fetch_may_follow, FETCH_N_STATES };
+	const struct fsm fsm = { "docs/internals/fsm/fetch.dot", names, fetch_may_follow,
+				 FETCH_N_STATES };
 	fsm_compare(&fsm);
 }
 
@@ -25,7 +26,7 @@ static void drawing_and_code_of_a_try_agree(void **state)
 	(void)state;
 	for (size_t i = 0; i < FETCH_TRY_N_STATES; i++)
 		names[i] = fetch_try_state_name((enum fetch_try_state)i);
-	const struct fsm fsm = { "docs/fsm/fetch_try.dot", names, fetch_try_may_follow,
+	const struct fsm fsm = { "docs/internals/fsm/fetch_try.dot", names, fetch_try_may_follow,
 				 FETCH_TRY_N_STATES };
 	fsm_compare(&fsm);
 }

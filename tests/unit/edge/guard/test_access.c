@@ -150,7 +150,7 @@ static void test_a_door_knows_no_requests(void **state)
 	visitor_init(&visitor, &conf, NULL);
 	set.at = &visitor.guard;
 	assert_int_equal(guard_door_new(&set, &conf.name, 1, &door, reterr), -EINVAL);
-	assert_non_null(strstr(reterr, "\"door\" has rules (\"access\") that need a request"));
+	assert_non_null(strstr(reterr, "\"door\" has \"access\" rules that need an HTTP request"));
 	visitor_fini(&visitor);
 }
 

@@ -25,10 +25,10 @@ static void test_a_bad_line_is_named(void **state)
 {
 	/* clang-format off */
 	static const char *const rows[][2] = {
-		{ "10.0.0.0/8\n10.0.0.0/33\n", "line 2: \"10.0.0.0/33\" is no prefix" },
-		{ "\n# x\nexample.com\n10.0.0.1/8\n1.2.3\n", "line 3: \"example.com\" is no prefix (and 2 more)" },
-		{ "10.0.0.1 10.0.0.2", "line 1: \"10.0.0.1 10.0.0.2\" is no prefix" },
-		{ "\x01\xff", "line 1: \"?\?\" is no prefix" },
+		{ "10.0.0.0/8\n10.0.0.0/33\n", "line 2: \"10.0.0.0/33\" is not an IP address or CIDR prefix" },
+		{ "\n# x\nexample.com\n10.0.0.1/8\n1.2.3\n", "line 3: \"example.com\" is not an IP address or CIDR prefix (and 2 more)" },
+		{ "10.0.0.1 10.0.0.2", "line 1: \"10.0.0.1 10.0.0.2\" is not an IP address or CIDR prefix" },
+		{ "\x01\xff", "line 1: \"?\?\" is not an IP address or CIDR prefix" },
 	};
 	/* clang-format on */
 	struct kept_text *list;

@@ -90,9 +90,9 @@ static void what_is_no_key_is_refused(void **state)
 		  "wUm40hpZ6nl3AUqZ6We04xhvu8gd_U\",\"y\":\"bkj7k7L4PMeo-"
 		  "wUm40hpZ6nl3AUqZ6We04xhvu8gd_U\"}",
 		  JWT_ALG_NONE, "an invalid key" }, /* a point beside the curve */
-		{ p256_pem, JWT_ES384, "does not fit its algorithm" },
-		{ p256_pem, JWT_HS256, "a public key is no secret" },
-		{ set, JWT_HS256, "a public key is no secret" },
+		{ p256_pem, JWT_ES384, "does not match its algorithm" },
+		{ p256_pem, JWT_HS256, "a public key cannot be an HMAC secret" },
+		{ set, JWT_HS256, "a public key cannot be an HMAC secret" },
 		{ "short", JWT_HS256, "32 bytes" },
 		{ "-----BEGIN PUBLIC KEY-----\nx\n", JWT_ALG_NONE, "expected public keys" },
 	};

@@ -75,14 +75,14 @@ static void what_is_wrong_with_a_file_is_said_by_its_line(void **state)
 	static const char *const rows[][2] = {
 		{ "a", "line 1: expected NAME:SECRET" },
 		{ "\n:x", "line 2: expected NAME:SECRET" },
-		{ "a:{PLAIN}password", "line 1: expected a hash" },
-		{ "a:rqXexS6ZhobKA", "line 1: expected a hash" }, /* DES */
+		{ "a:{PLAIN}password", "line 1: expected a bcrypt" },
+		{ "a:rqXexS6ZhobKA", "line 1: expected a bcrypt" }, /* DES */
 		{ "\xff\xfe"
 		  "a",
 		  "UTF-16" },
-		{ "a:", "line 1: expected a hash" },
-		{ "a:$9$x", "line 1: expected a hash" },
-		{ "a:$apr1$a$b\n#\na:$apr1$a$b", "line 3: a name that has come before" },
+		{ "a:", "line 1: expected a bcrypt" },
+		{ "a:$9$x", "line 1: expected a bcrypt" },
+		{ "a:$apr1$a$b\n#\na:$apr1$a$b", "line 3: duplicate name" },
 	};
 	struct kept_text *users;
 	char reterr[KEPT_ERROR_BYTES];

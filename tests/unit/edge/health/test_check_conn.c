@@ -27,7 +27,7 @@ static void answer_must_hold_the_word(void **state)
 	assert_string_equal(stage.stub.last, "PING\r\n");
 	stage.conf.tcp.expect = "OK";
 	assert_false(check_stage_ask(&stage));
-	assert_string_equal(stage.reason, "closed before the answer expected");
+	assert_string_equal(stage.reason, "closed before the expected reply");
 	check_stage_close(&stage);
 }
 
@@ -41,7 +41,7 @@ static void answer_without_end_is_another(void **state)
 	check_stage_open(&stage, answer);
 	stage.conf.tcp = (struct conn_check_conf){ .set = true, .send = "?", .expect = "y" };
 	assert_false(check_stage_ask(&stage));
-	assert_string_equal(stage.reason, "another answer than expected");
+	assert_string_equal(stage.reason, "the reply lacks the expected text");
 	check_stage_close(&stage);
 }
 
@@ -54,7 +54,7 @@ static void silence_ends_with_the_timeout(void **state)
 	stage.conf.tcp = (struct conn_check_conf){ .set = true, .expect = "hello" };
 	stage.conf.timeout_ms = 20;
 	assert_false(check_stage_ask(&stage));
-	assert_string_equal(stage.reason, "timeout while waiting for the answer");
+	assert_string_equal(stage.reason, "timeout while waiting for the reply");
 	check_stage_close(&stage);
 }
 

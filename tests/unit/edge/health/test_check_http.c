@@ -57,7 +57,7 @@ static void body_must_hold_the_word(void **state)
 	assert_true(check_stage_ask(&stage));
 	stage.conf.http.body = "healthy";
 	assert_false(check_stage_ask(&stage));
-	assert_string_equal(stage.reason, "status 200, and the body is another");
+	assert_string_equal(stage.reason, "status 200, but the body lacks the expected text");
 	check_stage_close(&stage);
 }
 

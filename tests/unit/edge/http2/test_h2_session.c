@@ -247,7 +247,7 @@ static void end_for_abuse_is_counted(void **state)
 
 static void states_follow_as_drawn(void **state)
 {
-	const struct fsm fsm = { "docs/fsm/h2_session.dot", h2_session_state_names,
+	const struct fsm fsm = { "docs/internals/fsm/h2_session.dot", h2_session_state_names,
 				 h2_session_may_follow, H2_SESSION_CLOSING + 1 };
 
 	(void)state;

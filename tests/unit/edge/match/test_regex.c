@@ -75,7 +75,7 @@ static void what_is_wrong_is_said_with_its_place(void **state)
 	for (size_t i = 0; i <= REGEX_MAX_GROUPS; i++)
 		memcpy(many + 3 * i, "(a)", 3);
 	assert_int_equal(regex_new(span_str(many), &regex, why), -EINVAL);
-	assert_non_null(strstr(why, "at most 32 groups"));
+	assert_non_null(strstr(why, "limited to 32 groups"));
 	assert_null(regex);
 	regex_free(NULL);
 	regex_scratch_free(NULL);
