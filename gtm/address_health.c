@@ -38,8 +38,8 @@ static const char *const state_names[N_ADDRESS_STATES] = {
 enum { ADDRESSES, ADDRESS_DOWN };
 /* clang-format off */
 static const struct metric_def defs[] = {
-	[ADDRESSES]    = { "meridian_gtm_addresses",    METRIC_GAUGE, "probed addresses by state: reachable, unreachable (left out of DNS), unverified (fails, but is answered) or unknown (no result)" },
-	[ADDRESS_DOWN] = { "meridian_gtm_address_down", METRIC_GAUGE, "1: the address is left out of DNS because this port fails its probe; at most 100 series" },
+	[ADDRESSES]    = { "meridian_gtm_addresses",    METRIC_GAUGE, "Reports the number of probed edge addresses by state. The states are reachable, unreachable (removed from DNS answers), unverified (failing, but still in answers) and unknown (no probe result)." },
+	[ADDRESS_DOWN] = { "meridian_gtm_address_down", METRIC_GAUGE, "Is 1 for an address and port whose failed probes have removed the address from DNS answers. At most 100 series are exported." },
 };
 /* clang-format on */
 
@@ -172,8 +172,8 @@ void address_health_save(struct address_health *health, const char *path)
 			    : format_write_soon(&format_plain, path, buf_span(&file), FILE_MODE);
 	if (r < 0)
 		LOG_WARN("steer.unsaved", kv_str("file", path), kv_err(r),
-			 kv_str("then", "after a restart only the other members know which "
-					"addresses have worked"));
+			 kv_str("then", "after a restart, earlier probe results are fetched from "
+					"other members"));
 }
 
 static void load(struct address_health *health, const char *path, mono_t now)
@@ -186,7 +186,7 @@ static void load(struct address_health *health, const char *path, mono_t now)
 		reachability_load(health->reachability, buf_span(&file), now);
 	else if (r != -ENOENT)
 		LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
-			 kv_str("then", "it is learned again from the probes"));
+			 kv_str("then", "the state is rebuilt from probe results"));
 }
 
 int address_health_new(const char *path, mono_t now, struct address_health **ret_health)

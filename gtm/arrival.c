@@ -27,7 +27,7 @@ static int change_file(const char *path, struct buf *text, struct buf *errors)
 	if (r == 0)
 		r = zone_patch(buf_span(&ours), buf_span(text), &next);
 	if (r == ZONE_PATCH_OTHER) {
-		buf_add_str(errors, "what has changed does not fit what we have");
+		buf_add_str(errors, "the IXFR changes do not apply to the local copy of the zone");
 		r = err_new(-EINVAL);
 	}
 	if (r == 0) {

@@ -265,7 +265,7 @@ static void warn_health(struct conf *conf, const struct gtm_conf *gtm,
 		if (!is_probed(gtm, steer->needs[i]))
 			conf_warn(
 				conf, &steer->needs[i],
-				"`needs` has no effect for \"%s\": without `cluster`, only a "
+				"`depends_on` has no effect for \"%s\": without `cluster`, only a "
 				"`probe` reports the health of a service. Add one, or remove this",
 				steer->needs[i]);
 	}
@@ -482,8 +482,8 @@ static void warn_repeated_names(struct conf *conf, const struct gtm_conf *gtm)
 			first++;
 		if (first != key)
 			conf_warn(conf, &key->name,
-				  "key \"%s\" is there twice, and only the first is used: give it "
-				  "another name",
+				  "key \"%s\" is defined twice, and only the first is used: give "
+				  "it another name",
 				  key->name);
 	}
 	for (size_t i = 0; i < gtm->n_fallback; i++) {
@@ -491,7 +491,7 @@ static void warn_repeated_names(struct conf *conf, const struct gtm_conf *gtm)
 
 		if (gtm_fallback_of(gtm, fallback->name) != fallback)
 			conf_warn(conf, &fallback->name,
-				  "\"%s\" is there twice, and only the first is used: merge the "
+				  "\"%s\" is listed twice, and only the first is used: merge the "
 				  "lists",
 				  fallback->name);
 	}
@@ -531,11 +531,10 @@ static void warn_rules_without_cluster(struct conf *conf, const struct steer_rul
 			const void *value = (const char *)base + key->offset;
 
 			if (conf_is_given(conf, value))
-				conf_warn(
-					conf, value,
-					"`steering.%s.%s` has no effect without `cluster`, because "
-					"it needs the measurements of edges: remove it",
-					part->name, key->name);
+				conf_warn(conf, value,
+					  "`%s.%s` has no effect without `cluster`, because "
+					  "it needs the measurements of edges: remove it",
+					  part->section->name, conf_key_name(part->section, key));
 		}
 	}
 }

@@ -13,13 +13,13 @@ enum { COOKIE_ROTATION_MS = 24 * 3600 * 1000 };
 
 /* clang-format off */
 static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
-	[METRIC_TABLES]         = { "meridian_gtm_steer_tables_total",      METRIC_COUNTER, "steer tables made, from views and reloads" },
-	[METRIC_CUT_OFF]        = { "meridian_gtm_fail_static",             METRIC_GAUGE,   "1: most regions are not heard, and are answered as they last were" },
-	[METRIC_SITES_DOWN]     = { "meridian_gtm_sites_down",              METRIC_GAUGE,   "services that are down, once for each region" },
-	[METRIC_SITES_SPILLED]  = { "meridian_gtm_sites_spilled",           METRIC_GAUGE,   "services that admit only a part of their clients, once for each region" },
-	[METRIC_NETWORKS]       = { "meridian_gtm_measured_networks",       METRIC_GAUGE,   "networks of clients of which edges have told a latency" },
-	[METRIC_TRIALS]         = { "meridian_gtm_trial_networks",          METRIC_GAUGE,   "networks of clients that are sent elsewhere now, to learn" },
-	[METRIC_ROWS_DROPPED]   = { "meridian_gtm_latency_dropped_total",   METRIC_COUNTER, "measurements for which steering.latency.max_networks had no room" },
+	[METRIC_TABLES]         = { "meridian_gtm_steer_tables_total",      METRIC_COUNTER, "Counts rebuilds of the steering table, which follow changes of the cluster state and reloads." },
+	[METRIC_CUT_OFF]        = { "meridian_gtm_fail_static",             METRIC_GAUGE,   "Is 1 while this GTM has lost contact with most regions and answers from their last known state, otherwise 0." },
+	[METRIC_SITES_DOWN]     = { "meridian_gtm_sites_down",              METRIC_GAUGE,   "Reports the number of service and region pairs (sites) that are down or drained." },
+	[METRIC_SITES_SPILLED]  = { "meridian_gtm_sites_spilled",           METRIC_GAUGE,   "Reports the number of service and region pairs (sites) whose traffic is limited by spillover, error steering, a partial drain or slow start." },
+	[METRIC_NETWORKS]       = { "meridian_gtm_measured_networks",       METRIC_GAUGE,   "Reports the number of client networks for which edges have reported a round-trip time." },
+	[METRIC_TRIALS]         = { "meridian_gtm_trial_networks",          METRIC_GAUGE,   "Reports the number of client networks in latency exploration (trial). They are sent to another region temporarily, to measure it." },
+	[METRIC_ROWS_DROPPED]   = { "meridian_gtm_latency_dropped_total",   METRIC_COUNTER, "Counts latency measurements dropped because steering.latency.max_networks was reached." },
 };
 /* clang-format on */
 

@@ -36,8 +36,8 @@ static enum acme_word challenge_answer(struct control *control, const struct acm
 	if (r == ACME_REFUSED)
 		LOG_WARN("acme.refused", kv_str("host", asked->host),
 			 kv_str("member", asked->member->name),
-			 kv_str("reason",
-				"dns.zones[].acme does not allow this host to its region"));
+			 kv_str("reason", "dns.zones[].acme does not allow this host for the "
+					  "member's region"));
 	else if (r == ACME_ANSWERED)
 		LOG_INFO("acme.answered", kv_str("host", asked->host),
 			 kv_str("member", asked->member->name));

@@ -36,7 +36,7 @@ static void free_renewal(struct renewal *renewal)
 static void say_failed(int r)
 {
 	LOG_ERROR("dnssec.refresh", kv_err(r),
-		  kv_str("then", "steered names keep their signatures; it is tried again soon"));
+		  kv_str("then", "steered names keep their signatures; signing is retried"));
 }
 
 static void on_renewed(struct mail *mail, bool dropped)

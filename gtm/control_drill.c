@@ -53,8 +53,8 @@ static void save(struct control *control, struct span note)
 	int r = format_write(&format_json, path, note, 0600);
 	if (r < 0)
 		LOG_WARN("drill.unsaved", kv_str("file", path), kv_err(r),
-			 kv_str("then", "after a restart only other GTMs know past drills and the "
-					"incident flag"));
+			 kv_str("then", "after a restart, past drills and the incident flag are "
+					"fetched from other GTMs"));
 }
 
 static void listen_to_peers(struct board *board, const struct view *view, mono_t now)
@@ -81,7 +81,7 @@ void control_review_drills(struct control *control)
 	for (size_t i = 0; i < board->n_drills; i++) {
 		if (board->drills[i].ended_at_ms || board->incident.is_open)
 			fault_point_end(control->drill->point, board->drills[i].texts[DRILL_ID],
-					"its drill is over");
+					"the drill has ended");
 	}
 	board_pack(board, &note);
 	if (note.failed || note.len == 0)
@@ -141,10 +141,12 @@ static const struct {
 	const char *help;
 } pages[] = {
 	{ "/drill", ADMIN_GET | ADMIN_POST, on_drill,
-	  "drills, and the incident flag; POST ?do=abort|open-incident|close-incident[&reason=]" },
+	  "running and recent drills, and any open incident; POST "
+	  "?do=abort|open-incident|close-incident[&reason=]" },
 	{ "/drill/lease", ADMIN_GET, on_lease,
-	  "?id=: for how many milliseconds that drill's faults hold" },
-	{ "/drill/plan", ADMIN_GET, on_plan, "?fault=&region=: what would move where" },
+	  "?id=: the remaining lease of that drill's faults, in milliseconds" },
+	{ "/drill/plan", ADMIN_GET, on_plan,
+	  "?fault=&region=: dry run: the traffic that a fault would move" },
 	{ "/drill/settings", ADMIN_GET, drill_settings_answer,
 	  "[?name=]: the settings from which a drill derives its clients and objectives" },
 };
@@ -166,9 +168,9 @@ static const char *judge(struct fault_order *order, void *arg)
 	(void)arg;
 	if (order->kind == FAULT_DRAIN || order->kind == FAULT_PORT_BLACKHOLE ||
 	    fault_kind_hits_origins(order->kind))
-		return "that is a fault of edges, and this is a GTM";
+		return "this fault applies only to edges, and this member is a GTM";
 	if (order->dose.latency_ms || order->dose.capacity_cut_pct || order->dose.service[0])
-		return "the brownout of a GTM has error_pct alone";
+		return "a brownout of a GTM supports only error_pct (fault.errors in a drill file)";
 	return NULL;
 }
 

@@ -8,17 +8,17 @@
 enum { UP, DRAINED, EDGES, EDGES_UP, ADMITTED, LOAD, SHED, ZONE_UP, SERIAL, EXPIRY, VALIDITY };
 /* clang-format off */
 static const struct metric_def defs[] = {
-	[UP]       = { "meridian_gtm_site_up",             METRIC_GAUGE, "1: the region is given clients of the service; 0: it is down, or drained" },
-	[DRAINED]  = { "meridian_gtm_site_drained",        METRIC_GAUGE, "1: an operator has taken the service out of the region, or all its edges there drain" },
-	[EDGES]    = { "meridian_gtm_site_edges",          METRIC_GAUGE, "live edges of the region that have the service" },
-	[EDGES_UP] = { "meridian_gtm_site_edges_up",       METRIC_GAUGE, "edges of the region at which the service works" },
-	[ADMITTED] = { "meridian_gtm_site_admitted_ratio", METRIC_GAUGE, "the share of its nearest clients that the region is given" },
-	[LOAD]     = { "meridian_gtm_site_load_ratio",     METRIC_GAUGE, "load by capacity, the service's or the region's, whichever is fuller; absent without a capacity" },
-	[SHED]     = { "meridian_gtm_site_error_shed_ratio", METRIC_GAUGE, "the share of its clients that is moved away from the region because its requests fail" },
-	[ZONE_UP]  = { "meridian_gtm_zone_up",             METRIC_GAUGE, "0: a zone has not come from its primaries, or has expired" },
-	[SERIAL]   = { "meridian_gtm_zone_serial",         METRIC_GAUGE, "the serial of a zone's SOA" },
-	[EXPIRY]   = { "meridian_gtm_zone_signature_expiry_timestamp_seconds", METRIC_GAUGE, "when the first of our signatures in a zone ends" },
-	[VALIDITY] = { "meridian_gtm_zone_signature_validity_seconds",         METRIC_GAUGE, "how long a new signature holds; it is made anew after half of that" },
+	[UP]       = { "meridian_gtm_site_up",             METRIC_GAUGE, "Is 1 while the region receives clients of the service, and 0 while it is down or drained. A site is one service in one region." },
+	[DRAINED]  = { "meridian_gtm_site_drained",        METRIC_GAUGE, "Is 1 while an operator has drained the service in the region, or all its edges there are draining, otherwise 0." },
+	[EDGES]    = { "meridian_gtm_site_edges",          METRIC_GAUGE, "Reports the number of live edges in the region that have the service configured." },
+	[EDGES_UP] = { "meridian_gtm_site_edges_up",       METRIC_GAUGE, "Reports the number of edges in the region on which the service is healthy." },
+	[ADMITTED] = { "meridian_gtm_site_admitted_ratio", METRIC_GAUGE, "Reports the share of the region's own clients that DNS still sends to it for the service, from 0 to 1. Own clients are those for which it is the nearest region." },
+	[LOAD]     = { "meridian_gtm_site_load_ratio",     METRIC_GAUGE, "Reports utilization (load divided by capacity) of the service in the region, or of the whole region if that is higher. It is absent if no capacity is configured." },
+	[SHED]     = { "meridian_gtm_site_error_shed_ratio", METRIC_GAUGE, "Reports the share of the region's clients that error steering has moved away because requests fail there, from 0 to 1." },
+	[ZONE_UP]  = { "meridian_gtm_zone_up",             METRIC_GAUGE, "Is 0 if a secondary zone has not been transferred from its primaries or has expired, otherwise 1." },
+	[SERIAL]   = { "meridian_gtm_zone_serial",         METRIC_GAUGE, "Reports the zone's SOA serial number." },
+	[EXPIRY]   = { "meridian_gtm_zone_signature_expiry_timestamp_seconds", METRIC_GAUGE, "Reports the Unix time at which the earliest DNSSEC signature that this GTM made for the zone expires." },
+	[VALIDITY] = { "meridian_gtm_zone_signature_validity_seconds",         METRIC_GAUGE, "Reports the validity period of a new DNSSEC signature, in seconds. Signatures are renewed after half of that period." },
 };
 /* clang-format on */
 

@@ -48,7 +48,7 @@ void control_read_logbook(struct control *control)
 			r = -EBADMSG;
 		if (r < 0 && r != -ENOENT)
 			LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
-				 kv_str("then", "it is learned again from the other members"));
+				 kv_str("then", "the state is fetched from other members"));
 	}
 	control->orders_saved = pilot_orders(control->pilot)->revision;
 	control->gates_at = mono_add_ms(loop_now(control->loop), GATES_MS);
@@ -63,8 +63,9 @@ static void write_entry(struct state_write *write)
 						   buf_span(&entry->bytes), FILE_MODE);
 
 	if (r < 0)
-		LOG_WARN("steer.unsaved", kv_str("file", write->path), kv_err(r),
-			 kv_str("then", "after a restart only the other members know it"));
+		LOG_WARN(
+			"steer.unsaved", kv_str("file", write->path), kv_err(r),
+			kv_str("then", "after a restart, the state is fetched from other members"));
 }
 
 static void free_entry(struct state_write *write)

@@ -33,7 +33,7 @@ static int get_socket(struct control *control, const struct gtm_plan *plan, unsi
 	int r = sock_get(control->socks, &wish, &socket->fd, &socket->addr);
 	if (r < 0) {
 		sock_error_log(&wish, r);
-		conf_fault(plan->conf, addr, "cannot listen there: %s", err_text(r));
+		conf_fault(plan->conf, addr, "cannot listen on this address: %s", err_text(r));
 	}
 	return err_pass(r);
 }

@@ -56,7 +56,8 @@ void control_steer(struct control *control)
 		control->lacks_table = r < 0;
 	}
 	if (r < 0)
-		LOG_ERROR("steer.table", kv_err(r), kv_str("then", "the last table stays in use"));
+		LOG_ERROR("steer.table", kv_err(r),
+			  kv_str("then", "the previous table stays in use"));
 	say_notes(control);
 	count(control);
 	control_keep_logbook(control);

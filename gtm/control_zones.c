@@ -46,7 +46,7 @@ static void on_zones(struct zone_set *zones, void *arg)
 	int r = control_renew_world(control);
 	if (r < 0)
 		LOG_ERROR("zone.change", kv_err(r),
-			  kv_str("then", "the last versions stay in use"));
+			  kv_str("then", "the previous zone versions stay in use"));
 	else
 		tell_secondaries(control, zone_set_of(old));
 	signed_zones_save(control->first->gtm, control->plan); /* a KSK may have rolled over */

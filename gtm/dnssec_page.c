@@ -158,20 +158,28 @@ static void on_ds_seen(struct admin_request *request, void *arg)
 	uint64_t tag;
 
 	if (!span_to_u64(span_str(admin_query(request, "key")), UINT16_MAX, &tag)) {
-		admin_fail(request, 400, "expected ?zone=NAME&key=TAG");
+		admin_fail(
+			request, 400,
+			"key: expected a key tag from 0 to 65535; `meridianctl dnssec` lists them");
 		return;
 	}
 	if (!zone) {
-		admin_fail(request, 404, "no such zone is signed here");
+		admin_fail(request, 404,
+			   "this GTM signs no zone of that name; `meridianctl dnssec` lists the "
+			   "signed zones");
 		return;
 	}
 	int r = note_ds(zone, (uint16_t)tag);
 	if (r == GTM_DS_NO_KEY)
-		admin_fail(request, 404, "the zone has no such key that a DS could lead to");
+		admin_fail(request, 404,
+			   "the zone has no KSK or CSK with that key tag; `meridianctl dnssec` "
+			   "lists its keys");
 	else if (r == GTM_DS_NO_POLICY)
-		admin_fail(request, 409, "the zone's keys are changed by files: nobody waits");
+		admin_fail(request, 409,
+			   "the zone has `policy: files`, so no rollover waits for a DS record");
 	else if (r == -EWOULDBLOCK)
-		admin_fail(request, 503, "a server is at work in the folder of keys: say it again");
+		admin_fail(request, 503,
+			   "the key directory is locked by a GTM that is updating it; try again");
 	else if (r < 0)
 		fail_to_record(request, zone->dnssec.keys, r);
 	else
@@ -181,10 +189,11 @@ static void on_ds_seen(struct admin_request *request, void *arg)
 int dnssec_page(struct admin *admin, struct control *control)
 {
 	int r = admin_page(admin, "/dnssec", ADMIN_GET, on_dnssec, control,
-			   "the zones that we sign, their keys and their parents' DS");
+			   "the signed zones, with their keys and DS records");
 
 	if (r == 0)
 		r = admin_page(admin, "/dnssec/ds-seen", ADMIN_POST, on_ds_seen, control,
-			       "?zone=NAME&key=TAG: the parent zone has the DS of that key");
+			       "?zone=NAME&key=TAG: confirms that the parent zone publishes the DS "
+			       "record of that key");
 	return err_pass(r);
 }

@@ -165,7 +165,7 @@ void drill_settings_answer(struct admin_request *request, void *arg)
 	char why[256];
 
 	if (!view) {
-		admin_fail(request, 400, "this GTM is in no cluster");
+		admin_fail(request, 400, "this GTM is not in a cluster, so it cannot run drills");
 		return;
 	}
 	if (index == steer->n_names) {
@@ -173,7 +173,7 @@ void drill_settings_answer(struct admin_request *request, void *arg)
 			 "\"%.128s\" is not a steered name; see dns.zones[].steer",
 			 wanted ? wanted : "");
 		admin_fail(request, 400,
-			   wanted ? why : "this GTM steers no name; see dns.zones[].steer");
+			   wanted ? why : "this GTM has no steered name; see dns.zones[].steer");
 		return;
 	}
 	const struct steer_name_conf *name = &steer->names[index];

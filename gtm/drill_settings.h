@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drill_settings: the GTM's admin page /drill/settings (docs/mechanism/drills.md). The control
+ * drill_settings: the GTM's admin page /drill/settings (docs/internals/drills.md). The control
  * thread.
  */
 #pragma once

@@ -142,7 +142,7 @@ static void expire(struct followed *zone)
 		return;
 	name_of(zone, name, sizeof(name));
 	LOG_ERROR("zone.expired", kv_str("zone", name),
-		  kv_str("then", "it is answered with SERVFAIL until a primary answers"));
+		  kv_str("then", "queries get SERVFAIL until a primary answers"));
 	zone->is_here = false;
 	zone->follower->setup.on_zone(zone->follower->plan, zone->rule->zone_index, absent,
 				      zone->follower->setup.arg);
@@ -169,7 +169,7 @@ static void ask_for_whole(struct followed *zone, struct span why)
 
 	name_of(zone, name, sizeof(name));
 	LOG_WARN("zone.difference", kv_str("zone", name), kv_span("reason", why),
-		 kv_str("then", "the whole zone is fetched"));
+		 kv_str("then", "a full transfer follows"));
 	zone->wants_whole = true;
 	ask_in(zone, MIN_WAIT_S);
 }
@@ -188,7 +188,7 @@ static void refuse_zone(struct followed *zone, int r, struct span why)
 
 	name_of(zone, name, sizeof(name));
 	LOG_ERROR("zone.pull", kv_str("zone", name), kv_str("file", zone->file), kv_err(r),
-		  kv_span("reason", why), kv_str("then", "the last version stays in use"));
+		  kv_span("reason", why), kv_str("then", "the previous version stays in use"));
 	ask_next_primary(zone);
 }
 

@@ -45,8 +45,8 @@ static void host_check(struct conf *conf, const struct zone_set *zones, size_t i
 
 	if (!acme_is_host(*host)) {
 		conf_fault(conf, host,
-			   "expected a host's name in lower case, without \"*.\": it stands for "
-			   "its wildcard, too");
+			   "expected a host name in lower case, without \"*.\": each name also "
+			   "covers its wildcard");
 		return;
 	}
 	spot_find(zones, *host, &spot);
@@ -54,16 +54,15 @@ static void host_check(struct conf *conf, const struct zone_set *zones, size_t i
 		conf_fault(conf, host, LABEL "%s is not in this zone", *host);
 	else if (!spot.texts)
 		conf_fault(conf, host,
-			   "the zone's file needs this line: " LABEL "%s. 1 IN TXT \"acme\"",
-			   *host);
+			   "the zone file needs this line: " LABEL "%s. 1 IN TXT \"acme\"", *host);
 	else if (zone_node_signatures(spot.node, spot.texts) && !gtm_signer_of(spot.zone))
 		conf_fault(conf, host,
-			   "others have signed this zone, so we can add nothing to it: give it "
-			   "\"dnssec\", or use http-01");
+			   "the GTM cannot add challenges to a pre-signed zone: sign it with "
+			   "`dnssec`, or use http-01");
 	else if (image_ttl_s(spot.texts) > LONG_TTL_S)
 		conf_warn(conf, host,
-			  "an authority may remember " LABEL
-			  "%s for %u s, and miss an answer: give it a TTL of 1",
+			  "a CA may cache " LABEL
+			  "%s for %u s and miss a challenge: give the record a TTL of 1",
 			  *host, image_ttl_s(spot.texts));
 }
 
@@ -73,14 +72,14 @@ void gtm_acme_check(struct conf *conf, const struct gtm_dns_conf *dns, const str
 		const struct gtm_zone_conf *zone = &dns->zones[i];
 		if (zone->n_acme && zone->n_primaries) {
 			conf_fault(conf, &zone->acme,
-				   "the zone is its primaries': have them delegate " LABEL
-				   "HOST to us, or use http-01");
+				   "the GTM cannot add challenges to a zone with `primaries`: "
+				   "delegate " LABEL "HOST to the GTMs, or use http-01");
 			continue;
 		}
 		if (zone->n_acme && zone->n_secondaries)
 			conf_warn(conf, &zone->acme,
-				  "secondaries do not hear of challenges: if authorities ask them, "
-				  "delegate " LABEL "HOST to the GTMs alone");
+				  "secondaries do not receive ACME challenges: if a CA can query "
+				  "them, delegate " LABEL "HOST to the GTMs only");
 		for (size_t k = 0; k < zone->n_acme; k++) {
 			for (size_t h = 0; h < zone->acme[k].n_hosts; h++)
 				host_check(conf, zones, i, &zone->acme[k].hosts[h]);

@@ -93,8 +93,8 @@ static void fail_unknown(struct admin_request *request, const struct steer_conf 
 			 const char *name)
 {
 	char text[512];
-	int used =
-		snprintf(text, sizeof(text), "\"%.128s\" is not a steered name; there are:", name);
+	int used = snprintf(text, sizeof(text),
+			    "\"%.128s\" is not a steered name; the steered names are:", name);
 
 	for (size_t i = 0; i < steer->n_names && used > 0 && (size_t)used < sizeof(text); i++)
 		used += snprintf(text + used, sizeof(text) - (size_t)used, " %s",
@@ -173,14 +173,15 @@ static void on_drain(struct admin_request *request, void *arg)
 {
 	(void)arg;
 	admin_fail(request, 404,
-		   "this is a GTM: name an edge with --at, or those of a region with --region; "
+		   "this is a GTM: select an edge with --at, or a region's edges with --region; "
 		   "`meridianctl override` shows drained regions");
 }
 
 static void on_pools(struct admin_request *request, void *arg)
 {
 	(void)arg;
-	admin_fail(request, 404, "this is a GTM, and pools are of edges: name one with --at");
+	admin_fail(request, 404,
+		   "this is a GTM, and only edges have pools: select an edge with --at");
 }
 
 int gtm_admin_pages(struct admin *admin, struct control *control)
@@ -193,11 +194,13 @@ int gtm_admin_pages(struct admin *admin, struct control *control)
 	if (r == 0)
 		r = admin_page(admin, "/pools", ADMIN_GET, on_pools, NULL, "");
 	if (r == 0)
-		r = admin_page(admin, "/explain", ADMIN_GET, on_explain, control,
-			       "?name=NAME&client=PREFIX: which region, and why");
+		r = admin_page(
+			admin, "/explain", ADMIN_GET, on_explain, control,
+			"?name=NAME&client=PREFIX: the region that this client gets, and why");
 	if (r == 0)
-		r = admin_page(admin, "/drill/sight", ADMIN_GET, on_sight, control,
-			       "?name=NAME: its regions, and members that are not well");
+		r = admin_page(
+			admin, "/drill/sight", ADMIN_GET, on_sight, control,
+			"?name=NAME: the regions of a steered name, and the unhealthy members");
 	if (r == 0)
 		r = dnssec_page(admin, control);
 	if (r == 0)

@@ -27,57 +27,58 @@ static const struct conf_choice policies[] = {
 
 static const struct conf_key weight_keys[] = {
 	{ .name = "", .type = CONF_TYPE_COUNT, .offset = offsetof(struct gtm_weight_conf, weight), .has_range = true, .min = 0, .max = 1000000, .required = true,
-	  .help = "its share of the clients, relative to the sum of all weights; with 0 it gets clients only when the other regions are down or full" },
+	  .help = "The region's share of clients relative to all weights, in steps of 1/512. With 0, it gets clients only when the others are down or full. If all are 0, the shares are equal." },
 	CONF_END
 };
 static const struct conf_section weight_section = {
 	.name = "dns.zones[].steer[].weights", .struct_size = sizeof(struct gtm_weight_conf), .keys = weight_keys,
 	.key_offset = offsetof(struct gtm_weight_conf, region),
-	.help = "Regions, and how many clients each gets.",
+	.help = "The weight of each region for weighted routing, keyed by region name.",
 };
 
 static const struct conf_key override_keys[] = {
-	CONF_LIST_OF(struct gtm_override_conf, clients, n_clients, CONF_TYPE_PREFIX, CONF_OPTIONAL, "clients (or resolvers, where nobody says who asks) in these networks"),
-	CONF_LIST_OF(struct gtm_override_conf, countries, n_countries, CONF_TYPE_STRING, CONF_OPTIONAL, "in these countries, by `geography.database`: `[IE, FR]`"),
-	CONF_LIST_OF(struct gtm_override_conf, continents, n_continents, CONF_TYPE_STRING, CONF_OPTIONAL, "on these continents: AF, AN, AS, EU, NA, OC, SA"),
-	CONF_LIST_OF(struct gtm_override_conf, regions, n_regions, CONF_TYPE_STRING, CONF_REQUIRED, "the first of these that is up; when none is, the policy decides"),
+	CONF_LIST_OF(struct gtm_override_conf, clients, n_clients, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Matches clients in these networks. If the query has no EDNS Client Subnet (ECS), the resolver's address is compared."),
+	CONF_LIST_OF(struct gtm_override_conf, countries, n_countries, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches clients that `geography.database` locates in these countries, as ISO 3166-1 alpha-2 codes in either case: `[IE, GB]` (not UK)."),
+	CONF_LIST_OF(struct gtm_override_conf, continents, n_continents, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches clients on these continents: AF, AN, AS, EU, NA, OC or SA."),
+	CONF_LIST_OF(struct gtm_override_conf, regions, n_regions, CONF_TYPE_STRING, CONF_REQUIRED, "The regions for matching clients, which must be among the name's `regions` or `weights`. The first healthy one is used. If none is healthy, `policy` decides."),
 	CONF_END
 };
 static const struct conf_section override_section = {
 	.name = "dns.zones[].steer[].overrides[]", .struct_size = sizeof(struct gtm_override_conf), .keys = override_keys,
-	.help = "Where some clients go, whatever the policy says. The first that holds for a client decides.",
+	.help = "A rule that sends some clients to fixed regions regardless of `policy` (geolocation or IP-based routing). The first matching rule applies.",
 };
 
 static const struct conf_key https_keys[] = {
-	CONF_LIST_OF(struct gtm_https_conf, alpn, n_alpn, CONF_TYPE_STRING, CONF_OPTIONAL, "protocols besides HTTP/1.1: `[h2]`"),
-	CONF_COUNT  (struct gtm_https_conf, port, 1, 65535, CONF_NO_INITIAL, "when it is not 443"),
+	CONF_LIST_OF(struct gtm_https_conf, alpn, n_alpn, CONF_TYPE_STRING, CONF_OPTIONAL, "The ALPN protocols to advertise in addition to HTTP/1.1, such as `[h2]`."),
+	CONF_COUNT  (struct gtm_https_conf, port, 1, 65535, CONF_NO_INITIAL, "The port to advertise. Without it, clients use 443."),
 	CONF_END
 };
 static const struct conf_section https_section = {
 	.name = "dns.zones[].steer[].https", .struct_size = sizeof(struct gtm_https_conf), .keys = https_keys,
-	.help = "The name has an HTTPS record (RFC 9460), with the addresses that a client would get as hints: browsers connect at once, by HTTP/2 and over TLS.",
+	.help = "An HTTPS record (RFC 9460) with the client's steered addresses as hints, so that browsers connect over TLS on the first attempt.",
 };
 
 static const struct conf_key steer_keys[] = {
-	CONF_STRING  (struct gtm_steer_conf, name,    CONF_REQUIRED, CONF_NO_INITIAL, "the name, in the zone, that is steered; it has A and AAAA by steering alone"),
-	CONF_STRING  (struct gtm_steer_conf, service, CONF_REQUIRED, CONF_NO_INITIAL, "the service whose health decides, as edges call it"),
-	CONF_CHOICE (struct gtm_steer_conf, policy, policies, "nearest", "how a region is chosen: the nearest that is up, by measured latency or else by geography; the same without geography (latency); the first of `regions` that is up (failover); by `weights`; or all that are up at once"),
+	CONF_STRING  (struct gtm_steer_conf, name,    CONF_REQUIRED, CONF_NO_INITIAL, "The full domain name to steer, which may be the zone apex or a wildcard. The zone file must not have A, AAAA or CNAME records for it."),
+	CONF_STRING  (struct gtm_steer_conf, service, CONF_REQUIRED, CONF_NO_INITIAL, "The service whose health and load decide the answer. It must match a `services[].name` on the edges."),
+	CONF_CHOICE (struct gtm_steer_conf, policy, policies, "nearest", "The routing policy. `nearest` ranks healthy regions by measured latency, then geography; `latency` ignores geography; `failover` follows the order of `regions`; `weighted` uses `weights`; `all` answers with every healthy region."),
 	{ .name = "explore", .type = CONF_TYPE_BOOL, CONF_AT(struct gtm_steer_conf, explore), .set_offset = offsetof(struct gtm_steer_conf, has_explore), .initial = "true",
-	  .help = "its clients may be sent to a region that could be nearer, for a while, so that this is measured (`steering.latency`)" },
-	CONF_LIST_OF(struct gtm_steer_conf, needs, n_needs, CONF_TYPE_STRING, CONF_OPTIONAL, "other services: where one of them does not work, this one is down, under all its names"),
-	CONF_LIST_OF(struct gtm_steer_conf, regions, n_regions, CONF_TYPE_STRING, CONF_OPTIONAL, "the regions that the name may be answered with, in the order of a failover; without them, all"),
-	CONF_MAP    (struct gtm_steer_conf, weights, n_weights, &weight_section, "with `policy: weighted`: which part of the clients each region gets: `{eu-west: 3, us-east: 1}`"),
-	CONF_LIST   (struct gtm_steer_conf, overrides, n_overrides, &override_section, CONF_OPTIONAL, "clients that go elsewhere"),
-	CONF_DURATION(struct gtm_steer_conf, "ttl", ttl_ms, 1 * S, DAY_MS, "30s", "how long resolvers may keep the answer"),
-	DURATION_GIVEN(struct gtm_steer_conf, failover_ttl, failover_ttl_ms, 1 * S, DAY_MS, "10s", "the same while one of the name's regions is down, if that is less: so clients are back soon when it is"),
-	CONF_SECTION_OPTIONAL(struct gtm_steer_conf, https, &https_section, "an HTTPS record"),
-	CONF_SECTION_OPTIONAL(struct gtm_steer_conf, probe, &probe_section, "its regions are looked at from outside"),
-	CONF_COUNT   (struct gtm_steer_conf, answers, 1, STEER_MAX_ANSWERS, "1", "addresses in an answer, all of the chosen region (with `policy: all`, of all)"),
+	  .help = "With `policy: nearest` or `latency`, allows the GTM to send some clients temporarily to a region that may be nearer, to measure its latency. See `steering.latency`." },
+	CONF_LIST_OF(struct gtm_steer_conf, needs, n_needs, CONF_TYPE_STRING, CONF_OPTIONAL, "Services that this service depends on. In a region where one of them is down, this service counts as down for all its steered names."),
+	CONF_LIST_OF(struct gtm_steer_conf, regions, n_regions, CONF_TYPE_STRING, CONF_OPTIONAL, "The regions that may serve this name, in failover order. Without it, all regions may."),
+	CONF_MAP    (struct gtm_steer_conf, weights, n_weights, &weight_section, "The share of clients for each region with `policy: weighted`, such as `{eu-west: 3, us-east: 1}`."),
+	CONF_LIST   (struct gtm_steer_conf, overrides, n_overrides, &override_section, CONF_OPTIONAL, "Rules that send clients to fixed regions by network, country or continent."),
+	CONF_DURATION(struct gtm_steer_conf, "ttl", ttl_ms, 1 * S, DAY_MS, "30s", "The TTL of steered answers: how long resolvers may cache them, and so how long clients take to follow a failover."),
+	DURATION_GIVEN(struct gtm_steer_conf, failover_ttl, failover_ttl_ms, 1 * S, DAY_MS, "10s", "The maximum TTL of steered answers while one of the name's regions is down, or the GTM is cut off from the cluster. A short value speeds up failback."),
+	CONF_SECTION_OPTIONAL(struct gtm_steer_conf, https, &https_section, "Publishes an HTTPS record for the name. Without it, the GTM generates none."),
+	CONF_SECTION_OPTIONAL(struct gtm_steer_conf, probe, &probe_section, "Probes the name's regions from other regions (external health checks)."),
+	CONF_COUNT   (struct gtm_steer_conf, answers, 1, STEER_MAX_ANSWERS, "1", "The number of addresses in an answer (multivalue answers). They come from the chosen region, or from all healthy regions with `policy: all`."),
 	CONF_END
 };
 static const struct conf_section steer_section = {
 	.name = "dns.zones[].steer[]", .struct_size = sizeof(struct gtm_steer_conf), .keys = steer_keys,
-	.help = "A name whose addresses are those of the nearest healthy region.",
+	.aliases = CONF_ALIASES({ "needs", "depends_on" }),
+	.help = "A steered name: the GTM chooses its A and AAAA records for each client by health, load and routing policy (GSLB).",
 };
 
 static const struct conf_choice denials[] = {
@@ -90,214 +91,215 @@ static const struct conf_choice key_policies[] = {
 static const struct conf_choice key_algorithms[] = { { "ecdsap256sha256", DNSKEY_ECDSA_P256 }, { "ed25519", DNSKEY_ED25519 }, { "13", DNSKEY_ECDSA_P256 }, { "15", DNSKEY_ED25519 }, { NULL, 0 } };
 
 static const struct conf_key dnssec_keys[] = {
-	CONF_PATH    (struct gtm_dnssec_conf, keys,   CONF_REQUIRED, CONF_NO_INITIAL, "the folder with the zone's keys, named as BIND and ldns name them: K<zone>.+013+<tag>.key and .private"),
-	CONF_CHOICE  (struct gtm_dnssec_conf, denial, denials, "nsec", "how names that are not there are denied: by records that were signed with the zone, where nsec3 makes it harder to list it, and answers longer; or by such as are signed when somebody asks, so that nobody can list it (minimal: RFC 4470; compact: RFC 9824, shorter, and NOERROR to most who ask for DNSSEC)"),
-	CONF_DURATION(struct gtm_dnssec_conf, "validity", validity_ms, 10 * S, 90 * DAY_MS, "14d", "how long a signature is valid; when half of that is over it is made anew"),
-	CONF_CHOICE  (struct gtm_dnssec_conf, policy, key_policies, "files", "who makes keys: you, by files in the folder, whose times are followed; or we, and their successors in time: one that does all (csk), or one that signs the keys and one for the data"),
+	CONF_PATH    (struct gtm_dnssec_conf, keys,   CONF_REQUIRED, CONF_NO_INITIAL, "The directory of the zone's keys, with BIND's file names: `Kexample.com.+013+12345.key` and `.private`. With an automatic `policy`, `process.user` must be able to write to it."),
+	CONF_CHOICE  (struct gtm_dnssec_conf, denial, denials, "nsec", "The method for denial of existence. `nsec` and `nsec3` are signed in advance. `minimal` (RFC 4470) and `compact` (RFC 9824) are signed per query and prevent zone walking."),
+	CONF_DURATION(struct gtm_dnssec_conf, "validity", validity_ms, 10 * S, 90 * DAY_MS, "14d", "How long a signature (RRSIG) is valid. The GTM renews it after half of this time."),
+	CONF_CHOICE  (struct gtm_dnssec_conf, policy, key_policies, "files", "How keys are managed. `files` uses keys that you create. `csk` creates and rolls one combined signing key. `ksk-and-zsk` creates and rolls a separate KSK and ZSK."),
 	{ .name = "algorithm", .type = CONF_TYPE_CHOICE, CONF_AT(struct gtm_dnssec_conf, algorithm), .set_offset = offsetof(struct gtm_dnssec_conf, has_algorithm), .choices = key_algorithms, .initial = "ecdsap256sha256",
-	  .help = "of keys that we make; when it is changed, they are followed by such ones" },
-	DURATION_GIVEN(struct gtm_dnssec_conf, ksk_lifetime, ksk_lifetime_ms, 0, 3650 * DAY_MS, "0s", "when a key that signs the keys, or does all, is followed by a new one, which the parent zone has to hear of; 0s: never"),
-	DURATION_GIVEN(struct gtm_dnssec_conf, zsk_lifetime, zsk_lifetime_ms, 0, 3650 * DAY_MS, "90d", "when a key for the data is; 0s: never"),
-	CONF_DURATION(struct gtm_dnssec_conf, "dnskey_ttl", dnskey_ttl_ms, 1 * S, 7 * DAY_MS, "1h", "how long resolvers keep the zone's keys: no new one signs before"),
-	CONF_DURATION(struct gtm_dnssec_conf, "propagation_delay", propagation_ms, 0, 7 * DAY_MS, "1h", "how long it takes at most until all servers of the zone have what has changed; it is added to each TTL"),
-	DURATION_GIVEN(struct gtm_dnssec_conf, max_zone_ttl, max_zone_ttl_ms, 1 * S, 30 * DAY_MS, "1d", "with a policy: no record of the zone has a longer TTL; a key is there for so long after its last signature"),
-	DURATION_GIVEN(struct gtm_dnssec_conf, parent_ds_ttl, parent_ds_ttl_ms, 1 * S, 30 * DAY_MS, "1d", "with a policy: the TTL of the DS in the parent zone"),
+	  .help = "The algorithm of the keys that the GTM creates. Changing it starts an algorithm rollover." },
+	DURATION_GIVEN(struct gtm_dnssec_conf, ksk_lifetime, ksk_lifetime_ms, 0, 3650 * DAY_MS, "0s", "How long a KSK or CSK is used before an automatic key rollover, which needs a new DS record in the parent zone. 0s disables the rollover."),
+	DURATION_GIVEN(struct gtm_dnssec_conf, zsk_lifetime, zsk_lifetime_ms, 0, 3650 * DAY_MS, "90d", "How long a ZSK is used before an automatic key rollover, with `policy: ksk-and-zsk`. 0s disables the rollover."),
+	CONF_DURATION(struct gtm_dnssec_conf, "dnskey_ttl", dnskey_ttl_ms, 1 * S, 7 * DAY_MS, "1h", "The TTL of the DNSKEY records. A new key waits this long, plus `propagation_delay`, before it signs zone data."),
+	CONF_DURATION(struct gtm_dnssec_conf, "propagation_delay", propagation_ms, 0, 7 * DAY_MS, "1h", "The longest time that a change takes to reach all name servers of the zone. It is added to every TTL that a key rollover waits for."),
+	DURATION_GIVEN(struct gtm_dnssec_conf, max_zone_ttl, max_zone_ttl_ms, 1 * S, 30 * DAY_MS, "1d", "The longest TTL allowed in the zone with an automatic `policy`. A retired key stays published this long, while resolvers may still cache its signatures."),
+	DURATION_GIVEN(struct gtm_dnssec_conf, parent_ds_ttl, parent_ds_ttl_ms, 1 * S, 30 * DAY_MS, "1d", "The TTL of the DS record in the parent zone. With an automatic `policy`, the old KSK keeps signing this long after the new DS is confirmed."),
 	CONF_END
 };
 static const struct conf_section dnssec_section = {
 	.name = "dns.zones[].dnssec", .struct_size = sizeof(struct gtm_dnssec_conf), .keys = dnssec_keys,
-	.help = "The zone is signed by us.",
+	.help = "DNSSEC signing of the zone by the GTM. See docs/guides/dns/dnssec.md.",
 };
 
 static const struct conf_key secondary_keys[] = {
-	CONF_SCALAR(struct gtm_secondary_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "where it hears that the zone has changed (NOTIFY): port 53. From this IP address it may ask for the zone"),
-	CONF_STRING(struct gtm_secondary_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "the name of a key of `dns.keys` that it must sign with (TSIG), and that we sign with"),
+	CONF_SCALAR(struct gtm_secondary_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "The address that NOTIFY is sent to; the port defaults to 53. Zone transfers are allowed from this IP address."),
+	CONF_STRING(struct gtm_secondary_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The name of the TSIG key in `dns.keys` that signs transfers and NOTIFY. Without it, only the source address is checked."),
 	CONF_END
 };
 static const struct conf_section secondary_section = {
 	.name = "dns.zones[].secondaries[]", .struct_size = sizeof(struct gtm_secondary_conf), .keys = secondary_keys,
-	.help = "A name server that has the zone from us: it is told of changes, and may have AXFR and IXFR.",
+	.help = "A secondary (slave) name server. It receives NOTIFY and may transfer the zone by AXFR or IXFR.",
 };
 
 static const struct conf_key primary_keys[] = {
-	CONF_SCALAR(struct gtm_secondary_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "where it answers, over TCP: port 53. From this IP address it may say that the zone has changed"),
-	CONF_STRING(struct gtm_secondary_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "the name of a key of `dns.keys` that both sides sign with (TSIG)"),
+	CONF_SCALAR(struct gtm_secondary_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "The address to transfer the zone from, over TCP; the port defaults to 53. NOTIFY is accepted from this IP address."),
+	CONF_STRING(struct gtm_secondary_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The name of the TSIG key in `dns.keys` that signs transfers and NOTIFY. Without it, messages are not signed."),
 	CONF_END
 };
 static const struct conf_section primary_section = {
 	.name = "dns.zones[].primaries[]", .struct_size = sizeof(struct gtm_secondary_conf), .keys = primary_keys,
-	.help = "A name server that we have the zone from. The next one is asked when one does not answer.",
+	.help = "A primary (master) name server that the GTM transfers the zone from. If it fails, the GTM tries the next one.",
 };
 
 static const struct conf_choice algorithms[] = {
 	{ "hmac-sha1", 0 }, { "hmac-sha224", 1 }, { "hmac-sha256", 2 }, { "hmac-sha384", 3 }, { "hmac-sha512", 4 }, { NULL, 0 }
 };
 static const struct conf_key key_keys[] = {
-	CONF_STRING(struct gtm_key_conf, name,   CONF_REQUIRED, CONF_NO_INITIAL, "as both sides call it; a domain name"),
-	CONF_CHOICE(struct gtm_key_conf, algorithm, algorithms, "hmac-sha256", "of the signatures"),
-	CONF_PATH  (struct gtm_key_conf, secret, CONF_REQUIRED, CONF_NO_INITIAL, "a file that only its owner and his group read, with the secret in base64"),
+	CONF_STRING(struct gtm_key_conf, name,   CONF_REQUIRED, CONF_NO_INITIAL, "The key's name, in the form of a domain name. It must be the same on both servers."),
+	CONF_CHOICE(struct gtm_key_conf, algorithm, algorithms, "hmac-sha256", "The HMAC algorithm. It must be the same on both servers."),
+	CONF_PATH  (struct gtm_key_conf, secret, CONF_REQUIRED, CONF_NO_INITIAL, "The file that contains the secret in base64. Only its owner and group may have access to it."),
 	CONF_END
 };
 static const struct conf_section key_section = {
 	.name = "dns.keys[]", .struct_size = sizeof(struct gtm_key_conf), .keys = key_keys,
-	.help = "A secret that we share with another name server (TSIG, RFC 8945).",
+	.help = "A TSIG key (RFC 8945): a secret that is shared with another name server to authenticate zone transfers and NOTIFY.",
 };
 
 static const struct conf_key acme_keys[] = {
-	CONF_LIST_OF(struct gtm_acme_conf, hosts,   n_hosts,   CONF_TYPE_STRING, CONF_REQUIRED, "each stands for itself and for its wildcard, whose challenges nobody can tell apart; the zone's file has a TXT record at `_acme-challenge.` before each"),
-	CONF_LIST_OF(struct gtm_acme_conf, regions, n_regions, CONF_TYPE_STRING, CONF_OPTIONAL, "whose edges may ask; none: all edges"),
+	CONF_LIST_OF(struct gtm_acme_conf, hosts,   n_hosts,   CONF_TYPE_STRING, CONF_REQUIRED, "The host names that edges may validate. Each also covers its wildcard. The zone file must have a TXT record at `_acme-challenge.HOST` for each."),
+	CONF_LIST_OF(struct gtm_acme_conf, regions, n_regions, CONF_TYPE_STRING, CONF_OPTIONAL, "The regions whose edges may publish challenges for these hosts. Without it, all edges may."),
 	CONF_END
 };
 static const struct conf_section acme_section = {
 	.name = "dns.zones[].acme[]", .struct_size = sizeof(struct gtm_acme_conf), .keys = acme_keys,
-	.help = "Hosts whose dns-01 challenges we answer when an edge asks: it gets a certificate for them by that.",
+	.help = "Host names for which the GTM answers the ACME dns-01 challenges of edges. An edge that may publish a challenge can obtain a certificate for the host.",
 };
 
 static const struct conf_key zone_keys[] = {
-	CONF_STRING(struct gtm_zone_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "the zone's name"),
-	CONF_PATH  (struct gtm_zone_conf, file, CONF_REQUIRED, CONF_NO_INITIAL, "an ordinary zone file: SOA, NS and all static names"),
-	CONF_SECTION_OPTIONAL(struct gtm_zone_conf, dnssec, &dnssec_section, "signs the zone; without it, it is served as it is, also when others have signed it"),
-	CONF_BOOL  (struct gtm_zone_conf, allow_unsigned, "false", "serve the zone unsigned although it was signed until now; otherwise such a reload, restart or upgrade is refused. Set it only after the parent's DS record is removed and its TTL has passed"),
-	CONF_LIST  (struct gtm_zone_conf, primaries, n_primaries, &primary_section, CONF_OPTIONAL, "name servers that we have the zone from: `file` is then written by us, and need not be there"),
-	CONF_LIST  (struct gtm_zone_conf, secondaries, n_secondaries, &secondary_section, CONF_OPTIONAL, "name servers that have the zone from us"),
-	CONF_LIST  (struct gtm_zone_conf, steer, n_steer, &steer_section, CONF_OPTIONAL, "names that are steered"),
-	CONF_LIST  (struct gtm_zone_conf, acme, n_acme, &acme_section, CONF_OPTIONAL, "names that edges may have certificates for"),
+	CONF_STRING(struct gtm_zone_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The domain name of the zone (its apex), such as `example.com`."),
+	CONF_PATH  (struct gtm_zone_conf, file, CONF_REQUIRED, CONF_NO_INITIAL, "The zone file, with the SOA, the NS records and all static records. With `primaries`, the GTM writes this file."),
+	CONF_SECTION_OPTIONAL(struct gtm_zone_conf, dnssec, &dnssec_section, "Signs the zone with DNSSEC. Without it, the zone file is served unchanged, including any signatures that it has."),
+	CONF_BOOL  (struct gtm_zone_conf, allow_unsigned, "false", "Allows a signed zone to become unsigned, which a reload, restart or upgrade otherwise refuses. Set it only after the parent's DS record is removed and its TTL has passed."),
+	CONF_LIST  (struct gtm_zone_conf, primaries, n_primaries, &primary_section, CONF_OPTIONAL, "Makes the GTM a secondary that transfers the zone from these name servers. `file` need not exist yet."),
+	CONF_LIST  (struct gtm_zone_conf, secondaries, n_secondaries, &secondary_section, CONF_OPTIONAL, "The name servers that receive NOTIFY and may transfer the zone. Without it, all zone transfers are refused."),
+	CONF_LIST  (struct gtm_zone_conf, steer, n_steer, &steer_section, CONF_OPTIONAL, "The steered names of this zone, whose addresses are chosen for each client."),
+	CONF_LIST  (struct gtm_zone_conf, acme, n_acme, &acme_section, CONF_OPTIONAL, "The host names for which edges may obtain certificates with ACME dns-01 challenges."),
 	CONF_END
 };
 static const struct conf_section zone_section = {
 	.name = "dns.zones[]", .struct_size = sizeof(struct gtm_zone_conf), .keys = zone_keys,
-	.help = "A zone that we are authoritative for.",
+	.help = "A zone that the GTM is authoritative for.",
 };
 
 static const struct conf_key response_limit_keys[] = {
 	{ .name = "rate", .type = CONF_TYPE_RATE, .offset = offsetof(struct response_limit_conf, rate_per_s), .has_range = true, .min = 1, .max = 1e6, .initial = "200/s",
-	  .help = "how many answers alike go to one /24 or /56: for the same name; in all for names of a zone that are not there or that a wildcard answers; in all for each error" },
-	CONF_COUNT  (struct response_limit_conf, slip, 0, 1000, "2", "one in so many of the others is answered by an empty one with TC, so that who does ask comes again over TCP; 0: none"),
-	CONF_COUNT  (struct response_limit_conf, max_networks, 1000, 100000000, "100000", "for so many answers and networks at a time there is memory, 64 bytes each"),
-	CONF_LIST_OF(struct response_limit_conf, exempt, n_exempt, CONF_TYPE_PREFIX, CONF_OPTIONAL, "networks that are not limited"),
+	  .help = "The rate of similar responses that one /24 or /56 may receive over UDP. Each name has its own count. Negative, wildcard and error responses share one count per zone and response code." },
+	CONF_COUNT  (struct response_limit_conf, slip, 0, 1000, "2", "One in this many responses over the limit is sent empty with the TC bit, so that real resolvers retry over TCP. The rest are dropped. 0 drops all."),
+	CONF_COUNT  (struct response_limit_conf, max_networks, 1000, 100000000, "100000", "The number of counters, one for each pair of client network and response. Each takes 64 bytes."),
+	CONF_LIST_OF(struct response_limit_conf, exempt, n_exempt, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Client networks that are exempt from response rate limiting."),
 	CONF_END
 };
 static const struct conf_section response_limit_section = {
 	.name = "dns.response_limit", .struct_size = sizeof(struct response_limit_conf), .keys = response_limit_keys,
-	.help = "Keeps others from using our answers against whoever's address they forge. Over UDP alone; who has a DNS cookie of ours is not limited.",
+	.help = "Response rate limiting (RRL) against reflection and amplification attacks. It applies only to UDP queries without a valid DNS cookie.",
 };
 
 static const struct conf_choice dnstap_whats[] = {
 	{ "queries", DNSTAP_QUERIES }, { "answers", DNSTAP_ANSWERS }, { "both", DNSTAP_QUERIES | DNSTAP_ANSWERS }, { NULL, 0 }
 };
 static const struct conf_key dnstap_keys[] = {
-	CONF_SCALAR(struct dnstap_conf, CONF_TYPE_ADDRESS, listener, CONF_REQUIRED, "where somebody listens: `unix:/run/dnstap.sock`, or an address over TCP. It may come and go"),
-	CONF_CHOICE(struct dnstap_conf, what, dnstap_whats, "both", "what is sent"),
-	CONF_COUNT (struct dnstap_conf, one_in, 1, 1000000000, "1", "one in so many queries, with its answer"),
-	CONF_STRING(struct dnstap_conf, identity, CONF_OPTIONAL, CONF_NO_INITIAL, "of this server"),
+	CONF_SCALAR(struct dnstap_conf, CONF_TYPE_ADDRESS, listener, CONF_REQUIRED, "The address of the dnstap collector: `unix:/run/dnstap.sock`, or an IP address and TCP port. The GTM reconnects automatically."),
+	CONF_CHOICE(struct dnstap_conf, what, dnstap_whats, "both", "Selects whether queries, responses or both are sent to the collector."),
+	CONF_COUNT (struct dnstap_conf, one_in, 1, 1000000000, "1", "The sampling ratio: one in this many queries is sent, together with its response."),
+	CONF_STRING(struct dnstap_conf, identity, CONF_OPTIONAL, CONF_NO_INITIAL, "The server identity that is included in each dnstap message."),
 	CONF_END
 };
 static const struct conf_section dnstap_section = {
 	.name = "dns.dnstap", .struct_size = sizeof(struct dnstap_conf), .keys = dnstap_keys,
-	.help = "Queries and answers as they were, for a listener (dnstap.info). What it does not take in time is lost, and nobody waits.",
+	.aliases = CONF_ALIASES({ "what", "messages" }),
+	.help = "Export of queries and responses in wire format to a dnstap collector. Messages that the collector does not read in time are dropped.",
 };
 
 static const struct conf_key query_log_keys[] = {
-	CONF_COUNT(struct query_log_conf, one_in, 1, 1000000000, "1", "one in so many queries; `weight` in its line says this number"),
+	CONF_COUNT(struct query_log_conf, one_in, 1, 1000000000, "1", "The sampling ratio: one in this many queries is logged. Each line reports this number as `weight`."),
 	{ .name = "lines_per_second", .type = CONF_TYPE_COUNT, .offset = offsetof(struct query_log_conf, max_per_s), .has_range = true, .min = 1, .max = 10000, .initial = "100",
-	  .help = "at most; the next line then says `suppressed=` and how many are missing" },
+	  .help = "The maximum number of query log lines per second. The next line that is written counts the omitted ones in `suppressed`." },
 	CONF_END
 };
 static const struct conf_section query_log_section = {
 	.name = "dns.query_log", .struct_size = sizeof(struct query_log_conf), .keys = query_log_keys,
-	.help = "Lines `dns.query` in the log, at level info: who asked for what, and the answer's code. `{}` is all as it is given here.",
+	.help = "Query logging: a `dns.query` line at level info with the client, the question and the response code. `query_log: {}` enables it with the defaults.",
 };
 
 static const struct conf_key tls_keys[] = {
 	{ .name = "listen", .type = CONF_TYPE_LIST, CONF_AT(struct gtm_tls_conf, listen), .n_offset = offsetof(struct gtm_tls_conf, n_listen), .item = CONF_TYPE_LISTEN, .required = true, .default_port = 853,
-	  .help = "where they arrive: port 853" },
-	CONF_PATH   (struct gtm_tls_conf, certificate, CONF_REQUIRED, CONF_NO_INITIAL, "PEM, the server's own first"),
-	CONF_PATH   (struct gtm_tls_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM; without it, it stands in `certificate`"),
+	  .help = "The addresses for DNS over TLS. The port defaults to 853." },
+	CONF_PATH   (struct gtm_tls_conf, certificate, CONF_REQUIRED, CONF_NO_INITIAL, "The PEM file with the certificate chain, starting with the server's certificate."),
+	CONF_PATH   (struct gtm_tls_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The PEM file with the private key. Without it, the key is read from `certificate`."),
 	CONF_END
 };
 static const struct conf_section tls_section = {
 	.name = "dns.tls", .struct_size = sizeof(struct gtm_tls_conf), .keys = tls_keys,
-	.help = "Nobody on the way reads what is asked. The certificate is read again at a reload.",
+	.help = "DNS over TLS (DoT, RFC 7858). A reload reads the certificate again.",
 };
 
 static const struct conf_key dns_keys[] = {
 	{ .name = "listen", .type = CONF_TYPE_LIST, CONF_AT(struct gtm_dns_conf, listen), .n_offset = offsetof(struct gtm_dns_conf, n_listen), .item = CONF_TYPE_LISTEN, .required = true, .default_port = 53,
-	  .help = "where queries arrive, over UDP and TCP. `:53` is all IPv4 and IPv6 addresses, `0.0.0.0:53` only IPv4, and `[::]:53` only IPv6" },
-	CONF_COUNT   (struct gtm_dns_conf, workers, 0, 512, "auto", "worker threads. `auto` or 0: one for each CPU that the affinity mask and the cgroup's CPU quota allow. A change needs a restart"),
-	CONF_BOOL    (struct gtm_dns_conf, pin_workers, "false", "each worker stays on one processor, and gets the queries that arrive there (SO_INCOMING_CPU). A change needs a restart"),
-	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, tls, &tls_section, "queries over TLS (RFC 7858)"),
-	CONF_DURATION(struct gtm_dns_conf, "tcp_idle_timeout", tcp.idle_timeout_ms, 100, 600 * S, "10s", "a connection over TCP or TLS without a whole query is closed"),
+	  .help = "The addresses for DNS over UDP and TCP. `:53` is all IPv4 and IPv6 addresses, `0.0.0.0:53` only IPv4, and `[::]:53` only IPv6." },
+	CONF_COUNT   (struct gtm_dns_conf, workers, 0, 512, "auto", "The number of worker threads. `auto` or 0 starts one for each CPU that the affinity mask and the cgroup's CPU quota allow. A change needs a restart."),
+	CONF_BOOL    (struct gtm_dns_conf, pin_workers, "false", "Pins each worker to one CPU and gives it the queries that the kernel receives on that CPU (SO_INCOMING_CPU). A change needs a restart."),
+	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, tls, &tls_section, "Enables DNS over TLS (DoT)."),
+	CONF_DURATION(struct gtm_dns_conf, "tcp_idle_timeout", tcp.idle_timeout_ms, 100, 600 * S, "10s", "How long the GTM waits for a complete query on a TCP or TLS connection before it closes the connection."),
 	{ .name = "tcp_connections", .type = CONF_TYPE_COUNT, .offset = offsetof(struct gtm_dns_conf, tcp.max_conns), .has_range = true, .min = 1, .max = 1000000, .initial = "1000",
-	  .help = "connections of one worker and address; for more, idle ones have to go" },
+	  .help = "The maximum number of TCP or TLS connections per worker and listen address. At the limit, idle connections are closed to admit new ones." },
 	{ .name = "tcp_client_connections", .type = CONF_TYPE_COUNT, .offset = offsetof(struct gtm_dns_conf, tcp.max_client_conns), .has_range = true, .min = 0, .max = 1000000, .initial = "100",
-	  .help = "connections of one client, which is an IPv4 address or a /64 of IPv6; more are closed at once; 0: any" },
+	  .help = "The maximum number of TCP and TLS connections from one IPv4 address or IPv6 /64. Further connections are closed immediately. 0 means no limit." },
 	{ .name = "signed_denials", .type = CONF_TYPE_RATE, .offset = offsetof(struct gtm_dns_conf, signed_denials_per_s), .set_offset = offsetof(struct gtm_dns_conf, has_signed_denials), .has_range = true, .min = 10, .max = 1e6, .initial = "5000/s",
-	  .help = "how many denials a worker signs for those who ask, in zones with `denial: minimal` or `compact`, some 30 us each. Who asks for more over UDP is told to come over TCP, where there are as many again, and then SERVFAIL" },
-	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, response_limit, &response_limit_section, "how many answers alike one network gets; without it, all"),
-	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, dnstap, &dnstap_section, "who listens to queries and answers"),
-	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, query_log, &query_log_section, "queries in the log; without it, none"),
-	CONF_STRING  (struct gtm_dns_conf, nsid,     CONF_OPTIONAL, CONF_NO_INITIAL, "what names this server to who asks with `dig +nsid` (RFC 5001); without it, nothing does"),
-	CONF_STRING  (struct gtm_dns_conf, identity, CONF_OPTIONAL, CONF_NO_INITIAL, "the answer to `id.server` and `hostname.bind`, TXT in class CH (RFC 4892); without it they are refused"),
-	CONF_STRING  (struct gtm_dns_conf, version,  CONF_OPTIONAL, CONF_NO_INITIAL, "the answer to `version.server` and `version.bind`; without it they are refused"),
-	CONF_PATH    (struct gtm_dns_conf, cookie_secrets, CONF_OPTIONAL, CONF_NO_INITIAL, "a file, the same on all servers of a name, with up to 4 secrets for DNS cookies (RFC 9018): 32 hexadecimal digits a line, the first in use; without it, the GTMs of the cluster share secrets by themselves, and change them once a day"),
-	CONF_LIST    (struct gtm_dns_conf, keys, n_keys, &key_section, CONF_OPTIONAL, "secrets shared with other name servers"),
-	CONF_LIST_OF (struct gtm_dns_conf, ds_resolvers, n_ds_resolvers, CONF_TYPE_NAME_SERVER, CONF_OPTIONAL, "resolvers, port 53, that are asked whether a parent zone has the DS that a new key of `dnssec.policy` waits for; the change goes on when all say so. Without them, `meridianctl dnssec ds-seen` does"),
-	CONF_LIST_OF (struct gtm_dns_conf, notify_source, n_notify_source, CONF_TYPE_IP, CONF_OPTIONAL, "the source address of NOTIFY messages, for IPv4 and for IPv6; default: an address of `listen`. `0.0.0.0` and `::` leave the choice to the kernel"),
-	CONF_LIST    (struct gtm_dns_conf, zones, n_zones, &zone_section, CONF_REQUIRED, "what we answer for"),
+	  .help = "The rate at which each worker signs negative answers for `denial: minimal` or `compact`, counted separately for UDP and TCP. Beyond it, UDP responses are truncated and TCP queries get SERVFAIL." },
+	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, response_limit, &response_limit_section, "Enables response rate limiting (RRL). Without it, responses are not limited."),
+	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, dnstap, &dnstap_section, "Sends queries and responses to a dnstap collector."),
+	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, query_log, &query_log_section, "Enables query logging. Without it, no queries are logged."),
+	CONF_STRING  (struct gtm_dns_conf, nsid,     CONF_OPTIONAL, CONF_NO_INITIAL, "The name server identifier (NSID, RFC 5001) that `dig +nsid` shows. Without it, none is sent."),
+	CONF_STRING  (struct gtm_dns_conf, identity, CONF_OPTIONAL, CONF_NO_INITIAL, "The answer to CH TXT queries for `id.server` and `hostname.bind` (RFC 4892). Without it, these queries are refused."),
+	CONF_STRING  (struct gtm_dns_conf, version,  CONF_OPTIONAL, CONF_NO_INITIAL, "The answer to CH TXT queries for `version.server` and `version.bind`. Without it, these queries are refused."),
+	CONF_PATH    (struct gtm_dns_conf, cookie_secrets, CONF_OPTIONAL, CONF_NO_INITIAL, "A file of up to 4 DNS cookie secrets (RFC 9018), each a line of 32 hexadecimal digits. The first creates cookies. Without it, the cluster's GTMs share a secret and rotate it daily."),
+	CONF_LIST    (struct gtm_dns_conf, keys, n_keys, &key_section, CONF_OPTIONAL, "The TSIG keys that `primaries` and `secondaries` refer to."),
+	CONF_LIST_OF (struct gtm_dns_conf, ds_resolvers, n_ds_resolvers, CONF_TYPE_NAME_SERVER, CONF_OPTIONAL, "Resolvers that the GTM queries for the new DS record during a KSK rollover. The rollover continues when all of them return the record. Without them, confirm the record with `meridianctl dnssec ds-seen`."),
+	CONF_LIST_OF (struct gtm_dns_conf, notify_source, n_notify_source, CONF_TYPE_IP, CONF_OPTIONAL, "The source addresses of NOTIFY messages, one for IPv4 and one for IPv6. Without it, an address from `listen` is used. `0.0.0.0` and `::` leave the choice to the kernel."),
+	CONF_LIST    (struct gtm_dns_conf, zones, n_zones, &zone_section, CONF_REQUIRED, "The zones that the GTM serves. Queries for other zones are refused."),
 	CONF_END
 };
 static const struct conf_section dns_section = {
 	.name = "dns", .struct_size = sizeof(struct gtm_dns_conf), .keys = dns_keys,
-	.help = "The name server.",
+	.help = "The authoritative DNS server. See docs/guides/dns/authoritative-dns.md.",
 };
 
 static const struct conf_key location_keys[] = {
-	CONF_REAL(struct node_location, latitude,  CONF_REQUIRED,  -90,  90, CONF_NO_INITIAL, "degrees north"),
-	CONF_REAL(struct node_location, longitude, CONF_REQUIRED, -180, 180, CONF_NO_INITIAL, "degrees east"),
+	CONF_REAL(struct node_location, latitude,  CONF_REQUIRED,  -90,  90, CONF_NO_INITIAL, "The latitude in degrees. North is positive."),
+	CONF_REAL(struct node_location, longitude, CONF_REQUIRED, -180, 180, CONF_NO_INITIAL, "The longitude in degrees. East is positive."),
 	CONF_END
 };
 static const struct conf_section location_section = {
 	.name = "regions[].location", .struct_size = sizeof(struct node_location), .keys = location_keys,
-	.help = "Where the region is: clients are sent to the nearest by great circle.",
+	.help = "The region's coordinates. `policy: nearest` ranks regions by great-circle distance until their latency is measured.",
 };
 
 static const struct conf_key region_keys[] = {
-	CONF_STRING (struct gtm_region_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "as its edges' certificates call it"),
-	CONF_SECTION_OPTIONAL(struct gtm_region_conf, location, &location_section, "where it is; without it, it is ranked last"),
-	CONF_LIST_OF(struct gtm_region_conf, addresses, n_addresses, CONF_TYPE_PREFIX, CONF_OPTIONAL, "what its edges may claim; no other address of theirs is ever answered"),
-	CONF_LIST_OF(struct gtm_region_conf, static_addresses, n_static_addresses, CONF_TYPE_IP, CONF_OPTIONAL, "servers that are not in the cluster; each is answered unless it fails its probe"),
+	CONF_STRING (struct gtm_region_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The region's name. It must match `node.region` and the member certificates of its edges."),
+	CONF_SECTION_OPTIONAL(struct gtm_region_conf, location, &location_section, "The region's coordinates for geographic steering. A region without them is ranked last."),
+	CONF_LIST_OF(struct gtm_region_conf, addresses, n_addresses, CONF_TYPE_PREFIX, CONF_OPTIONAL, "The networks allowed for this region's edges. DNS answers with an address from an edge's `node.addresses` only if it is inside one of them."),
+	CONF_LIST_OF(struct gtm_region_conf, static_addresses, n_static_addresses, CONF_TYPE_IP, CONF_OPTIONAL, "The addresses of servers outside the cluster, such as a load balancer. DNS answers with each unless it fails its probe. A region that has them counts as having unlimited capacity."),
 	CONF_END
 };
 static const struct conf_section region_section = {
 	.name = "regions[]", .struct_size = sizeof(struct gtm_region_conf), .keys = region_keys,
-	.help = "A region. The order of the list is the last fallback when nothing is known of a client's place.",
+	.help = "A region that clients can be steered to. Clients whose location is unknown get the regions in the order of this list.",
 };
 
 static const struct conf_key fallback_keys[] = {
 	{ .name = "", .type = CONF_TYPE_LIST, .offset = offsetof(struct gtm_fallback_conf, addresses), .n_offset = offsetof(struct gtm_fallback_conf, n_addresses),
-	  .item = CONF_TYPE_IP, .required = true, .help = "addresses to answer with" },
+	  .item = CONF_TYPE_IP, .required = true, .help = "The fallback IPv4 and IPv6 addresses of the steered name." },
 	CONF_END
 };
 static const struct conf_section fallback_section = {
 	.name = "fallback", .struct_size = sizeof(struct gtm_fallback_conf), .keys = fallback_keys,
 	.key_offset = offsetof(struct gtm_fallback_conf, name),
-	.help = "What a steered name answers before any edge has named its service. Without it: SERVFAIL with an extended error.",
+	.help = "Fixed addresses for steered names, keyed by name. The GTM answers with them while no edge with an address reports the name's service. Secondary name servers always answer with them. Without a fallback, the GTM answers SERVFAIL with the extended error \"not ready\".",
 };
 
 static const struct conf_key gtm_keys[] = {
-	CONF_SECTION(struct gtm_conf, node, &node_section, CONF_REQUIRED, "who this node is"),
+	CONF_SECTION(struct gtm_conf, node, &node_section, CONF_REQUIRED, "The name and region of this GTM."),
 	{ .name = "cluster", .type = CONF_TYPE_SECTION, .offset = offsetof(struct gtm_conf, cluster.conf), .section = &cluster_section,
-	  .set_offset = offsetof(struct gtm_conf, cluster.set), .help = "the cluster whose edges are steered to; without it only static addresses are" },
-	CONF_SECTION(struct gtm_conf, drills, &drills_section, CONF_OPTIONAL, "whether it takes part in drills"),
-	CONF_SECTION_OPTIONAL(struct gtm_conf, admin, &admin_section, "the operator's port"),
-	CONF_SECTION(struct gtm_conf, log,       &log_section,       CONF_OPTIONAL, "where the program says what it does"),
-	CONF_SECTION(struct gtm_conf, process,   &process_section,   CONF_OPTIONAL, "the process itself"),
-	CONF_SECTION(struct gtm_conf, dns,       &dns_section,       CONF_REQUIRED, "the name server"),
-	CONF_LIST   (struct gtm_conf, regions,   n_regions, &region_section, CONF_OPTIONAL, "the regions"),
-	CONF_MAP    (struct gtm_conf, fallback,  n_fallback, &fallback_section, "steered names and what they answer before anything is known"),
-	CONF_SECTION(struct gtm_conf, geography, &geography_section, CONF_OPTIONAL, "where clients are"),
-	CONF_SECTION(struct gtm_conf, steering,  &steer_rules_section, CONF_OPTIONAL, "how regions are chosen"),
-	CONF_PATH   (struct gtm_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "a folder for what shall outlast a restart: the signatures of zones that are signed here, so that they are not all made anew; overrides and measured latency, which are in `cluster.identity` without it"),
+	  .set_offset = offsetof(struct gtm_conf, cluster.set), .help = "Joins the cluster whose edges this GTM steers clients to. Without it, steered names get only the addresses in `regions[].static_addresses` and `fallback`." },
+	CONF_SECTION(struct gtm_conf, drills, &drills_section, CONF_OPTIONAL, "Controls whether this GTM takes part in failover drills."),
+	CONF_SECTION_OPTIONAL(struct gtm_conf, admin, &admin_section, "The admin API: status, metrics, the dashboard and the commands of meridianctl."),
+	CONF_SECTION(struct gtm_conf, log,       &log_section,       CONF_OPTIONAL, "The level, format and destination of the log."),
+	CONF_SECTION(struct gtm_conf, process,   &process_section,   CONF_OPTIONAL, "Process settings: the user, the sandbox, binary upgrades and automatic reloads."),
+	CONF_SECTION(struct gtm_conf, dns,       &dns_section,       CONF_REQUIRED, "The DNS listeners, the zones and their steered names."),
+	CONF_LIST   (struct gtm_conf, regions,   n_regions, &region_section, CONF_OPTIONAL, "The regions that clients can be steered to."),
+	CONF_MAP    (struct gtm_conf, fallback,  n_fallback, &fallback_section, "The fallback addresses of steered names, keyed by name."),
+	CONF_SECTION(struct gtm_conf, geography, &geography_section, CONF_OPTIONAL, "The GeoIP database that locates clients."),
+	CONF_SECTION(struct gtm_conf, steering,  &steer_rules_section, CONF_OPTIONAL, "The settings for failover, failback, spillover, error steering and latency measurement."),
+	CONF_PATH   (struct gtm_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "The directory for state that survives a restart: DNSSEC signatures, overrides and measured latency. Without it, zones are signed again at each start and the other state is kept in the `cluster.identity` directory. A change needs a restart."),
 	CONF_END
 };
 const struct conf_section gtm_section = {
@@ -395,10 +397,11 @@ static void check_lifetimes(struct conf *conf, const struct gtm_dnssec_conf *dns
 
 	for (size_t i = 0; dnssec->set && i < ARRAY_LEN(lifetimes_ms); i++) {
 		if (*lifetimes_ms[i] && *lifetimes_ms[i] < least_ms)
-			conf_fault(conf, lifetimes_ms[i],
-				   "expected at least %lld s, twice the longest TTL and "
-				   "`propagation_delay`",
-				   (long long)(least_ms / S));
+			conf_fault(
+				conf, lifetimes_ms[i],
+				"the key lifetime is too short for a rollover: expected at least "
+				"%lld s, which is 2 x (the longest TTL + `propagation_delay`)",
+				(long long)(least_ms / S));
 	}
 }
 
@@ -416,9 +419,9 @@ static void check_key_folder(struct conf *conf, const struct gtm_conf *gtm,
 	if (!(folder.st_uid == user.uid && folder.st_mode & S_IWUSR) &&
 	    !(folder.st_gid == user.gid && folder.st_mode & S_IWGRP))
 		conf_warn(conf, &dnssec->keys,
-			  "%s: with a `policy` new keys are written here, and %s may not: chown "
-			  "the folder, chmod 750",
-			  dnssec->keys, gtm->process.user ? gtm->process.user : "our user");
+			  "%s: `policy` creates keys in this directory, but %s cannot write to it: "
+			  "chown it to that user, and chmod 750",
+			  dnssec->keys, gtm->process.user ? gtm->process.user : "the current user");
 }
 
 /* False: the name is missing, invalid or outside the zone. */
@@ -440,8 +443,8 @@ static bool check_steered_name(struct conf *conf, const struct gtm_conf *gtm,
 	}
 	if (zone->n_secondaries && !gtm_fallback_of(gtm, *text))
 		conf_warn(conf, text,
-			  "\"%s\" has no address at the zone's secondaries: there it has "
-			  "that of `fallback`, which does not name it",
+			  "\"%s\" has no address at the zone's secondaries, which cannot steer: "
+			  "add the name to `fallback`",
 			  *text);
 	return true;
 }
@@ -459,16 +462,17 @@ static bool check_zone(struct conf *conf, const struct gtm_conf *gtm, size_t i)
 	for (size_t k = 0; k < zone->n_steer; k++)
 		has_valid_names &= check_steered_name(conf, gtm, zone, apex, &zone->steer[k].name);
 	if (zone->dnssec.denial >= GTM_DENIAL_MINIMAL && zone->n_secondaries)
-		conf_fault(
-			conf, &zone->dnssec.denial,
-			"a zone with `secondaries` denies by `nsec` or `nsec3`: they have no key "
-			"to sign anything when somebody asks");
+		conf_fault(conf, &zone->dnssec.denial,
+			   "a zone with `secondaries` needs `denial: nsec` or `nsec3`: secondaries "
+			   "have no private key to sign negative answers");
 	if (zone->n_primaries && (zone->n_steer || zone->dnssec.set))
+		conf_fault(conf, &zone->name,
+			   "a zone with `primaries` is served unchanged and cannot be signed or "
+			   "steered: remove `dnssec` and `steer`");
+	if (zone->n_steer > 0 && gtm->n_regions == 0)
 		conf_fault(
 			conf, &zone->name,
-			"a zone from `primaries` is served as it is: not signed, nothing steered");
-	if (zone->n_steer > 0 && gtm->n_regions == 0)
-		conf_fault(conf, &zone->name, "names are steered, but there are no `regions`");
+			"the zone has steered names, but there are no `regions`: add at least one");
 	return has_valid_names;
 }
 
@@ -481,13 +485,14 @@ static void check_regions(struct conf *conf, const struct gtm_conf *gtm)
 		const struct gtm_region_conf *region = &gtm->regions[i];
 		for (size_t k = 0; region->name && k < i; k++) {
 			if (gtm->regions[k].name && strcmp(gtm->regions[k].name, region->name) == 0)
-				conf_fault(conf, &region->name, "region \"%s\" is there twice",
+				conf_fault(conf, &region->name,
+					   "region \"%s\" is defined twice: remove or rename one",
 					   region->name);
 		}
 		if (region->n_addresses == 0 && region->n_static_addresses == 0)
 			conf_fault(conf, region,
-				   "expected `addresses` that its edges may claim, or "
-				   "`static_addresses`");
+				   "the region has no addresses: set `addresses` to the networks "
+				   "of its edges, or list servers in `static_addresses`");
 	}
 }
 
@@ -551,7 +556,8 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 	process_section_check(conf, &gtm->process);
 	if (gtm->dns.query_log.set && gtm->log.level < LOG_LEVEL_INFO)
 		conf_fault(conf, &gtm->dns.query_log,
-			   "the log has no queries while `log.level` is not info");
+			   "`query_log` writes at level info, which `log.level` hides: set "
+			   "`log.level` to info or debug");
 	for (size_t i = 0; i < gtm->dns.n_zones; i++)
 		has_valid_names &= check_zone(conf, gtm, i);
 	check_regions(conf, gtm);
@@ -566,6 +572,8 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 		if (gtm->fallback[i].name &&
 		    !is_steered(gtm, gtm->fallback[i].name, !has_valid_names))
 			conf_fault(conf, &gtm->fallback[i].addresses,
-				   "\"%s\" is not a steered name", gtm->fallback[i].name);
+				   "\"%s\" is not a steered name: add it to `dns.zones[].steer`, "
+				   "or remove it from `fallback`",
+				   gtm->fallback[i].name);
 	}
 }

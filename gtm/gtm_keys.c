@@ -81,7 +81,7 @@ static void log_waits(const struct gtm_zone_conf *zone, const struct dnskeys *ke
 		strftime(until, sizeof(until), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&until_s, &tm));
 		LOG_INFO("dnssec.waits", kv_str("zone", zone->name), kv_uint("key", key->tag),
 			 kv_str("until", until),
-			 kv_str("reason", "resolvers may not know the key before"));
+			 kv_str("reason", "resolvers may not have the new key yet"));
 	}
 }
 
@@ -113,7 +113,7 @@ static const char *missing_key_remedy(const struct gtm_zone_conf *zone, const st
 	if (has_secret(keys))
 		return "; check the Publish, Activate and Delete times of the keys";
 	if (zone->dnssec.policy == GTM_POLICY_FILES)
-		return "; or a `policy` that makes it";
+		return "; create one, or set `policy: csk`";
 	return ". The zone is signed already, and new keys would not match the parent's DS record: "
 	       "restore the key files. If the parent has no DS, a restart makes new keys";
 }
@@ -192,8 +192,8 @@ int gtm_keys_begin(const struct gtm_zone_conf *zone, struct gtm_keys *keys)
 		return 0;
 	LOG_ERROR("dnssec.keys", kv_str("zone", zone->name), kv_str("folder", zone->dnssec.keys),
 		  kv_err(r),
-		  kv_str("advice",
-			 "its policy makes keys: the folder has to belong to process.user"));
+		  kv_str("advice", "the key directory must be writable for process.user, because "
+				   "the GTM generates keys"));
 	return err_pass(r);
 }
 
@@ -243,7 +243,7 @@ static int keep(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
 		return err_pass(r);
 	r = read_folder(zone, before, now_s, errors, keys);
 	if (r == 0 && !has_secret(&keys->keys)) { /* new ones would be strangers to the parent */
-		buf_add_str(errors, "all keys are gone: is the folder mounted?");
+		buf_add_str(errors, "the directory has no private keys; check that it is mounted");
 		r = err_new(-ENOENT);
 	}
 	if (r == 0)
@@ -262,7 +262,7 @@ static int look(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
 	if (r < 0)
 		return err_pass(r);
 	if (!assign(zone, now_s, keys)) {
-		buf_add_str(errors, "there is no key that can sign");
+		buf_add_str(errors, "no key can sign now; check the key files and their times");
 		return err_new(-EINVAL);
 	}
 	if (keys->next_s <= now_s) /* what could not be done now */
@@ -287,7 +287,7 @@ int gtm_keys_follow(const struct gtm_zone_conf *zone, struct gtm_keys *before, i
 		LOG_ERROR("dnssec.keys", kv_str("zone", zone->name),
 			  kv_str("folder", zone->dnssec.keys), kv_err(r),
 			  kv_span("reason", buf_span(&errors)),
-			  kv_str("then", "the keys stay as they were; it is tried again soon"));
+			  kv_str("then", "the keys are unchanged; the update is retried"));
 	}
 	buf_fini(&errors);
 	if (r == GTM_KEYS_CHANGED) {

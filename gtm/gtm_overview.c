@@ -159,7 +159,7 @@ json_t *gtm_overview(void *control)
 	address_health_warn(course->unreachable, decided);
 	json_object_set_new(decided, "drills", control_drills_json(control));
 	if (course->is_cut_off)
-		overview_warn(decided, "The GTM does not hear most regions, and answers as they "
-				       "last were (fail static).");
+		overview_warn(decided, "The GTM has lost contact with most regions, and answers "
+				       "from their last known state (fail static).");
 	return decided;
 }

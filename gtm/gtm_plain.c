@@ -17,7 +17,8 @@ static void on_fault(struct zone_place place, const char *why, void *arg)
 	const struct faults *faults = arg;
 
 	(void)place; /* its file was right */
-	buf_printf(faults->errors, "zone %s, as its secondaries have it: %s\n", faults->zone, why);
+	buf_printf(faults->errors, "zone %s, in the version for secondaries: %s\n", faults->zone,
+		   why);
 }
 
 /* The records of one name, behind `n`; how many there are then. */

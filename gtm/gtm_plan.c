@@ -141,7 +141,7 @@ static int make_absent(const struct gtm_zone_conf *zone, int error, struct span 
 
 	if (error != -ENOENT)
 		LOG_WARN("zone.spoiled", kv_str("file", zone->file), kv_err(error),
-			 kv_span("reason", why), kv_str("then", "its primaries are asked"));
+			 kv_span("reason", why), kv_str("then", "the zone is transferred again"));
 	return err_pass(
 		zone_new_absent(span_of(name, zone_name_from_text(zone->name, name)), ret_zone));
 }
@@ -296,8 +296,8 @@ static int load_zones(struct gtm_plan *plan, const struct gtm_plan_served *serve
 		if (is_loadable(zone))
 			r = load_zone(plan, i, served, zone_errors);
 		if (r == -EEXIST)
-			conf_fault(plan->conf, &zone->name, "zone \"%s\" is there twice",
-				   zone->name);
+			conf_fault(plan->conf, &zone->name,
+				   "zone \"%s\" is defined twice: remove one", zone->name);
 		if (r == -EEXIST)
 			r = 0;
 	}
@@ -348,8 +348,8 @@ static int fill(struct gtm_plan *plan, const struct gtm_plan_served *served,
 	if (r == 0 && served->has_geography && plan->gtm->geography.database &&
 	    plan->gtm->n_regions && !plan->steering.geo)
 		conf_fault(plan->conf, &plan->gtm->geography.database,
-			   "%s cannot be used, and clients would lose their places: put a sound "
-			   "database there",
+			   "%s cannot be used, so clients could no longer be located: replace it "
+			   "with a valid database",
 			   plan->gtm->geography.database);
 	if (r == 0 && conf_n_errors(plan->conf) == 0)
 		r = conf_warnings_add(plan->conf, plan->gtm, &plan->steering);

@@ -182,7 +182,8 @@ static void log_awaited_ds(const char *zone, const struct gtm_signing *before,
 
 	if (key && !(old && old->is_for_parent))
 		LOG_WARN("dnssec.awaits_ds", kv_str("zone", zone), kv_uint("key", key->tag),
-			 kv_str("advice", "give the parent zone what `meridianctl dnssec` shows"));
+			 kv_str("advice",
+				"add the DS record from `meridianctl dnssec` to the parent zone"));
 }
 
 void gtm_signing_follow(const struct gtm_conf *gtm, size_t i, const struct zone *zone,
@@ -209,7 +210,7 @@ void gtm_signing_follow(const struct gtm_conf *gtm, size_t i, const struct zone 
 	}
 	if (r != -ECANCELED)
 		LOG_ERROR("dnssec.keys", kv_str("zone", conf->name), kv_err(r),
-			  kv_str("then", "the old keys go on; it is tried again soon"));
+			  kv_str("then", "the previous keys stay in use; the update is retried"));
 	gtm_signing_unref(signing);
 }
 

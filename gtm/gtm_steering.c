@@ -116,7 +116,8 @@ static size_t add_continent(struct conf *conf, const char *const *code, country_
 		countries[n++] = country_code_of_continent(*code);
 		return n;
 	}
-	conf_fault(conf, code, "expected AF, AN, AS, EU, NA, OC or SA, found \"%s\"", *code);
+	conf_fault(conf, code,
+		   "expected a continent code (AF, AN, AS, EU, NA, OC or SA), found \"%s\"", *code);
 	return 0;
 }
 
@@ -148,7 +149,9 @@ static int make_override(struct conf *conf, const struct gtm_conf *gtm,
 	to->n_clients = from->n_clients;
 	to->n_regions = from->n_regions;
 	if (!from->n_clients && !from->n_countries && !from->n_continents)
-		conf_fault(conf, from, "expected `clients`, `countries` or `continents`");
+		conf_fault(conf, from,
+			   "the override matches no client: add `clients`, `countries` or "
+			   "`continents`");
 	return err_pass(index_regions(conf, gtm, from->regions, from->n_regions, &to->regions));
 }
 
@@ -182,7 +185,7 @@ static int read_countries(const struct geography_conf *geography, struct gtm_ste
 
 	if (r < 0 && r != -ENOMEM)
 		LOG_WARN("steer.no_countries", kv_str("reason", why),
-			 kv_str("then", "overrides by country hold for nobody"));
+			 kv_str("then", "overrides by country match no client"));
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
@@ -241,7 +244,9 @@ static int set_https(struct conf *conf, const struct gtm_https_conf *from,
 		struct span word = span_str(from->alpn[i]);
 		if (word.len == 0 || word.len + 1 > STEER_MAX_ALPN - len) {
 			conf_fault(conf, &from->alpn[i],
-				   "expected protocols of at most %d bytes in all", STEER_MAX_ALPN);
+				   "the `alpn` list is longer than %d bytes, or has an empty "
+				   "protocol name",
+				   STEER_MAX_ALPN);
 			return 0;
 		}
 		alpn[len] = (uint8_t)word.len;
@@ -272,9 +277,12 @@ static int make_name(struct conf *conf, const struct gtm_conf *gtm,
 	};
 	name->explores = steer->explore && steer_is_by_distance(name);
 	if (name->policy == STEER_WEIGHTED && (!steer->n_weights || steer->n_regions))
-		conf_fault(conf, &steer->policy, "expected `weights` with it, and no `regions`");
+		conf_fault(conf, &steer->policy,
+			   "`policy: weighted` needs `weights`, and does not take `regions`");
 	if (name->policy != STEER_WEIGHTED && steer->n_weights)
-		conf_fault(conf, &steer->weights, "`weights` are for `policy: weighted`");
+		conf_fault(
+			conf, &steer->weights,
+			"`weights` needs `policy: weighted`: set that policy, or remove `weights`");
 	set_fallback(gtm, name);
 	int r = set_regions(conf, gtm, steer, name);
 	if (r == 0)

@@ -121,12 +121,14 @@ static const char *add_line(struct incoming *incoming, const char *mark, const l
 	ldns_buffer_clear(word);
 	if (ldns_rr_get_class(rr) != LDNS_RR_CLASS_IN ||
 	    ldns_rr_type2buffer_str(word, ldns_rr_get_type(rr)) != LDNS_STATUS_OK)
-		return "it sends what no zone can have";
+		return "the primary sent a record with an invalid class or type";
 	buf_add_str(&incoming->text, mark);
 	add_name(&incoming->text, ldns_rr_owner(rr), true);
 	buf_printf(&incoming->text, " %u %.*s", ldns_rr_ttl(rr),
 		   SPAN_FMT(span_of(ldns_buffer_begin(word), ldns_buffer_position(word))));
-	return add_data(incoming, rr) ? NULL : "the zone is too large, or has what we cannot read";
+	return add_data(incoming, rr)
+		       ? NULL
+		       : "the zone is too large, or has a record that cannot be parsed";
 }
 
 /* ---- record by record ----------------------------------------------------------------------- */
@@ -147,7 +149,7 @@ static const char *take_second(struct incoming *incoming, const ldns_rr *rr, uin
 	incoming->is_difference = incoming->has_ours && is_soa && serial == incoming->ours &&
 				  serial != incoming->theirs;
 	if (!incoming->is_difference && is_soa)
-		return "the answer is no whole zone";
+		return "the response is not a complete zone";
 	incoming->part = incoming->is_difference ? INCOMING_REMOVED : INCOMING_ZONE;
 	incoming->at = serial;
 	return add_line(incoming, "", rr);
@@ -157,7 +159,7 @@ static const char *take_second(struct incoming *incoming, const ldns_rr *rr, uin
 static const char *take_version(struct incoming *incoming, uint32_t serial)
 {
 	if (!zone_serial_is_newer(serial, incoming->at))
-		return "its differences lead to no newer version";
+		return "an IXFR step does not increase the serial";
 	incoming->at = serial;
 	incoming->part = INCOMING_ADDED;
 	return NULL;
@@ -167,7 +169,7 @@ static const char *take_version(struct incoming *incoming, uint32_t serial)
 static const char *take_next(struct incoming *incoming, uint32_t serial)
 {
 	if (serial != incoming->at)
-		return "its differences do not follow each other";
+		return "the IXFR steps are not consecutive";
 	incoming->part = serial == incoming->theirs ? INCOMING_END : INCOMING_REMOVED;
 	return NULL;
 }
@@ -180,7 +182,7 @@ static const char *take_record(struct incoming *incoming, const ldns_rr *rr)
 	switch (incoming->part) {
 	case INCOMING_NOTHING:
 		if (!is_soa)
-			return "the answer is no whole zone";
+			return "the response is not a complete zone";
 		incoming->theirs = serial;
 		incoming->part = INCOMING_SOA;
 		return add_line(incoming, "", rr);
@@ -190,13 +192,15 @@ static const char *take_record(struct incoming *incoming, const ldns_rr *rr)
 		if (!is_soa)
 			return add_line(incoming, "", rr);
 		incoming->part = INCOMING_END;
-		return serial == incoming->theirs ? NULL : "its zone ends as another version";
+		return serial == incoming->theirs
+			       ? NULL
+			       : "the first and last SOA of the transfer have different serials";
 	case INCOMING_REMOVED:
 		return is_soa ? take_version(incoming, serial) : add_line(incoming, "-", rr);
 	case INCOMING_ADDED:
 		return is_soa ? take_next(incoming, serial) : add_line(incoming, "+", rr);
 	case INCOMING_END:
-		return "there is more behind the zone's end";
+		return "the transfer has records after the final SOA";
 	}
 	UNREACHABLE();
 }
@@ -207,7 +211,7 @@ const char *incoming_take(struct incoming *incoming, struct span message)
 	ldns_pkt *packet;
 
 	if (ldns_wire2pkt(&packet, message.at, message.len) != LDNS_STATUS_OK)
-		return "it sends what is no DNS";
+		return "the primary sent a malformed DNS message";
 	const ldns_rr_list *records = ldns_pkt_answer(packet);
 	for (size_t i = 0; !why && i < ldns_rr_list_rr_count(records); i++)
 		why = take_record(incoming, ldns_rr_list_rr(records, i));

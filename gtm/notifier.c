@@ -252,7 +252,7 @@ static void give_up(struct notifier *notifier, size_t i)
 	LOG_WARN("notify.unheard",
 		 kv_str("zone", zone_name_to_text(notice->zone, zone, sizeof(zone))),
 		 kv_str("secondary", addr_text(&notice->peer->address, address)),
-		 kv_str("then", "it asks by itself when the zone's refresh time is over"));
+		 kv_str("then", "the secondary updates after the SOA refresh time"));
 	drop(notifier, i);
 }
 
@@ -334,7 +334,7 @@ void notifier_tell(struct notifier *notifier, struct gtm_plan *plan,
 	size_t n = 0;
 
 	if (!notices) {
-		LOG_ERROR("notify.memory", kv_str("then", "secondaries are not told"));
+		LOG_ERROR("notify.memory", kv_str("then", "secondaries are not notified"));
 		return;
 	}
 	for (size_t i = 0; i < rules->n; i++) {

@@ -46,14 +46,15 @@ static const char *read_what(const struct admin_request *request, struct order *
 		return "expected up, down, drain or clear";
 	if (share && (order->kind != ORDER_DRAIN ||
 		      !span_to_u64(span_str(share), 100, &share_pct) || share_pct == 0))
-		return "share: expected the percent of clients that a drain moves away, 1 to 100";
+		return "share: expected the percentage of clients to move, 1 to 100; only drain "
+		       "takes it";
 	order->to_permille = ALL_PERMILLE;
 	if (order->kind == ORDER_DOWN || order->kind == ORDER_DRAIN)
 		order->to_permille -= 10 * (uint32_t)share_pct;
 	if (!read_seconds(request, "for", 1, &order->lasts_s))
-		return "for: expected a duration from 1s to 366d";
+		return "for: expected a duration with a unit, such as 30m, from 1s to 366d";
 	if (!read_seconds(request, "ramp", 0, &order->ramp_s))
-		return "ramp: expected a duration from 0s to 366d";
+		return "ramp: expected a duration with a unit, such as 60s, from 0s to 366d";
 	if (!read_text(request, "reason", order->reason, sizeof(order->reason)))
 		return "reason: expected at most 95 plain ASCII characters";
 	return NULL;
@@ -68,13 +69,13 @@ static const char *read_whom(const struct admin_request *request, const struct c
 		       read_text(request, "service", order->service, sizeof(order->service));
 
 	if (!is_text)
-		return "expected the names of a region and a service";
+		return "invalid region or service name";
 	if (order->kind == ORDER_CLEAR && orders_name(pilot_orders(control_pilot(control)), order))
 		return NULL;
 	if (ground_region(conf->ground, span_str(order->region)) == NO_REGION)
 		return "there is no such region in this GTM's `regions`";
 	if (order->service[0] && steer_conf_service(conf, order->service) == conf->n_services)
-		return "no name of this GTM is steered by such a service";
+		return "no such service: it must be the `service` of a steered name on this GTM";
 	return NULL;
 }
 
@@ -87,7 +88,7 @@ static const char *give(const struct admin_request *request, struct control *con
 	if (wrong)
 		return wrong;
 	if (orders_give(pilot_orders(control_pilot(control)), &order, control_moment(control)) < 0)
-		return "as many overrides are in force as there may be: clear one";
+		return "too many overrides are in force: clear one first";
 	LOG_INFO("steer.override", kv_str("region", order.region), kv_str("service", order.service),
 		 kv_str("kind", order_kind_name(order.kind)),
 		 kv_uint("keeps_pct", order.to_permille / 10), kv_uint("for_s", order.lasts_s),
@@ -116,6 +117,6 @@ int override_page(struct admin *admin, struct control *control)
 {
 	return err_pass(admin_page(
 		admin, "/override", ADMIN_GET | ADMIN_POST, on_override, control,
-		"what operators have said of regions; POST "
+		"lists the operator overrides of regions; to set one, POST "
 		"?region=&kind=up|down|drain|clear[&service=&share=&for=&ramp=&reason=]"));
 }

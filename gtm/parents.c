@@ -49,7 +49,7 @@ static void end_inquiry(struct inquiry *inquiry)
 				 kv_uint("key", inquiry->tag));
 		else if (r < 0 && r != -EWOULDBLOCK)
 			LOG_ERROR("dnssec.ds_seen", kv_str("zone", zone->name), kv_err(r),
-				  kv_str("then", "it is tried again soon"));
+				  kv_str("then", "this is retried"));
 	}
 	LIST_REMOVE(inquiry, link);
 	free(inquiry);

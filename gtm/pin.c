@@ -14,7 +14,7 @@
 
 static void say_refused(int r)
 {
-	LOG_WARN("worker.pin", kv_err(r), kv_str("then", "queries are answered on any processor"));
+	LOG_WARN("worker.pin", kv_err(r), kv_str("then", "the worker runs on any CPU"));
 }
 
 int pin_cpu_of(unsigned slot)

@@ -17,22 +17,22 @@ enum { MAX_PEM_BYTES = 8192, MAX_SERVICES = REACH_MAX_CHECKS };
 static const struct conf_choice schemes[] = { { "https", PROBE_HTTPS }, { "http", PROBE_HTTP }, { "tcp", PROBE_TCP }, { NULL, 0 } };
 
 static const struct conf_key probe_keys[] = {
-	CONF_CHOICE  (struct probe_conf, scheme, schemes, "https", "an HTTP request with or without TLS, or a TCP connect for a service that is not HTTP"),
-	CONF_COUNT   (struct probe_conf, port, 1, 65535, CONF_NO_INITIAL, "none: that of the name's `https`, or 443; with `scheme: http`, 80; required with `scheme: tcp`"),
-	CONF_STRING  (struct probe_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "for SNI, the certificate and the request; none: the steered name"),
-	CONF_STRING  (struct probe_conf, path, CONF_OPTIONAL, "/", "what is asked for by GET, with its query if it has one"),
+	CONF_CHOICE  (struct probe_conf, scheme, schemes, "https", "The kind of probe: an HTTP request with or without TLS, or a TCP connect for a service that is not HTTP."),
+	CONF_COUNT   (struct probe_conf, port, 1, 65535, CONF_NO_INITIAL, "The port to probe. The default is the name's `https.port` or 443, and 80 with `scheme: http`. It is required with `scheme: tcp`."),
+	CONF_STRING  (struct probe_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "The host name for SNI, certificate verification and the Host header. The default is the steered name."),
+	CONF_STRING  (struct probe_conf, path, CONF_OPTIONAL, "/", "The path of the GET request, with an optional query string."),
 	{ .name = "statuses", .type = CONF_TYPE_LIST, .offset = offsetof(struct probe_conf, statuses), .n_offset = offsetof(struct probe_conf, n_statuses),
-	  .item = CONF_TYPE_STRING, .max_items = ASK_MAX_STATUSES, .help = "those that pass: `[200, 204, 300-399, 4xx]`; none: 200 to 499" },
-	CONF_DURATION(struct probe_conf, "interval", interval_ms, ASK_MIN_MS, ASK_MAX_MS, "1s", "between two looks of one vantage point at one region"),
-	CONF_DURATION(struct probe_conf, "timeout", timeout_ms, ASK_MIN_MS, ASK_MAX_MS, "2s", "for connection, handshake and answer together, from the other side of the world"),
-	CONF_COUNT   (struct probe_conf, vantage_points, 1, ASK_MAX_VANTAGE_POINTS, "5", "members that look at each region, from as many other regions as there are"),
-	CONF_BOOL    (struct probe_conf, verify, "true", "a certificate that a client would refuse is a failure"),
-	CONF_PATH    (struct probe_conf, ca, CONF_OPTIONAL, CONF_NO_INITIAL, "the authorities to trust, PEM, at most 8 KiB: read here and sent to the vantage points; none: those of their systems"),
+	  .item = CONF_TYPE_STRING, .max_items = ASK_MAX_STATUSES, .help = "The response statuses that pass, such as `[200, 204, 300-399, 4xx]`. The default is 200 to 499." },
+	CONF_DURATION(struct probe_conf, "interval", interval_ms, ASK_MIN_MS, ASK_MAX_MS, "1s", "The time between two probes from one vantage point to one region or address."),
+	CONF_DURATION(struct probe_conf, "timeout", timeout_ms, ASK_MIN_MS, ASK_MAX_MS, "2s", "How long a probe waits for the connection, the TLS handshake and the response together. Allow for the most distant vantage point."),
+	CONF_COUNT   (struct probe_conf, vantage_points, 1, ASK_MAX_VANTAGE_POINTS, "5", "The number of members that probe each region as a whole, or each address with `scheme: tcp`. They are chosen from as many other regions as possible."),
+	CONF_BOOL    (struct probe_conf, verify, "true", "Verifies the server's certificate and host name. A probe fails if the verification fails."),
+	CONF_PATH    (struct probe_conf, ca, CONF_OPTIONAL, CONF_NO_INITIAL, "A PEM file of at most 8 KiB with the CA certificates to trust. The GTM sends it to the vantage points. Without it, they use their system's CAs."),
 	CONF_END
 };
 const struct conf_section probe_section = {
 	.name = "dns.zones[].steer[].probe", .struct_size = sizeof(struct probe_conf), .keys = probe_keys,
-	.help = "Members of other regions ask the service at each region's public addresses. What they see holds for all names of that service. `{}` is all as it is given here. See docs/probes.md.",
+	.help = "An external health check, which members in other regions send to each region's public addresses. The result applies to all names of the service. `{}` uses the defaults. See docs/guides/dns/probes.md.",
 };
 /* clang-format on */
 
@@ -44,7 +44,9 @@ static void read_authorities(struct conf *conf, struct probe_conf *probe)
 	int r = small_file_read(probe->ca, &pem);
 	char *text = r == 0 ? conf_alloc(conf, pem.len + 1) : NULL;
 	if (!text) {
-		conf_fault(conf, &probe->ca, "%s: %s; expected a file of at most %d bytes",
+		conf_fault(conf, &probe->ca,
+			   "cannot read the CA file %s: %s; it must be a readable PEM file of at "
+			   "most %d bytes",
 			   probe->ca, err_text(r < 0 ? r : -ENOMEM), MAX_PEM_BYTES);
 		return;
 	}
@@ -53,7 +55,8 @@ static void read_authorities(struct conf *conf, struct probe_conf *probe)
 	text[pem.len] = '\0';
 	if (!strstr(text, "-----BEGIN CERTIFICATE-----") || strstr(text, "PRIVATE KEY-----"))
 		conf_fault(conf, &probe->ca,
-			   "%s: expected certificates in PEM, and no key: all members get it",
+			   "%s must contain PEM certificates and no private key, because it is "
+			   "sent to all members",
 			   probe->ca);
 	probe->ca_pem = span_str(text);
 }
@@ -84,14 +87,17 @@ static void check_probe(struct conf *conf, struct gtm_steer_conf *steer)
 		probe->host = steer->name;
 	if (probe->host && !ask_host_ok(probe->host))
 		conf_fault(conf, &probe->host,
-			   "expected one name without a port as `host`, found \"%s\"", probe->host);
+			   "invalid `host` \"%s\": expected one host name, without a port",
+			   probe->host);
 	if (probe->path && !ask_path_ok(probe->path))
 		conf_fault(conf, &probe->path,
-			   "expected a path as in a URL, \"/health\", of at most %d bytes",
+			   "invalid `path`: expected a URL path such as \"/health\", of at most %d "
+			   "bytes",
 			   ASK_MAX_PATH_BYTES);
 	statuses_check(conf, probe->statuses, probe->n_statuses);
 	if (probe->ca && (probe->scheme == PROBE_HTTP || !probe->verify))
-		conf_fault(conf, &probe->ca, "of no use with `scheme: http` or `verify: false`");
+		conf_fault(conf, &probe->ca,
+			   "`ca` has no effect with `scheme: http` or `verify: false`: remove it");
 	else if (probe->ca)
 		read_authorities(conf, probe);
 }
@@ -106,17 +112,17 @@ static void check_first(struct conf *conf, struct gtm_steer_conf *steer, struct 
 	for (size_t i = 0; i < probed->n; i++) {
 		if (strcmp(probed->names[i]->service, steer->service) != 0)
 			continue;
-		conf_warn(
-			conf, &steer->probe,
-			"not used: the `probe` of \"%s\" holds for all names of the service \"%s\"",
-			probed->names[i]->name, steer->service);
+		conf_warn(conf, &steer->probe,
+			  "this `probe` is ignored: the one of \"%s\" applies to all names of the "
+			  "service \"%s\"; remove it",
+			  probed->names[i]->name, steer->service);
 		steer->probe.set = false;
 		return;
 	}
 	if (probed->n < MAX_SERVICES)
 		probed->names[probed->n++] = steer;
 	else
-		conf_fault(conf, &steer->probe, "expected at most %d services with a `probe`",
+		conf_fault(conf, &steer->probe, "more than %d services have a `probe`: remove some",
 			   MAX_SERVICES);
 }
 

@@ -147,7 +147,7 @@ static bool is_newer(const struct pull *pull, uint32_t serial)
 static bool take_soa(struct pull *pull, struct span message)
 {
 	if (!incoming_read_serial(message, &pull->incoming.theirs)) {
-		end(pull, PULL_FAILED, "it has no SOA for the zone");
+		end(pull, PULL_FAILED, "the primary returned no SOA for the zone");
 		return false;
 	}
 	if (!is_newer(pull, pull->incoming.theirs)) {
@@ -171,7 +171,7 @@ static bool take_zone(struct pull *pull, struct span message)
 	if (!why && incoming->part != INCOMING_END)
 		return true;
 	if (!why && pull->unsigned_before.len)
-		why = "its last message is not signed";
+		why = "the last message of the transfer has no TSIG signature";
 	end(pull, why ? PULL_FAILED : incoming->is_difference ? PULL_CHANGES : PULL_NEW, why);
 	return false;
 }
@@ -181,10 +181,10 @@ static const char *check(struct pull *pull, struct span message)
 {
 	if (message.len < IMAGE_QUESTION_AT || wire_get_u16(message.at) != pull->id ||
 	    !(message.at[2] & FLAG_QR_BYTE))
-		return "it answers something else";
+		return "the response does not match the query";
 	if (pull->conf.key && !tsig_check_answer(&pull->session, message, &pull->unsigned_before,
 						 loop_wall_s(pull->conf.loop)))
-		return "its signature is wrong";
+		return "the TSIG signature is invalid; check the key and both clocks";
 	return NULL;
 }
 
@@ -197,7 +197,8 @@ static bool on_message(struct pull *pull, struct span message)
 	if (refused && pull->asked == DNS_TYPE_IXFR)
 		return ask(pull, DNS_TYPE_AXFR); /* it knows no differences */
 	if (refused)
-		why = "it refuses";
+		why = "the primary refused the request; check that it has the zone and allows this "
+		      "address and key";
 	if (why) {
 		end(pull, PULL_FAILED, why);
 		return false;
@@ -215,7 +216,7 @@ static void on_readable(struct conn *conn, void *arg)
 	if (outcome == CONN_BLOCKED)
 		return;
 	if (outcome != CONN_OK) {
-		end(pull, PULL_FAILED, "the connection has ended");
+		end(pull, PULL_FAILED, "the primary closed the connection");
 		return;
 	}
 	buf_grew(&pull->in, n);
@@ -248,7 +249,8 @@ static void on_failed(struct conn *conn, void *arg)
 static void on_deadline(struct conn *conn, void *arg)
 {
 	(void)conn;
-	end(OBJ_CAST(struct pull, arg, PULL_KIND), PULL_FAILED, "it says nothing");
+	end(OBJ_CAST(struct pull, arg, PULL_KIND), PULL_FAILED,
+	    "the primary did not respond in time");
 }
 
 static const struct conn_events events = {

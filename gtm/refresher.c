@@ -78,7 +78,7 @@ static void refresh_signatures(const struct look *look, const struct zone *zone,
 		LOG_INFO("dnssec.refreshed", kv_str("zone", text));
 	else if (r != -ECANCELED)
 		LOG_ERROR("dnssec.refresh", kv_str("zone", text), kv_err(r),
-			  kv_str("then", "it is tried again soon"));
+			  kv_str("then", "this is retried"));
 }
 
 /* What of the zone is due is made anew: *ret_fresh is another then. */
@@ -232,7 +232,7 @@ static void on_timer(void *arg)
 	int r = begin_look(refresher, now_s);
 	refresher->is_looking = r == 0;
 	if (r < 0) {
-		LOG_ERROR("dnssec.refresh", kv_err(r), kv_str("then", "it is tried again soon"));
+		LOG_ERROR("dnssec.refresh", kv_err(r), kv_str("then", "this is retried"));
 		look_in(refresher, RETRY_S);
 	}
 }

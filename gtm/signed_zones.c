@@ -230,8 +230,8 @@ static void check_stored_signatures(const struct gtm_plan *plan)
 
 		if (ledger)
 			conf_warn(plan->conf, &zone->name,
-				  "zone %s is unsigned, but `state_folder` has signatures of it: "
-				  "restore `dnssec` if the parent has a DS record, or set "
+				  "zone %s is unsigned, but `state_directory` has signatures of "
+				  "it: restore `dnssec` if the parent has a DS record, or set "
 				  "`allow_unsigned: true`",
 				  zone->name);
 		ledger_free(ledger);

@@ -86,7 +86,8 @@ static void on_world(struct snapshot *snapshot, void *arg)
 	int r = take_world(worker, CONTAINER_OF(snapshot, struct gtm_world, snapshot));
 
 	if (r < 0)
-		LOG_ERROR("worker.world", kv_err(r), kv_str("then", "it serves from the last one"));
+		LOG_ERROR("worker.world", kv_err(r),
+			  kv_str("then", "the worker keeps its previous data"));
 }
 
 int worker_set_world(struct worker *worker, struct gtm_world *world)

@@ -50,7 +50,7 @@ static void on_timer(void *arg)
 
 	if (r < 0)
 		LOG_ERROR("zone.change", kv_err(r),
-			  kv_str("then", "the last versions stay in use"));
+			  kv_str("then", "the previous zone versions stay in use"));
 	else
 		changes->on_zones(zones, changes->arg);
 }

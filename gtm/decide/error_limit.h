@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * error_limit: the share of its clients that a region with failing requests keeps. The share falls
- * at once and returns in steps; docs/error-steering.md has the rules. Pure; one thread at a time.
+ * at once and returns in steps; docs/guides/dns/error-steering.md has the rules. Pure; one thread
+ * at a time.
  */
 #pragma once
 

@@ -13,11 +13,12 @@ static const struct {
 	const char *word, *reason;
 } states[] = {
 	[ERRORS_FEW] = { "below-threshold", "too few requests fail, or not for long enough" },
-	[ERRORS_ONE_NETWORK] = { "one-network", "the failures are those of one client network" },
+	[ERRORS_ONE_NETWORK] = { "one-network", "the failures come from a single client network" },
 	[ERRORS_ONE_PATH] = { "one-path", "one path fails while other requests succeed" },
-	[ERRORS_EVERYWHERE] = { "no-better-region", "no other region is known to do better" },
+	[ERRORS_EVERYWHERE] = { "no-better-region",
+				"no other region has a clearly lower error rate" },
 	[ERRORS_OVER_CAPACITY] = { "over-capacity",
-				   "it is over its capacity, and capacity steering relieves it" },
+				   "it is over its capacity, and spillover relieves it" },
 	[ERRORS_LIMITED] = { "limited", NULL },
 	[ERRORS_RETURNING] = { "returning", NULL },
 };

@@ -458,7 +458,8 @@ static void review_distances(struct pilot *pilot, struct moment moment)
 	int r = survey_review(pilot->survey, pilot->conf->ground, moment, open_for_trials(pilot));
 
 	if (r < 0)
-		LOG_ERROR("steer.map", kv_err(r), kv_str("then", "the last rankings stay in use"));
+		LOG_ERROR("steer.map", kv_err(r),
+			  kv_str("then", "the previous rankings stay in use"));
 	if (mono_before(moment.now, pilot->clientele_at))
 		return;
 	pilot->clientele_at = mono_add_ms(moment.now, CLIENTELE_MS);
@@ -484,8 +485,8 @@ static void write_notes(struct pilot *pilot, mono_t now)
 		pilot_pack_gates(pilot, &pilot->notes[NOTE_GATES]),
 		pilot_pack_rescue(pilot, &pilot->notes[NOTE_RESCUE]),
 	};
-	static const char *const thens[] = { "other GTMs do not hear of overrides",
-					     "GTMs may hand over different clients",
+	static const char *const thens[] = { "other GTMs do not receive overrides",
+					     "GTMs may move different clients",
 					     "edges have no targets for rescue" };
 
 	pilot->orders_said = pilot->orders.revision;

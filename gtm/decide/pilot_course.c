@@ -7,7 +7,7 @@
 #include <math.h>
 
 enum { MOST_PCT = 9999 };
-static const char requests_fail[] = "its requests fail";
+static const char requests_fail[] = "its error rate is too high";
 
 static void free_course(struct snapshot *snapshot)
 {
@@ -31,11 +31,11 @@ static const char *why_of(const struct pilot_site *site)
 	if (site->finding == FINDING_UNKNOWN)
 		return finding_text(site->finding);
 	if (!site->ordered.permille)
-		return "an operator has taken it out";
+		return "taken out by an operator override";
 	if (site->ordered.is_forced_up)
-		return "an operator says so";
+		return "forced up by an operator override";
 	if (finding_works(site->finding) && !site->verdict.is_up)
-		return "it works again, but not for long enough yet";
+		return "healthy again, waiting for the failback delay";
 	return site->error_status.shed_permille == ALL_PERMILLE ? requests_fail
 								: finding_text(site->finding);
 }
@@ -45,12 +45,13 @@ static const char *why_fewer(const struct pilot_site *site, struct admits admits
 	if (!admits.rest || admits.guests_permille == ALL_PERMILLE)
 		return NULL;
 	if (admits.own_permille < admits.rest || admits.rest == ALL_PERMILLE)
-		return "it is short of room, or was";
+		return "spillover: it is or recently was near its capacity";
 	if (admits.rest == ALL_PERMILLE - site->error_status.shed_permille)
 		return requests_fail;
 	if (admits.rest == site->ordered.permille)
-		return "an operator's override";
-	return site->verdict.is_flapping ? "it has gone down too often" : "it is starting slowly";
+		return "limited by an operator override";
+	return site->verdict.is_flapping ? "flap damping after repeated failures"
+					 : "slow start after failback";
 }
 
 static uint32_t pct_of(double load_rps, double capacity_rps)

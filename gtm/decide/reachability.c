@@ -385,7 +385,8 @@ static void hold(const struct update *update, const struct candidate *candidate)
 	if (entry->is_out && (edge->state == MEMBER_DEAD || update->view->is_deaf) &&
 	    mono_diff_ms(update->now, entry->removed_at) < SAME_OUTAGE_MS) {
 		entry->penalty--;
-		bring_back(update, candidate, "its edge is not heard, so gossip decides");
+		bring_back(update, candidate,
+			   "its edge has stopped responding, so gossip decides its health");
 	}
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * reachability: counts the results of per-address probes, and decides which addresses are left out
- * of DNS answers (docs/probes.md). It remembers which addresses have worked. Pure except for its
- * log lines. One thread at a time.
+ * of DNS answers (docs/guides/dns/probes.md). It remembers which addresses have worked. Pure except
+ * for its log lines. One thread at a time.
  */
 #pragma once
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * room: the law by which a region that fills hands clients of a service over, and takes them back.
- * docs/mechanism/steering.md has it in words. Pure. One thread at a time.
+ * docs/internals/steering.md has it in words. Pure. One thread at a time.
  *
  * Each region has one *gate*: it closes to guests first, then to its own clients. Decisions rest on
  * the *expected* load: what is measured, and what is in flight because answers have changed and

@@ -135,7 +135,7 @@ const char *unreachable_text(const struct unreachable_address *address, char *te
 		[UNREACHABLE_NEVER_WORKED] =
 			("it has never been seen working, so it stays in DNS answers and its "
 			 "failure would go unnoticed; check the firewall and the port "
-			 "(docs/probes.md)"),
+			 "(docs/guides/dns/probes.md)"),
 		[UNREACHABLE_EVERYWHERE] = ("the probe passes nowhere else either, so the address "
 					    "stays in DNS answers (fail open)"),
 	};

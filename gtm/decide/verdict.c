@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * verdict: see the header, and the table in docs/steering.md.
+ * verdict: see the header, and the rules in docs/guides/dns/failover.md.
  */
 #include "gtm/decide/verdict.h"
 

@@ -116,10 +116,10 @@ static const char *why_abort(const struct board *board, const struct drill *ours
 {
 	if (!runs(ours, now))
 		return mono_before(now, ours->ends_at) ? "its lease was not renewed"
-						       : "its time is up";
+						       : "its maximum duration has ended";
 	for (size_t i = 0; i < board->n_drills; i++) {
 		if (&board->drills[i] != ours && runs(&board->drills[i], now))
-			return "another drill was begun at the same time";
+			return "another drill started at the same time";
 	}
 	return board->incident.is_open ? "an incident was opened" : NULL;
 }

@@ -71,8 +71,9 @@ static json_t *past_to_json(const struct drill *drill)
 	json_t *json = drill_to_json(drill);
 
 	if (!drill->ended_at_ms)
-		json_object_update_new(json, json_pack("{s:s, s:s}", "outcome", "inconclusive",
-						       "reason", "its GTM no longer tells of it"));
+		json_object_update_new(json,
+				       json_pack("{s:s, s:s}", "outcome", "inconclusive", "reason",
+						 "its coordinating GTM stopped reporting it"));
 	return json;
 }
 
@@ -134,7 +135,8 @@ static void hear_note(struct board *board, struct span note, const char *teller,
 		if (!drill.began_at_ms || !drill.texts[DRILL_ID][0])
 			continue;
 		if (lost_at_ms)
-			drill_end(&drill, "aborted", "its GTM was restarted or upgraded",
+			drill_end(&drill, "aborted",
+				  "its coordinating GTM was restarted or upgraded",
 				  (struct moment){ now, lost_at_ms });
 		board_hear_drill(board, &drill, teller, now);
 	}

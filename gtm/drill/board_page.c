@@ -24,7 +24,8 @@ static void refuse_lease(const struct board_visit *visit)
 
 	if (other)
 		snprintf(why, sizeof(why),
-			 "another drill runs: %s, of %s, through %s; wait, or abort it",
+			 "another drill is running: %s (owner: %s, GTM: %s); wait for it or abort "
+			 "it",
 			 other->texts[DRILL_NAME], other->texts[DRILL_OWNER],
 			 other->texts[DRILL_GTM]);
 	else
@@ -45,10 +46,12 @@ static void take(const struct board_visit *visit)
 	for (size_t i = DRILL_NAME; i <= DRILL_FAULT; i++)
 		drill_text_set(drill.texts[i], word(visit, drill_text_keys[i]));
 	if (!visit->allows_drills)
-		admin_fail(visit->request, 403, "this GTM conducts no drills: set drills.allow");
+		admin_fail(visit->request, 403,
+			   "this GTM does not allow drills; set drills.allow to true and reload");
 	else if (!span_to_u64(span_str(word(visit, "for_ms")), DRILL_MAX_MS, &for_ms) || !for_ms ||
 		 !drill.texts[DRILL_NAME][0])
-		admin_fail(visit->request, 400, "expected name, and for_ms of at most a day");
+		admin_fail(visit->request, 400,
+			   "expected the parameters name and for_ms (1 to 86400000)");
 	else if (!board_take(visit->board, &drill, (int64_t)for_ms, visit->moment))
 		refuse_lease(visit);
 }
@@ -56,7 +59,7 @@ static void take(const struct board_visit *visit)
 static void renew(const struct board_visit *visit)
 {
 	struct drill *drill = board_find(visit->board, word(visit, "id"));
-	char why[SENTENCE_BYTES] = "this GTM has given no such lease, or was restarted since";
+	char why[SENTENCE_BYTES] = "this GTM did not grant that lease, or has restarted since";
 
 	visit->request->is_routine = true;
 	if (drill && drill_renew(drill, word(visit, "phase"), visit->moment.now))
@@ -91,10 +94,10 @@ static void pull_lever(const struct board_visit *visit)
 	if (!drill && board->n_drills && !board->drills[0].ended_at_ms)
 		drill = &board->drills[0];
 	if (drill)
-		drill_end(drill, "aborted", reason ? reason : "an operator has aborted it",
+		drill_end(drill, "aborted", reason ? reason : "an operator aborted it",
 			  visit->moment);
 	else
-		admin_fail(visit->request, 409, "no drill runs");
+		admin_fail(visit->request, 409, "no drill is running");
 }
 
 static void flag(const struct board_visit *visit, bool is_open)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * board_page: what a POST to /drill does to the board (docs/mechanism/drills.md).
+ * board_page: what a POST to /drill does to the board (docs/internals/drills.md).
  */
 #pragma once
 

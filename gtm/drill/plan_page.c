@@ -55,8 +55,8 @@ static bool all_live(struct admin_request *request, const struct view *view, con
 		}
 		if (lives)
 			continue;
-		snprintf(why, sizeof(why), "no living member %s \"%.*s\": see `meridianctl status`",
-			 are_regions ? "is in the region" : "is called",
+		snprintf(why, sizeof(why), "no live member %s \"%.*s\": see `meridianctl status`",
+			 are_regions ? "is in the region" : "is named",
 			 (int)MIN(name.len, (size_t)VIEW_NAME_MAX), (const char *)name.at);
 		admin_fail(request, 404, why);
 		return false;
@@ -227,7 +227,7 @@ static bool read_supposition(struct admin_request *request, const struct view *v
 		return false;
 	}
 	if (!view) {
-		admin_fail(request, 404, "this GTM is in no cluster");
+		admin_fail(request, 404, "this GTM is not in a cluster, so it cannot run drills");
 		return false;
 	}
 	return all_live(request, view, supposition->members, false) &&
@@ -248,7 +248,7 @@ void plan_page_answer(struct admin_request *request, struct pilot *pilot, struct
 	add_members(&run);
 	if (json_array_size(json_object_get(root, "members")) == 0) {
 		admin_fail(request, 404,
-			   "the target has no living edge, or none with that service");
+			   "the target has no live edge, or no edge with that service");
 		return;
 	}
 	struct view *after = suppose_view(&run.supposition, view);

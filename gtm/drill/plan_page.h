@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * plan_page: /drill/plan, a drill's dry run, and what its pre-checks need
- * (docs/mechanism/drills.md).
+ * (docs/internals/drills.md).
  */
 #pragma once
 

@@ -136,7 +136,7 @@ static int build(struct geo_ranking *ranking, const struct geo_conf *conf)
 	forget_orders(ranking);
 	if (r < 0) {
 		LOG_WARN("geo.unavailable", kv_str("file", conf->database), kv_str("reason", why),
-			 kv_err(r), kv_str("then", "it is not used"));
+			 kv_err(r), kv_str("then", "the database is not used"));
 		return err_pass(r);
 	}
 	if (ranking->n_orders == 0) {
@@ -149,7 +149,7 @@ static int build(struct geo_ranking *ranking, const struct geo_conf *conf)
 	if (age_days > STALE_DAYS)
 		LOG_WARN("geo.stale", kv_str("file", conf->database),
 			 kv_uint("age_days", (uint64_t)age_days),
-			 kv_str("do", "get a newer one, and reload: networks move"));
+			 kv_str("do", "install a newer database, and reload"));
 	const size_t *n = ranking->n_records;
 	LOG_INFO("geo.loaded", kv_str("file", conf->database),
 		 kv_str("precision", n[BY_CITY]      ? "city"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * evidence: what the measurements of one network say: in which order it should try the regions, and
- * which one is worth a trial. Pure; docs/mechanism/steering.md has the reasons.
+ * which one is worth a trial. Pure; docs/internals/steering.md has the reasons.
  */
 #pragma once
 

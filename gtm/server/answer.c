@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer: the frame of an answer. See the header, and docs/mechanism/dns-answer.md.
+ * answer: the frame of an answer. See the header, and docs/internals/dns.md.
  */
 #include "gtm/server/answer.h"
 

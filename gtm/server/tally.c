@@ -14,12 +14,12 @@
 enum { ZONE_QUERIES, ZONE_NO_NAME, ZONE_FAILED, ZONE_N };
 /* clang-format off */
 static const struct metric_def zone_defs[ZONE_N] = {
-	[ZONE_QUERIES]  = { "meridian_gtm_zone_queries_total",  METRIC_COUNTER, "queries for names of a zone" },
-	[ZONE_NO_NAME]  = { "meridian_gtm_zone_nxdomain_total", METRIC_COUNTER, "queries for names that a zone does not have" },
-	[ZONE_FAILED]   = { "meridian_gtm_zone_servfail_total", METRIC_COUNTER, "queries for names of a zone that were answered with SERVFAIL" },
+	[ZONE_QUERIES]  = { "meridian_gtm_zone_queries_total",  METRIC_COUNTER, "Counts answered DNS queries for names in the zone." },
+	[ZONE_NO_NAME]  = { "meridian_gtm_zone_nxdomain_total", METRIC_COUNTER, "Counts queries for names in the zone that were answered with NXDOMAIN." },
+	[ZONE_FAILED]   = { "meridian_gtm_zone_servfail_total", METRIC_COUNTER, "Counts queries for names in the zone that were answered with SERVFAIL." },
 };
-static const struct metric_def type_def = { "meridian_gtm_type_queries_total", METRIC_COUNTER, "queries by the type that they ask for" };
-static const struct metric_def region_def = { "meridian_gtm_region_chosen_total", METRIC_COUNTER, "answers of steered names by the region that was chosen" };
+static const struct metric_def type_def = { "meridian_gtm_type_queries_total", METRIC_COUNTER, "Counts answered DNS queries, by query type." };
+static const struct metric_def region_def = { "meridian_gtm_region_chosen_total", METRIC_COUNTER, "Counts answers for steered names, by the region that steering chose." };
 
 static const struct {
 	const char *word;

@@ -77,7 +77,9 @@ static int take_public(struct reader *reader, const char *name, const ldns_rr *r
 	key->flags = wire_get_u16(key->rdata);
 	key->tag = dnskey_tag(span_of(key->rdata, key->rdata_len));
 	if (!(key->flags & FLAG_ZONE))
-		return wrong(reader, name, "its flags say that it is no zone key");
+		return wrong(reader, name,
+			     "the DNSKEY does not have the zone key flag; its flags should be 256 "
+			     "or 257");
 	return 0;
 }
 
@@ -140,7 +142,8 @@ static int take_private(struct reader *reader, const char *name, const struct bu
 	if (status != LDNS_STATUS_OK)
 		return wrong(reader, name, "%s", ldns_get_errorstr_by_id(status));
 	if (!is_pair(key, key->secret))
-		return wrong(reader, name, "it belongs to another key than the file beside it");
+		return wrong(reader, name,
+			     "the private key does not match the .key file of the same name");
 	if (key_times_read(buf_span(text), &key->times) < 0)
 		return wrong(reader, name, "expected times like 20270131120000");
 	return 0;
@@ -175,12 +178,12 @@ static int read_pair(struct reader *reader, const char *name, struct dnskey *key
 
 	snprintf(private_name, sizeof(private_name), "%.*s.private", (int)(strlen(name) - 4), name);
 	if (small_file_path(reader->folder, name, path) < 0)
-		return wrong(reader, name, "its path is too long");
+		return wrong(reader, name, "the path is too long");
 	int r = read_public(reader, name, path, key);
 	if (r < 0)
 		return err_pass(r);
 	if (small_file_path(reader->folder, private_name, path) < 0)
-		return wrong(reader, name, "its path is too long");
+		return wrong(reader, name, "the path is too long");
 	r = read_private(reader, private_name, path, key);
 	if (key->times.publish_s)
 		key->published_s = key->times.publish_s;

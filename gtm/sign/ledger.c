@@ -197,7 +197,7 @@ struct ledger *ledger_recall(const char *folder, struct span zone)
 	buf_fini(&bytes);
 	if (r < 0 && r != -ENOENT && r != -ENAMETOOLONG)
 		LOG_WARN("dnssec.recall", kv_str("file", path), kv_err(r),
-			 kv_str("then", "the zone is signed anew"));
+			 kv_str("then", "the zone is signed again"));
 	return ledger;
 }
 
@@ -215,5 +215,5 @@ void ledger_keep(const char *folder, const struct zone *zone, const struct dnske
 	buf_fini(&bytes);
 	if (r < 0)
 		LOG_WARN("dnssec.keep", kv_str("file", path), kv_err(r),
-			 kv_str("then", "the next start signs the zone anew"));
+			 kv_str("then", "the next start signs the zone again"));
 }

@@ -79,7 +79,8 @@ static void check_unsigned(struct signing *signing, const struct zone_item *item
 		    items[i].type != DNS_TYPE_NSEC3 && items[i].type != DNS_TYPE_NSEC3PARAM)
 			continue;
 		zone_fault(signing->faults, &items[i],
-			   "the zone is signed already: leave these records out, or `dnssec`");
+			   "the zone is signed already: remove its DNSSEC records, or remove "
+			   "`dnssec`");
 		return;
 	}
 }
@@ -91,8 +92,8 @@ static void check_ttls(struct signing *signing, const struct zone_item *items, s
 	for (size_t i = 0; max_ttl_s && i < n; i++) {
 		if (items[i].ttl_s > max_ttl_s) {
 			zone_fault(signing->faults, &items[i],
-				   "the TTL is longer than `dnssec.max_zone_ttl`: keys would be "
-				   "changed too soon");
+				   "the TTL is longer than `dnssec.max_zone_ttl`, which makes key "
+				   "rollovers unsafe: lower the TTL, or raise `max_zone_ttl`");
 			return;
 		}
 	}

@@ -4,6 +4,7 @@
  * table that answers queries; the MMDB is opened for the numbers alone.
  */
 #include "core/obj.h"
+#include "gtm/decide/error_limit.h"
 #include "gtm/steer/table.h"
 
 __attribute__((format(printf, 3, 4))) static void add_step(json_t *steps, const char *step,
@@ -26,15 +27,16 @@ static void explain_client(json_t *steps, const struct client_net *client,
 	char text[ADDR_TEXT_MAX];
 
 	addr_ip_text(&addr, text);
-	const char *country = origin->country[0] ? origin->country : "an unnamed country";
+	const char *country = origin->country[0] ? origin->country : "an unknown country";
 	if (origin->place.known && !origin->country[0] && origin->continent[0])
-		add_step(steps, "client", "%s/%u is on the continent %s, at %.2f, %.2f", text, bits,
+		add_step(steps, "client",
+			 "%s/%u is on the continent %s (GeoIP location %.2f, %.2f)", text, bits,
 			 origin->continent, origin->place.latitude, origin->place.longitude);
 	else if (origin->place.known)
-		add_step(steps, "client", "%s/%u is in %s, at %.2f, %.2f", text, bits, country,
-			 origin->place.latitude, origin->place.longitude);
+		add_step(steps, "client", "%s/%u is in %s (GeoIP location %.2f, %.2f)", text, bits,
+			 country, origin->place.latitude, origin->place.longitude);
 	else
-		add_step(steps, "client", "%s/%u: nothing is known of where it is", text, bits);
+		add_step(steps, "client", "%s/%u has no GeoIP location", text, bits);
 	if (client->reserved_bits && !origin->place.known)
 		add_step(steps, "client",
 			 "the subnet is not routable: unless an override, a pin or a measurement "
@@ -53,9 +55,10 @@ static void explain_measured(json_t *steps, const struct ground *ground,
 			     const struct network *network, mono_t now)
 {
 	static const char *const credits[] = {
-		[CREDIT_GOOD] = "that fits its place",
-		[CREDIT_DOUBTED] = "that is slow for its place",
-		[CREDIT_NONE] = "geography is not believed",
+		[CREDIT_GOOD] = "the latency matches the GeoIP location",
+		[CREDIT_DOUBTED] = "the latency is high for the GeoIP location",
+		[CREDIT_NONE] =
+			"the GeoIP location is missing or contradicts the latency, and is ignored",
 	};
 	const struct prefix prefix = net_prefix(network->key);
 	char text[PREFIX_TEXT_MAX];
@@ -67,23 +70,22 @@ static void explain_measured(json_t *steps, const struct ground *ground,
 		const struct evidence_of *of = &evidence.of[i];
 
 		if (of->n_samples)
-			add_step(
-				steps, "latency",
-				"%s to %s: %.1f ms, give or take %.1f; %u samples%s, told %u s ago",
-				text, ground->names[i], of->rtt_ms, of->error_ms, of->n_samples,
-				evidence.measured & region_bit(i) ? "" : " (too few)", of->age_s);
+			add_step(steps, "latency",
+				 "%s to %s: %.1f ms +/- %.1f, from %u samples%s, last sampled %u s "
+				 "ago",
+				 text, ground->names[i], of->rtt_ms, of->error_ms, of->n_samples,
+				 evidence.measured & region_bit(i) ? "" : " (too few)", of->age_s);
 	}
 	if (!evidence.measured)
 		return;
 	uint8_t candidate = evidence_candidate(ground, &evidence, ~(region_set)0);
-	add_step(steps, "latency", "%s; %s is worth a trial (%u so far today)",
+	add_step(steps, "latency", "%s; next region to explore: %s (explorations today: %u)",
 		 credits[evidence.credit],
-		 candidate == NO_REGION ? "no other region" : ground->names[candidate],
-		 network->n_trials);
+		 candidate == NO_REGION ? "none" : ground->names[candidate], network->n_trials);
 	if (!mono_before(now, network->challenged_at[NEAR_BY_ALL]))
 		add_step(steps, "latency",
-			 "an order with %s first has been better for %lld s of the %lld that it "
-			 "needs",
+			 "a ranking with %s first has been faster for %lld s, and applies after "
+			 "%lld s",
 			 ground->names[network->challenger[NEAR_BY_ALL]],
 			 (long long)(mono_diff_ms(now, network->challenged_at[NEAR_BY_ALL]) /
 				     MS_PER_S),
@@ -94,23 +96,22 @@ static const char *why_so(const struct steer_route *route, enum steer_policy pol
 			  bool is_measured, bool is_located)
 {
 	static const char *const exceptions[] = {
-		[STEER_BY_OVERRIDE] = "an override says so",
-		[STEER_BY_PIN] = "a pin says so",
-		[STEER_BY_TRIAL] = "a trial, to learn how near that is",
+		[STEER_BY_OVERRIDE] = "by the name's overrides",
+		[STEER_BY_PIN] = "by steering.pins",
+		[STEER_BY_TRIAL] = "temporary exploration, to measure the latency",
 	};
 	static const char *const policies[] = {
 		[STEER_NEAREST] = "in the configured order",
 		[STEER_LATENCY] = "in the configured order",
-		[STEER_FAILOVER] = "the first that is up",
-		[STEER_WEIGHTED] = "by weight, for this client",
-		[STEER_ALL] = "of whatever region",
+		[STEER_FAILOVER] = "in failover order",
+		[STEER_WEIGHTED] = "by weight and a hash of the client network",
+		[STEER_ALL] = "by policy all",
 	};
 
 	if (route->by != STEER_BY_POLICY)
 		return exceptions[route->by];
 	if (policy == STEER_NEAREST && is_located)
-		return is_measured ? "by measured latency, else by great circle"
-				   : "by great circle";
+		return is_measured ? "by measured latency, then by distance" : "by distance";
 	return is_measured ? "by measured latency" : policies[policy];
 }
 
@@ -124,10 +125,19 @@ static void explain_order(json_t *steps, const struct steer_table *table, const 
 		buf_printf(&text, "%s%s", i ? ", " : "", site_name(table, order.at[i]));
 		if (origin->place.known && order.at[i] != table->everywhere &&
 		    origin->km[order.at[i]] >= 0)
-			buf_printf(&text, " %.0f km", origin->km[order.at[i]]);
+			buf_printf(&text, " (%.0f km)", origin->km[order.at[i]]);
 	}
 	add_step(steps, "rank", "%s: %.*s", why, (int)text.len,
 		 text.len ? (const char *)text.at : "");
+}
+
+static const char *selection_text(const struct standing *standing, unsigned hash_permille)
+{
+	bool as_spillover = hash_permille < standing->admits.guests_permille;
+
+	if (hash_permille < standing->admits.own_permille)
+		return as_spillover ? "selected" : "selected, except as spillover";
+	return as_spillover ? "selected only as spillover" : "not selected";
 }
 
 /* `client` NULL: no gate holds for it. */
@@ -138,7 +148,8 @@ static void explain_standing(json_t *steps, const struct steer_region_conf *regi
 
 	if (standing->why == finding_text(FINDING_WORKS))
 		add_step(steps, "health",
-			 "%s is up: it works for %u of %u live edges, %u%% of their capacity",
+			 "%s is up: %u of %u live edges are healthy (%u%% of the live edges' "
+			 "capacity)",
 			 region->name, standing->n_works, standing->n_live, standing->share_pct);
 	else
 		add_step(steps, "health", "%s is %s: %s", region->name,
@@ -147,19 +158,18 @@ static void explain_standing(json_t *steps, const struct steer_region_conf *regi
 		add_step(steps, "errors", "%s: %s", region->name,
 			 error_status_text(&standing->errors, text));
 	if (standing->n_eyes)
-		add_step(steps, "outside", "%s answers %d of %u vantage points", region->name,
-			 standing->n_eyes - standing->n_failing, standing->n_eyes);
+		add_step(steps, "outside", "%s passes the probe from %d of %u vantage points",
+			 region->name, standing->n_eyes - standing->n_failing, standing->n_eyes);
 	if (standing->is_up && standing->has_capacity)
-		add_step(steps, "room",
-			 "%s is %u%% full; %u%% was last expected for when resolvers have followed",
+		add_step(steps, "room", "%s is at %u%% utilization; projected after the TTL: %u%%",
 			 region->name, standing->full_pct, standing->expected_pct);
 	if (standing->why_fewer && client)
 		add_step(steps, "room",
-			 "%s admits %.1f%% of its own clients and %.1f%% of others (%s); this one "
-			 "has drawn %.1f",
+			 "%s admits %.1f%% of its own clients and %.1f%% of spillover (%s); "
+			 "a hash of the subnet selects them, and this client is %s",
 			 region->name, standing->admits.own_permille / 10.0,
 			 standing->admits.guests_permille / 10.0, standing->why_fewer,
-			 steer_lot(steer_hash(client), region) / 10.0);
+			 selection_text(standing, steer_lot(steer_hash(client), region)));
 }
 
 static void explain_sites(json_t *steps, const struct steer_table *table, size_t name,
@@ -174,9 +184,57 @@ static void explain_sites(json_t *steps, const struct steer_table *table, size_t
 				 &row->standings[conf->regions[i]], draws ? client : NULL);
 	steer_explain_unreachable(steps, table, name);
 	if (table->course->is_cut_off)
-		add_step(steps, "fail-static", "most regions are not heard: as they last were");
+		add_step(steps, "fail-static",
+			 "this GTM is cut off from most regions, and uses their last known state");
 	if (row->fail_open)
-		add_step(steps, "fail-open", "no region is up: as if all were");
+		add_step(steps, "fail-open",
+			 "no region is up, so unhealthy regions are answered too");
+}
+
+static const char *why_skipped(const struct steer_table *table, size_t name,
+			       enum steer_family family, uint8_t region)
+{
+	const struct steer_row *row = &table->rows[name];
+
+	if (!(steer_name_regions(&table->conf->names[name]) & region_bit(region)))
+		return "not a region of this name";
+	if (row->sites[region].families[family].n_edges)
+		return "does not admit this client";
+	if (!row->standings[region].is_up)
+		return "down";
+	return family == STEER_A ? "no usable IPv4 address" : "no usable IPv6 address";
+}
+
+/* The conclusion: the chosen region, and why each region ranked above it was skipped. */
+static void explain_choice(json_t *steps, const struct steer_table *table, size_t name,
+			   enum steer_family family, const struct steer_route *route)
+{
+	CLEANUP(buf_fini) struct buf skipped;
+
+	if (route->region < 0 || route->region == table->everywhere)
+		return;
+	buf_init(&skipped, (size_t)STEER_MAX_REGIONS * 2 * VIEW_NAME_MAX);
+	for (size_t i = 0; i < route->order.len && route->order.at[i] != route->region; i++)
+		buf_printf(&skipped, "%s%s (%s)", i ? ", " : "",
+			   site_name(table, route->order.at[i]),
+			   why_skipped(table, name, family, route->order.at[i]));
+	if (skipped.len)
+		add_step(steps, "choice", "%s, after skipping %.*s",
+			 site_name(table, route->region), (int)skipped.len,
+			 (const char *)skipped.at);
+	else
+		add_step(steps, "choice", "%s, the first in the ranking",
+			 site_name(table, route->region));
+}
+
+/* A region that is returning from a high error rate has a shorter TTL than its name. */
+static uint32_t answer_ttl_s(const struct steer_table *table, size_t name, int region)
+{
+	const struct steer_row *row = &table->rows[name];
+
+	if (region >= 0 && region != table->everywhere && row->standings[region].errors.is_on_trial)
+		return MIN(row->ttl_s, (uint32_t)ERROR_TRIAL_TTL_S);
+	return row->ttl_s;
 }
 
 static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *name)
@@ -188,7 +246,7 @@ static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *nam
 		json_array_append_new(addresses,
 				      json_string(addr_ip_text(&name->fallback[i], text)));
 	add_step(steps, "fallback",
-		 "no edge has named the service '%s' yet, or none is left with an address: %s",
+		 "no edge with a usable address reports the service '%s', so the answer is %s",
 		 name->service, name->n_fallback ? "the configured fallback" : "SERVFAIL");
 	return json_pack("{s:n, s:o, s:i, s:i}", "region", "addresses", addresses, "ttl_s",
 			 (int)name->ttl_s, "scope", 0);
@@ -213,8 +271,8 @@ static json_t *explain_answer(json_t *steps, const struct steer_table *table, si
 				 site_name(table, region), family == STEER_A ? 4 : 6);
 		else if (site && region != route->region)
 			add_step(steps, "family",
-				 "%s: from %s, because the two families are not "
-				 "available in the same regions",
+				 "%s: from %s, because IPv4 and IPv6 are not available in the same "
+				 "regions",
 				 type, site_name(table, region));
 		for (size_t i = 0; site && i < site->n_picks; i++) {
 			const struct steer_edge *edge =
@@ -223,13 +281,15 @@ static json_t *explain_answer(json_t *steps, const struct steer_table *table, si
 
 			json_array_append_new(addresses,
 					      json_string(addr_ip_text(&edge->addr, text)));
-			add_step(steps, "edge",
-				 "%s %s: %s, by hash of the prefix, weighted by capacity", type,
-				 text, edge->name);
+			add_step(
+				steps, "edge",
+				"%s %s (%s), by a hash of the client network, weighted by capacity",
+				type, text, edge->name);
 		}
 	}
 	return json_pack("{s:s?, s:o, s:i, s:i}", "region", site_name(table, route->region),
-			 "addresses", addresses, "ttl_s", (int)table->rows[name].ttl_s, "scope",
+			 "addresses", addresses, "ttl_s",
+			 (int)answer_ttl_s(table, name, route->region), "scope",
 			 (int)route->scope_bits);
 }
 
@@ -251,14 +311,15 @@ json_t *steer_explain(const struct steer_table *table, size_t name, const struct
 	if (network)
 		explain_measured(steps, ground, network, now);
 	if (row->known) {
-		const struct steer_route route = steer_route(
-			table, name, steer_has_family(table, row, STEER_A) ? STEER_A : STEER_AAAA,
-			client);
+		enum steer_family family =
+			steer_has_family(table, row, STEER_A) ? STEER_A : STEER_AAAA;
+		const struct steer_route route = steer_route(table, name, family, client);
 
 		explain_order(steps, table,
 			      why_so(&route, conf->policy, network, origin.place.known),
 			      route.order, &origin);
 		explain_sites(steps, table, name, client, route.by);
+		explain_choice(steps, table, name, family, &route);
 		answer = explain_answer(steps, table, name, client, &route);
 	} else {
 		answer = explain_fallback(steps, conf);

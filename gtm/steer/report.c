@@ -70,8 +70,8 @@ static void log_standing(const char *name, const char *region, const struct stan
 		LOG_INFO("steer.admits", kv_str("name", name), kv_str("region", region),
 			 kv_uint("own_pct", now->admits.own_permille / 10),
 			 kv_uint("guests_pct", now->admits.guests_permille / 10),
-			 kv_str("reason",
-				now->why_fewer ? standing_why_fewer(now, text) : "all is well"),
+			 kv_str("reason", now->why_fewer ? standing_why_fewer(now, text)
+							 : "it admits all clients again"),
 			 kv_uint("full_pct", now->full_pct));
 }
 
@@ -92,12 +92,11 @@ static void log_row(const struct steer_conf *conf, const struct steer_name_conf 
 			LOG_WARN("steer.address_refused", kv_str("name", name->name),
 				 kv_str("region", region),
 				 kv_uint("addresses", now->sites[index].n_refused),
-				 kv_str("then", "see regions[].addresses: an edge claims what its "
-						"region may not have"));
+				 kv_str("then", "those addresses are left out of DNS"));
 	}
 	if (now->fail_open && !was_open)
 		LOG_ERROR("steer.fail_open", kv_str("name", name->name),
-			  kv_str("then", "no region is up: clients are sent as if all were"));
+			  kv_str("then", "clients are steered as if all regions were up"));
 	if (!now->fail_open && was_open)
 		LOG_INFO("steer.fail_open_ended", kv_str("name", name->name));
 }
@@ -110,9 +109,8 @@ void steer_table_log_changes(const struct steer_table *old_table,
 
 	if (new_table->course->is_cut_off && !was_cut_off)
 		LOG_WARN("steer.fail_static",
-			 kv_str("then",
-				"most regions are not heard: they are answered as they last were"),
-			 kv_str("do", "look at this GTM's network; if they are really lost, say "
+			 kv_str("then", "unreachable regions keep their last known state"),
+			 kv_str("do", "check this GTM's network; if a region is really down, run "
 				      "`meridianctl override REGION down`"));
 	if (!new_table->course->is_cut_off && was_cut_off)
 		LOG_INFO("steer.fail_static_ended");

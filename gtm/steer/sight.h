@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * sight: how one name stands, in so few bytes that a drill can ask for it several times a second,
- * however large the cluster is. docs/mechanism/drills.md has the form. `view` may be NULL.
+ * however large the cluster is. docs/internals/drills.md has the form. `view` may be NULL.
  */
 #pragma once
 

@@ -5,7 +5,7 @@
  *
  * A zone is one run of nodes in canonical order (RFC 4034 6.1), a node is its labels and its record
  * sets as images, one behind the other, and a table of hashes says where a node begins: two cache
- * lines answer for a name. docs/mechanism/dns-answer.md draws it.
+ * lines answer for a name. docs/internals/dns.md draws it.
  */
 #pragma once
 

@@ -118,7 +118,7 @@ static void check_apex(struct pass *pass, const struct zone_item *run, size_t n)
 	const struct zone_item *soa = n ? find_type(run, n, DNS_TYPE_SOA) : NULL;
 
 	if (!soa || run->key_len) {
-		zone_fault(pass->faults, NULL, "there is no SOA at the zone's name");
+		zone_fault(pass->faults, NULL, "there is no SOA at the zone apex; add one");
 		return;
 	}
 	for (size_t i = 0; i < n; i++) {
@@ -126,7 +126,7 @@ static void check_apex(struct pass *pass, const struct zone_item *run, size_t n)
 			zone_fault(pass->faults, &run[i], "there is more than one SOA");
 	}
 	if (!find_type(run, n, DNS_TYPE_NS))
-		zone_fault(pass->faults, soa, "there is no NS at the zone's name");
+		zone_fault(pass->faults, soa, "there is no NS at the zone apex; add one");
 	if (soa->rdata_len < SOA_TAIL + 2)
 		zone_fault(pass->faults, soa, "the SOA is too short");
 	const struct zone_item *params = find_type(run, n, DNS_TYPE_NSEC3PARAM);

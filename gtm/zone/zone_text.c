@@ -73,7 +73,7 @@ static void join_quoted(struct join *join)
 static void join_parenthesis(struct join *join, bool opens)
 {
 	if (!opens && join->depth == 0)
-		join->why = "a parenthesis closes that was not opened";
+		join->why = "a closing parenthesis has no opening one";
 	else if (opens)
 		join->depth++;
 	else

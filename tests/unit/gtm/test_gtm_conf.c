@@ -20,10 +20,10 @@ static void what_tables_cannot_say_is_checked(void **state)
 		"regions: [{name: eu}, {name: eu, static_addresses: [192.0.2.1]}]\n"
 		"fallback: {other.test: [192.0.2.9]}\n";
 	static const char *const said[] = {
-		"is not in the zone",       "expected a domain name",
-		"that its edges may claim", "region \"eu\" is there twice",
-		"is not a steered name",    "the log has no queries",
-		"twice the longest TTL"
+		"is not in the zone",          "expected a domain name",
+		"the region has no addresses", "region \"eu\" is defined twice",
+		"is not a steered name",       "which `log.level` hides",
+		"too short for a rollover"
 	};
 	struct conf *conf;
 	struct buf errors;

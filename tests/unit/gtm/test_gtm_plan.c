@@ -99,7 +99,7 @@ static void a_zone_is_there_once_however_it_is_written(void **state)
 	assert_int_equal(read_plan_of_two("@ 60 SOA ns h 1 1 1 1 1\n@ 60 NS ns.example.net.\n",
 					  "Example.TEST.", NULL, &errors, &plan),
 			 GTM_PLAN_WRONG);
-	assert_non_null(strstr(buf_text(&errors), "is there twice"));
+	assert_non_null(strstr(buf_text(&errors), "is defined twice"));
 	buf_fini(&errors);
 }
 

@@ -109,7 +109,7 @@ static void explain_tells_of_no_lot_where_none_is_drawn(void **state)
 		json_t *told = steer_explain(b->table, name, &client, NULL, b->moment.now);
 		CLEANUP(free_drop) char *text = json_dumps(told, 0);
 
-		assert_int_equal(strstr(text, "has drawn") != NULL, name == API);
+		assert_int_equal(strstr(text, "a hash of the subnet selects") != NULL, name == API);
 	}
 }
 

@@ -43,7 +43,7 @@ static void a_lease_lapses_and_no_renewal_gives_more_than_its_time(void **state)
 		assert_true(drill_renew(a.drills, "observe", at(ms).now));
 	assert_int_equal(drill_fault_lease_ms(a.drills, at(39000).now), 1000);
 	board_review(&a, at(40000));
-	assert_string_equal(a.drills[0].texts[DRILL_REASON], "its time is up");
+	assert_string_equal(a.drills[0].texts[DRILL_REASON], "its maximum duration has ended");
 }
 
 static void who_is_cut_off_does_not_end_a_drill_but_his_lever_does(void **state)

@@ -64,7 +64,7 @@ static void what_is_wrong_with_a_key_is_told(void **state)
 		{ ".key", "", "expected a DNSKEY" },
 		{ ".key",
 		  "example.com. DNSKEY 257 3 15 l03Woi0iS8Aa25FQkUd9RMzZHJpBoRQwAQEX1SxZJA4=\n",
-		  "it belongs to another key" },
+		  "does not match the .key file" },
 		{ ".private", "nonsense\n", KEY_NAME ".private: " },
 		{ ".private", SECRET_TEXT "Activate: soon\n", "expected times" },
 	};

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "gtm/steer/table.h"
 #include "tests/unit/gtm/steer/world.h"
 
 static char *explain(struct world *w, const char *ip)
@@ -28,9 +29,46 @@ static void an_explanation_names_country_distances_health_and_edge(void **state)
 	assert_non_null(strstr(text, "IE"));
 	assert_non_null(strstr(text, "eu-west "));
 	assert_non_null(strstr(text, " km"));
-	assert_non_null(strstr(text, "us-east is down: its edges say it does not work"));
+	assert_non_null(strstr(text, "us-east is down: its edges report the service as unhealthy"));
 	assert_non_null(strstr(text, "\"region\":\"eu-west\""));
 	assert_non_null(strstr(text, "203.0.113.1"));
+	world_free(w);
+}
+
+static void expect_text(struct world *w, const char *expected)
+{
+	CLEANUP(free_drop) char *text = explain(w, "193.1.0.1");
+
+	if (!strstr(text, expected))
+		fail_msg("\"%s\" is not in %s", expected, text);
+}
+
+static void the_choice_says_why_better_regions_were_skipped(void **state)
+{
+	(void)state;
+	struct world *w = world_new();
+	world_edges(w, "eu-west", 1, HEALTH_DOWN);
+	world_edges(w, "us-east", 1, HEALTH_UP);
+	world_build(w);
+	expect_text(w, "us-east, after skipping eu-west (down)");
+	world_edges(w, "eu-west", 1, HEALTH_UP);
+	world_build(w);
+	expect_text(w, "eu-west, the first in the ranking");
+	w->table->rows[0].is_spilled = true;
+	w->table->course->standings[0].admits.own_permille = 0;
+	expect_text(w, "us-east, after skipping eu-west (does not admit this client)");
+	world_free(w);
+}
+
+static void a_region_returning_from_errors_is_shown_with_its_short_ttl(void **state)
+{
+	(void)state;
+	struct world *w = world_new();
+	world_edges(w, "eu-west", 1, HEALTH_UP);
+	world_build(w);
+	expect_text(w, "\"ttl_s\":30,");
+	w->table->course->standings[0].errors.is_on_trial = true;
+	expect_text(w, "\"ttl_s\":1,");
 	world_free(w);
 }
 
@@ -65,6 +103,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_explanation_names_country_distances_health_and_edge),
+		cmocka_unit_test(the_choice_says_why_better_regions_were_skipped),
+		cmocka_unit_test(a_region_returning_from_errors_is_shown_with_its_short_ttl),
 		cmocka_unit_test(without_knowledge_it_says_so),
 		cmocka_unit_test(the_table_is_told_as_json),
 	};

@@ -21,8 +21,9 @@ static void a_site_says_why_it_is_up_or_down(void **state)
 	world_edges(w, "us-east", 1, HEALTH_DOWN);
 	world_build(w);
 	assert_string_equal(w->table->rows[0].standings[0].why, "up");
-	assert_string_equal(w->table->rows[0].standings[1].why, "its edges say it does not work");
-	assert_string_equal(w->table->rows[0].standings[2].why, "no edge has named the service");
+	assert_string_equal(w->table->rows[0].standings[1].why,
+			    "its edges report the service as unhealthy");
+	assert_string_equal(w->table->rows[0].standings[2].why, "no edge reports this service");
 	w->view->members[0].state = w->view->members[1].state = MEMBER_DEAD;
 	world_build(w);
 	assert_string_equal(w->table->rows[0].standings[0].why, "no live edge");

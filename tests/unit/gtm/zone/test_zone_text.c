@@ -39,11 +39,11 @@ static const char *const rows[][2] = { /* RFC 1035 5.1 */
 	{ "a TXT \"x ; (y\" z\\;\\ w\\\"v\nb", "1:a|TXT|\"x ; (y\"|z\\;\\ w\\\"v|\n2:b|\n" },
 	{ "a TXT \"x\\\"y\" \"\"", "1:a|TXT|\"x\\\"y\"|\"\"|\n" },
 	{ "a ( b\nc\nd", "1!a parenthesis is not closed\n2:c|\n3:d|\n" },
-	{ "a ) b\nc", "1!a parenthesis closes that was not opened\n2:c|\n" },
+	{ "a ) b\nc", "1!a closing parenthesis has no opening one\n2:c|\n" },
 	{ "a \"b\nc", "1!a quote is not closed on its line\n2:c|\n" },
 	{ "a ( \"b\nc\" )\nd", "1:a|\"b\nc\"|\n3:d|\n" },
 	{ "a \"b\\\nc\"\nd", "1:a|\"b\\\nc\"|\n3:d|\n" },
-	{ "a ( \"b\nc )\nd", "1!a quote is not closed on its line\n2!a parenthesis closes that was not opened\n3:d|\n" },
+	{ "a ( \"b\nc )\nd", "1!a quote is not closed on its line\n2!a closing parenthesis has no opening one\n3:d|\n" },
 	{ "a \\", "1:a|\\|\n" },
 	{ "", "" },
 };
