@@ -51,7 +51,7 @@ struct cluster_conf {
 /* ---- what all must do --------------------------------------------------------------------------
  */
 
-enum cluster_event { CLUSTER_PURGE = 1 /* the edges'; docs/mechanism/events.md */ };
+enum cluster_event { CLUSTER_PURGE = 1 /* the edges'; docs/internals/gossip.md */ };
 
 /* One thing to do, in its owner's order. Doing it twice must do no harm. */
 struct cluster_todo {
@@ -104,7 +104,7 @@ struct cluster_keeper {
 
 /* ---- how far clients are ------------------------------------------------------------------- */
 
-/* Gets all that the edges have measured, and then what is new. docs/mechanism/latency.md */
+/* Gets all that the edges have measured, and then what is new. docs/internals/steering.md */
 struct cluster_surveyor {
 	struct mailbox *mailbox; /* open until cluster_stop() has returned */
 	/* Runs in the mailbox's thread; all is borrowed for the call. The region is that of the

@@ -23,7 +23,8 @@ static const struct metric_def defs[CLUSTER_METRIC_N] = {
 static const struct metric_def reject_def = {
 	.name = "meridian_cluster_rejected_total",
 	.kind = METRIC_COUNTER,
-	.help = "packets, streams and facts from outside that were dropped",
+	.help = "Counts cluster packets, TCP streams and signed records that this member rejected, "
+		"by reason.",
 };
 
 int cluster_metrics_init(struct cluster_metrics *metrics)

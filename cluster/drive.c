@@ -127,8 +127,7 @@ static void say_clash(struct cluster *cluster)
 {
 	LOG_ERROR("cluster.identity_clash", kv_str("identity", cluster->conf->identity),
 		  kv_str("do",
-			 "another process lives with a copy of this folder: stop one, and admit "
-			 "it anew with a folder of its own"));
+			 "stop one of the processes, and admit it with a new identity directory"));
 }
 
 static void publish_view(struct cluster *cluster)
@@ -260,18 +259,18 @@ static const char *refusal_text(enum seal_hint why)
 {
 	switch (why) {
 	case SEAL_HINT_GROUP:
-		return "its keyring is of another cluster: copy cluster.keys of the cluster that "
-		       "you want to "
-		       "join, and admit this member to that cluster";
+		return "it belongs to another cluster: copy that cluster's cluster.keys here, and "
+		       "admit this member to it";
 	case SEAL_HINT_SECRET:
-		return "its keyring has no secret like ours: copy cluster.keys from the identity "
-		       "folder of one of its members over ours; a restart is not needed";
+		return "the keyrings share no secret: replace this member's keyring with "
+		       "cluster.keys from a working member's identity directory (no restart is "
+		       "needed)";
 	case SEAL_HINT_VERSION:
-		return "it speaks no version that we speak: upgrade the older of the two, one "
-		       "version at a time";
+		return "the members share no protocol version: upgrade the older one, one release "
+		       "at a time";
 	case SEAL_HINT_CERTIFICATE:
-		return "it does not accept our certificate, or we were evicted: look at both "
-		       "clocks, and admit this member anew (meridianctl cluster admit)";
+		return "this member's certificate is invalid or evicted: check both clocks, then "
+		       "admit the member again with meridianctl cluster admit";
 	}
 	UNREACHABLE();
 }
@@ -529,8 +528,7 @@ static void say_post(struct cluster *cluster)
 			 kv_str("to", member_post_name(post)));
 	if (n_untold > cluster->n_untold)
 		LOG_ERROR("cluster.roster_full", kv_uint("edges", n_untold),
-			  kv_str("do", "no GTM hears of so many edges of this region: make two "
-				       "regions of it"));
+			  kv_str("do", "split the region"));
 	cluster->post = post;
 	cluster->n_untold = n_untold;
 }
@@ -546,9 +544,7 @@ static void say_when_alone(struct cluster *cluster)
 	cluster->alone_at = mono_add_ms(now, ALONE_SAY_MS);
 	LOG_WARN("cluster.alone", kv_uint("seeds", cluster->conf->n_join),
 		 kv_str("first", cluster->conf->join[0]),
-		 kv_str("do", "no seed has answered: look at cluster.join, at firewalls (UDP and "
-			      "TCP), and "
-			      "whether the keyring is the cluster's"));
+		 kv_str("do", "check cluster.join, the firewall (UDP and TCP) and the keyring"));
 }
 
 static void on_second(void *arg)

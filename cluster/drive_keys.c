@@ -104,20 +104,22 @@ static void read_file_again(struct cluster *cluster)
 
 	if (keyring_load(path, &file, reterr) < 0) {
 		LOG_WARN("cluster.keyring_unusable", kv_str("file", path), kv_str("reason", reterr),
-			 kv_str("do", "the one that we have stays"));
+			 kv_str("do", "correct the file"));
 		return;
 	}
 	if (memcmp(file.cluster_public, cluster->keyring.cluster_public, CRYPTO_KEY_BYTES) != 0)
-		LOG_WARN("cluster.keyring_unusable", kv_str("file", path),
-			 kv_str("reason", "it is another cluster's: that takes a restart"));
+		LOG_WARN(
+			"cluster.keyring_unusable", kv_str("file", path),
+			kv_str("reason",
+			       "it belongs to another cluster; changing clusters needs a restart"));
 	else if (is_later_file(&cluster->keyring, &file))
 		change_keyring(cluster, &file, path);
 	else if (keyring_compare(&cluster->keyring, &file) != 0)
-		LOG_WARN("cluster.keyring_old", kv_str("file", path),
-			 kv_uint("its_revision", file.revision),
-			 kv_uint("revision", cluster->keyring.revision),
-			 kv_str("do", "the cluster has a later one, which stays: use meridianctl "
-				      "keyring, or write a higher revision"));
+		LOG_WARN(
+			"cluster.keyring_old", kv_str("file", path),
+			kv_uint("its_revision", file.revision),
+			kv_uint("revision", cluster->keyring.revision),
+			kv_str("do", "use meridianctl keyring, or raise the revision in the file"));
 	crypto_wipe(&file, sizeof(file));
 }
 
@@ -157,8 +159,8 @@ static void cut_off(struct cluster *cluster, const struct member_id *id)
 
 	if (member_id_equal(id, &cluster->identity->certificate.id)) {
 		LOG_ERROR("cluster.evicted_ourselves", kv_str("identity", cluster->conf->identity),
-			  kv_str("do", "no member listens to us any more: admit this machine anew, "
-				       "with another folder (meridianctl cluster admit)"));
+			  kv_str("do",
+				 "run meridianctl cluster admit with a new identity directory"));
 		return;
 	}
 	links_forget(cluster->links, id);
@@ -285,8 +287,8 @@ static void watch_certificate(struct cluster *cluster)
 	cluster->certificate_said_at = mono_add_ms(now, (int64_t)SECONDS_A_DAY * 1000);
 	LOG_WARN("cluster.certificate_ends", kv_str("identity", cluster->conf->identity),
 		 kv_uint("days_left", (uint64_t)left_s / SECONDS_A_DAY),
-		 kv_str("do", "renew it: meridianctl cluster admit with the same folder, then "
-			      "start this member anew"));
+		 kv_str("do", "run meridianctl cluster admit with the same directory, then restart "
+			      "this member"));
 }
 
 void drive_keys_second(struct cluster *cluster)
@@ -388,8 +390,8 @@ static void refuse_evictions(const struct cluster *cluster, const struct evictio
 	if (!span_eq(evictions_bytes(older), evictions_bytes(&cluster->evictions)))
 		LOG_ERROR("cluster.evictions_old", kv_uint("number", older->number),
 			  kv_uint("ours", cluster->evictions.number),
-			  kv_str("do", "nobody was evicted: copy `evictions` from this member's "
-				       "identity folder to the cluster key, and evict again"));
+			  kv_str("do", "copy `evictions` from this member's identity directory to "
+				       "the CA directory, and evict again"));
 }
 
 static void on_eviction_mail(struct mail *mail, bool dropped)

@@ -177,11 +177,11 @@ static void file_cut(struct journal *journal)
 		truncate(journal->path, 0) == 0 ? fdatasync(journal->fd) == 0 : errno == ENOENT;
 
 	if (!__atomic_exchange_n(&journal->is_cut, true, __ATOMIC_RELEASE))
-		LOG_ERROR(
-			"cluster.events_unsaved", kv_str("file", journal->path), kv_err(journal->r),
-			kv_str("then", is_empty ? "after a restart our next purge makes all edges "
-						  "ask their origins"
-						: "after a restart a purge may be missed"));
+		LOG_ERROR("cluster.events_unsaved", kv_str("file", journal->path),
+			  kv_err(journal->r),
+			  kv_str("then", is_empty ? "after a restart, this edge's next purge makes "
+						    "all edges revalidate their caches"
+						  : "after a restart a purge may be missed"));
 }
 
 static void on_turn_end(void *arg)

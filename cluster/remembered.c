@@ -101,9 +101,7 @@ static void write_file(struct errand *errand)
 	int r = format_write_soon(&format_plain, saving->path, buf_span(&saving->bytes), FILE_MODE);
 	if (r < 0)
 		LOG_WARN("cluster.unsaved", kv_str("file", saving->path), kv_err(r),
-			 kv_str("do",
-				"look at the disk and at who may write there: after a restart "
-				"nobody is known until the others answer"));
+			 kv_str("do", "check the disk and the directory's permissions"));
 }
 
 static void on_written(struct mail *mail, bool dropped)

@@ -19,14 +19,14 @@ static const struct conf_choice presets[] = {
 	  .help = (help_) },
 static const struct conf_key timing_keys[] = {
 	CONF_CHOICE(struct cluster_timing, preset, presets, "wan",
-		    "`wan`: members anywhere in the world; `lan`: all of them in one region"),
+		    "Selects the defaults of the other keys. `wan` suits members anywhere in the world. `lan` detects failures sooner, and suits a cluster within one region."),
 #include "cluster/swim/swim_conf.def"
 	CONF_END
 };
 #undef X
 const struct conf_section timing_section = {
 	.name = "cluster.timing", .struct_size = sizeof(struct cluster_timing), .keys = timing_keys,
-	.help = "The numbers by which the group lives: the same on all members. The preset is chosen by simulation; what is set here replaces its value.",
+	.help = "The timers and limits of the gossip protocol (SWIM). Use the same values on all members. A key that is set replaces the preset's value. See docs/internals/gossip.md.",
 };
 
 const char *timing_resolve(const struct cluster_timing *timing, struct swim_conf *ret_conf)

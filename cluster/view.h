@@ -18,7 +18,7 @@ static inline bool member_is_live(enum member_state state)
 	return state == MEMBER_ALIVE || state == MEMBER_SUSPECT;
 }
 
-/* What a member is to its region (docs/mechanism/groups.md). The number is on the wire. */
+/* What a member is to its region (docs/internals/gossip.md). The number is on the wire. */
 enum member_post {
 	POST_NONE = 0,       /* in the WAN group for itself: a GTM, an edge of a small region */
 	POST_WARD = 1,       /* in its region's group alone */

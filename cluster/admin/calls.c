@@ -69,7 +69,7 @@ static const char *address(const struct calls *calls, const struct call_request 
 	const char *at = request->at;
 
 	if (!view || !*calls->home.cluster)
-		return "cannot be asked: this member is in no cluster";
+		return "cannot be reached: this member is in no cluster";
 	const struct view_member *self = view_member_by_id(view, &view->self);
 	if (self && message->method != ADMIN_GET)
 		message->sender = self->gossip_addr;
@@ -80,16 +80,16 @@ static const char *address(const struct calls *calls, const struct call_request 
 	const struct view_member *to = find(view, at);
 	if (!to && view->is_regional) {
 		if (message->method != ADMIN_GET)
-			return "is beyond this edge's region: ask a GTM";
+			return "is outside this edge's region; connect to a GTM";
 		message->onward = at;
 		to = find(view, NULL);
 	}
 	if (!to || (message->onward && strlen(at) >= VIEW_NAME_MAX))
-		return "is no member that is known here";
+		return "is not a known member";
 	if (to->state == MEMBER_LEFT)
 		return "has left the cluster";
 	if (at[0] == '@' && !member_is_live(to->state))
-		return "is nobody who lives";
+		return "matches no live member";
 	letter->peer = to->id;
 	letter->addr = to->gossip_addr;
 	return NULL;
@@ -144,7 +144,7 @@ static void on_timer(void *arg)
 		fail(call, 502, call->no_way);
 	} else if (unread.len == 0) {
 		fail(call, 504,
-		     "has not answered in time: it is down, cut off, or of an older version");
+		     "did not answer in time: it is down, unreachable, or runs an older version");
 	} else {
 		wait_ms(call, CALL_TIMEOUT_MS);
 		calls_read(&(struct letter){ .bytes = buf_span(&unread) }, &call->calls->self,
@@ -246,7 +246,7 @@ void calls_hang_up(void *arg)
 	calls->home.admin = NULL;
 	LIST_FOREACH_SAFE (call, &calls->waiting, link, next) {
 		if (call->is_passed_on)
-			fail(call, 504, "had not answered when this program ended");
+			fail(call, 504, "had not answered when the forwarding member shut down");
 	}
 }
 

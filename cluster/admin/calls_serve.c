@@ -35,9 +35,9 @@ static void on_relayed(const struct call_answer *answer, void *later)
 
 static const struct call_answer *failure(int r)
 {
-	static const char large[] = "{\"error\":\"too large for the way between members: use that "
-				    "member's own admin port\"}";
-	static const char busy[] = "{\"error\":\"too many calls between members: try again\"}";
+	static const char large[] = "{\"error\":\"too large to forward between members; connect to "
+				    "that member's own admin endpoint\"}";
+	static const char busy[] = "{\"error\":\"too many requests between members; try again\"}";
 	static const struct call_answer answers[] = {
 		{ 503, { (const uint8_t *)busy, sizeof(busy) - 1 }, true, false },
 		{ 502, { (const uint8_t *)large, sizeof(large) - 1 }, true, false },

@@ -126,8 +126,8 @@ static int check_use(const struct view *view, const struct wish *wish, char *ret
 	if (wish->force || n_having * 100 >= n * USE_LEAST_PCT)
 		return 0;
 	snprintf(reterr, 256,
-		 "%zu of %zu live members have secret %u: look at `meridianctl keyring list`, and "
-		 "wait for the others",
+		 "only %zu of %zu live members have secret %u: check `meridianctl keyring list`, "
+		 "and wait for the others",
 		 n_having, n, (unsigned)wish->id);
 	return -EBUSY;
 }
@@ -140,15 +140,16 @@ static int check_remove(const struct keyring_pages *pages, const struct wish *wi
 	bool told = pages->used_revision > view->keyring_revision;
 
 	if (told ? pages->used == wish->id : view->secrets[at].in_use)
-		return refuse(reterr, "it is in use: use another one first");
+		return refuse(reterr, "the secret is in use: switch to another with `meridianctl "
+				      "keyring use` first");
 	for (size_t i = 0; i < view->n_members && !wish->force; i++) {
 		const struct view_member *member = &view->members[i];
 
 		if ((member->has_secrets & ~(1u << at)) != 0)
 			continue;
 		snprintf(reterr, 256,
-			 "%s (%s) would be cut off: it has no other secret. Wait for it; or force "
-			 "it, and when it is back give it the cluster.keys of another member",
+			 "%s (%s) would be cut off: it has no other secret. Wait for it, or use "
+			 "--force and later copy another member's cluster.keys to it",
 			 member->name, member_state_name(member->state));
 		return -EBUSY;
 	}
@@ -163,10 +164,11 @@ static int check(const struct keyring_pages *pages, struct wish *wish, char *ret
 		wish->id = free_id(view);
 		return view->n_secrets < VIEW_MAX_SECRETS
 			       ? 0
-			       : refuse(reterr, "there are 8 secrets: remove one first");
+			       : refuse(reterr,
+					"the keyring is full with 8 secrets: remove one first");
 	}
 	if (index_of(view, wish->id) == view->n_secrets) {
-		snprintf(reterr, 256, "there is no secret %u", (unsigned)wish->id);
+		snprintf(reterr, 256, "the keyring has no secret %u", (unsigned)wish->id);
 		return -ENOENT;
 	}
 	return wish->change == KEYRING_USE ? check_use(view, wish, reterr)
@@ -181,13 +183,14 @@ static void on_keyring(struct admin_request *request, void *arg)
 	struct wish wish;
 
 	if (!*pages->cluster || !view) {
-		admin_fail(request, 404, "this member is in no cluster, or not yet");
+		admin_fail(request, 404,
+			   "this member has no `cluster` section, or is still starting");
 		return;
 	}
 	if (view->is_regional) {
 		admin_fail(request, 409,
-			   "this edge knows its own region alone, and cannot tell who would be cut "
-			   "off: ask a GTM");
+			   "this edge knows only its own region, so it cannot check which members "
+			   "have a secret: run the command on a GTM");
 		return;
 	}
 	if (request->method == ADMIN_GET) {
@@ -222,9 +225,10 @@ static void on_evictions(struct admin_request *request, void *arg)
 
 	if (r < 0) {
 		admin_fail(request, r == -ENOMEM ? 500 : 400,
-			   r == -ENOENT ? "this member is in no cluster, or not yet"
-					: "expected a list that this cluster's key has signed: "
-					  "meridianctl cluster evict makes it");
+			   r == -ENOENT
+				   ? "this member has no `cluster` section, or is still starting"
+				   : "expected an eviction list signed by this cluster's key, as "
+				     "`meridianctl cluster evict` creates");
 		return;
 	}
 	request->content_type = "application/json";
@@ -234,11 +238,11 @@ static void on_evictions(struct admin_request *request, void *arg)
 int keyring_pages_open(struct admin *admin, struct keyring_pages *pages)
 {
 	int r = admin_page(admin, "/keyring", ADMIN_GET | ADMIN_POST, on_keyring, pages,
-			   "the cluster's secrets and who has them; ?install=1, ?use=N, ?remove=N "
-			   "and &force=1 change them everywhere");
+			   "the gossip secrets and the members that have them; ?install=1, ?use=N, "
+			   "?remove=N and &force=1 change them on all members");
 
 	if (r == 0)
 		r = admin_page(admin, "/evictions", ADMIN_POST, on_evictions, pages,
-			       "takes a list of evicted members, signed by the cluster key");
+			       "accepts a list of evicted members, signed by the cluster key");
 	return err_pass(r);
 }

@@ -72,7 +72,7 @@ static void on_deadline(void *arg)
 {
 	struct trip *trip = OBJ_CAST(struct trip, arg, TRIP_KIND);
 
-	trip_end(trip, trip->fetch ? FATE_TIMEOUT : FATE_DNS, "no answer in time");
+	trip_end(trip, trip->fetch ? FATE_TIMEOUT : FATE_DNS, "no response within clients.timeout");
 }
 
 static void on_response(const struct fetch_response *response, void *arg)
@@ -86,7 +86,7 @@ static void on_response(const struct fetch_response *response, void *arg)
 		trip_free(trip);
 	else if (response->r ==
 		 -ECONNREFUSED) /* libcurl's words differ each time: they have times */
-		trip_end(trip, FATE_CONNECT, "refused, or no route");
+		trip_end(trip, FATE_CONNECT, "connection refused, or no route to the host");
 	else
 		trip_end(trip, fate_of(&trip->clients->script, response),
 			 response->r < 0 ? response->error : status);
@@ -137,7 +137,7 @@ static void on_resolved(const struct resolved *resolved, void *arg)
 	if (resolved->r < 0) {
 		trip_end(trip, FATE_DNS,
 			 resolved->r == -ENOENT ? "the name has no address"
-						: "no resolver answers");
+						: "no resolver answered");
 		return;
 	}
 	/* Real users have not all come in the same second: first answers end spread over a TTL. */

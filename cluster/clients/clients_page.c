@@ -111,11 +111,15 @@ static void begin(struct clients_page *page, struct admin_request *request, cons
 
 	if (!name || strlen(name) >= NAME_BYTES || !script_from_json(json, &script) ||
 	    !span_to_u64(span_str(admin_query(request, "for_ms")), MAX_FOR_MS, &for_ms))
-		admin_fail(request, 400, "expected ?observer=NAME&for_ms=N, and a script");
+		admin_fail(request, 400,
+			   "expected ?observer=NAME&for_ms=N, and the clients' settings as a JSON "
+			   "body");
 	else if (script.n_clients > room_of(page))
-		admin_fail(request, 409, "a member runs 50 probing clients at most");
+		admin_fail(request, 409, "a member runs at most 50 synthetic clients");
 	else if (observer_begin(page, name, json, &script, (int64_t)for_ms) < 0)
-		admin_fail(request, 400, "these are no resolvers, or memory is short");
+		admin_fail(request, 400,
+			   "cannot start the clients: the resolver list is invalid, or memory ran "
+			   "out");
 	else
 		admin_say(request, json_object());
 }
@@ -146,13 +150,15 @@ static void on_request(struct admin_request *request, void *arg)
 			break;
 	}
 	if (!page->is_allowed(page->arg))
-		admin_fail(request, 403, "drills are not allowed here: see `drills.allow`");
+		admin_fail(
+			request, 403,
+			"this member does not allow drills; set drills.allow to true and reload");
 	else if (request->method == ADMIN_PUT && !observer)
 		begin(page, request, name);
 	else if (!name)
 		admin_say(request, json_pack("{s:i}", "room", (int)room_of(page)));
 	else if (!observer)
-		admin_fail(request, 404, "no such observer runs here");
+		admin_fail(request, 404, "no observer with that name is running on this member");
 	else if (request->method == ADMIN_DELETE)
 		observer_end(observer);
 	else
@@ -170,7 +176,8 @@ int clients_page_new(struct loop *loop, struct admin *admin, bool (*is_allowed)(
 	page->is_allowed = is_allowed;
 	page->arg = arg;
 	int r = admin_page(admin, "/drill/clients", ADMIN_GET | ADMIN_PUT | ADMIN_DELETE,
-			   on_request, page, "probing clients, run here for `meridianctl drill`");
+			   on_request, page,
+			   "the synthetic clients that this member runs for `meridianctl drill`");
 	if (r < 0)
 		return err_pass(r);
 	admin_share(admin, "/drill/clients", ROLE_GTM);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * clients_page: /drill/clients, where a member runs probing clients for a drill, for as long as
- * somebody comes for their visits (docs/mechanism/drills.md). The control thread.
+ * somebody comes for their visits (docs/internals/drills.md). The control thread.
  */
 #pragma once
 

@@ -145,8 +145,8 @@ static void round_end_by_ourselves(struct dashboard *dashboard)
 	CLEANUP(json_drop) json_t *overview = overview_new(*setup->view, decided);
 
 	if (!decided && *setup->view)
-		overview_warn(overview, "No GTM answers: this is what the edges say. Steering, "
-					"overrides and drills are not known.");
+		overview_warn(overview, "No GTM answers, so only the edges' reports are shown. "
+					"Steering, overrides and drills are unknown.");
 	round_end(dashboard, overview, began_us);
 }
 
@@ -197,7 +197,7 @@ static void serve_overview(struct admin_request *request, void *arg)
 		dashboard->n_waiting < MAX_WAITING ? admin_later(request) : NULL;
 
 	if (!later) {
-		admin_fail(request, 503, "too many wait for an overview: try again");
+		admin_fail(request, 503, "too many overview requests are waiting; try again");
 		return;
 	}
 	dashboard->waiting[dashboard->n_waiting++] = later;
@@ -225,7 +225,7 @@ static int pages_open(struct dashboard *dashboard, struct admin *admin)
 			       "the same whenever it changes, as server-sent events");
 	if (r == 0)
 		r = admin_page(admin, "/events", ADMIN_GET, serve_events, dashboard,
-			       "[?after=AT_US]: what has happened here lately");
+			       "[?after=AT_US]: this member's recent events");
 	if (r < 0)
 		return err_pass(r);
 	admin_share(admin, "/overview", 0);

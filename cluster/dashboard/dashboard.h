@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * dashboard: the pages that show the whole cluster at any member: /dashboard for a browser,
- * /overview, /overview/stream and /events (docs/dashboard.md). While nobody looks, it does nothing.
- * The control thread's.
+ * /overview, /overview/stream and /events (docs/guides/operations/dashboard.md). While nobody
+ * looks, it does nothing. The control thread's.
  */
 #pragma once
 

@@ -7,7 +7,8 @@
 #include "core/error.h"
 
 extern const struct span page_index_html, page_style_css, page_main_js, page_dom_js, page_map_js,
-	page_panels_js, page_stream_js, page_words_js, page_land_svg, page_icon_svg;
+	page_origins_js, page_panels_js, page_stream_js, page_words_js, page_land_svg,
+	page_icon_svg;
 
 /* Never written; a page's argument cannot be const. */
 static struct page_file {
@@ -19,6 +20,7 @@ static struct page_file {
 	{ "/dashboard/main.js", "text/javascript", &page_main_js },
 	{ "/dashboard/dom.js", "text/javascript", &page_dom_js },
 	{ "/dashboard/map.js", "text/javascript", &page_map_js },
+	{ "/dashboard/origins.js", "text/javascript", &page_origins_js },
 	{ "/dashboard/panels.js", "text/javascript", &page_panels_js },
 	{ "/dashboard/stream.js", "text/javascript", &page_stream_js },
 	{ "/dashboard/words.js", "text/javascript", &page_words_js },
@@ -40,6 +42,6 @@ int dashboard_files_open(struct admin *admin)
 
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
 		r = admin_page(admin, files[i].path, ADMIN_GET, serve_file, &files[i],
-			       i == 0 ? "the cluster, live, for a browser" : "");
+			       i == 0 ? "the status page, for a browser" : "");
 	return err_pass(r);
 }

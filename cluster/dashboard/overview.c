@@ -151,9 +151,10 @@ static json_t *site_condition(const struct site_sum *site)
 	if (site->n_serving == 0)
 		return condition_to_json(CONDITION_DRAINED, "all its edges are draining");
 	if (site->n_working == 0)
-		return condition_to_json(CONDITION_DOWN, "its edges say it does not work");
+		return condition_to_json(CONDITION_DOWN,
+					 "its edges report the service as unhealthy");
 	if (site->n_well < site->n_serving)
-		return condition_to_json(CONDITION_DEGRADED, "not all of its origins are up");
+		return condition_to_json(CONDITION_DEGRADED, "some of its origins are not up");
 	return condition_to_json(CONDITION_UP, NULL);
 }
 
@@ -175,42 +176,133 @@ static void region_tell(json_t *overview, const char *name, const struct region_
 	}
 }
 
-static int compare_regions(const void *a, const void *b)
-{
-	const struct view_member *const *x = a, *const *y = b;
+/* ---- the list of a region's edges ---- */
 
-	return strcmp((*x)->region, (*y)->region);
+/* The worst first. */
+enum edge_state {
+	EDGE_DEAD,
+	EDGE_STALE,
+	EDGE_SUSPECT,
+	EDGE_DOWN,
+	EDGE_DEGRADED,
+	EDGE_DRAINING,
+	EDGE_UP,
+	EDGE_LEFT,
+};
+static const char *const edge_state_names[] = { "dead",     "stale",    "suspect", "down",
+						"degraded", "draining", "up",      "left" };
+
+struct edge_row {
+	const struct view_member *member;
+	enum edge_state state;
+};
+
+static enum edge_state edge_state_of(const struct view_member *edge)
+{
+	size_t n_up = 0, n_down = 0;
+
+	if (!member_is_live(edge->state))
+		return edge->state == MEMBER_LEFT ? EDGE_LEFT : EDGE_DEAD;
+	if (member_is_stale(edge))
+		return EDGE_STALE;
+	if (edge->state == MEMBER_SUSPECT)
+		return EDGE_SUSPECT;
+	if (edge->draining)
+		return EDGE_DRAINING;
+	for (size_t i = 0; i < edge->n_services; i++) {
+		n_up += edge->services[i].health == HEALTH_UP;
+		n_down += edge->services[i].health == HEALTH_DOWN;
+	}
+	if (n_up == edge->n_services)
+		return EDGE_UP;
+	return n_down == edge->n_services ? EDGE_DOWN : EDGE_DEGRADED;
+}
+
+static int compare_rows(const void *a, const void *b)
+{
+	const struct edge_row *x = a, *y = b;
+	int order = strcmp(x->member->region, y->member->region);
+
+	if (order == 0)
+		order = (int)x->state - (int)y->state;
+	return order != 0 ? order : strcmp(x->member->name, y->member->name);
+}
+
+/* How many of the sorted rows are in the region of the first. */
+static size_t region_length(const struct edge_row *rows, size_t n_rows)
+{
+	size_t n = 1;
+
+	while (n < n_rows && strcmp(rows[n].member->region, rows[0].member->region) == 0)
+		n++;
+	return n;
+}
+
+static size_t max_listed(const struct edge_row *rows, size_t n_rows)
+{
+	size_t n_regions = 0;
+
+	for (size_t i = 0; i < n_rows; i += region_length(rows + i, n_rows - i))
+		n_regions++;
+	return MIN((size_t)OVERVIEW_MAX_REGION_EDGES, OVERVIEW_MAX_EDGES / MAX(n_regions, 1));
+}
+
+/* The last place goes to a reachable edge if no other has one: the page asks it for the origins. */
+static void list_edges(json_t *region, const struct edge_row *rows, size_t n_rows, size_t max)
+{
+	size_t n = MIN(n_rows, max), reachable = 0;
+	json_t *list = json_array();
+
+	while (reachable < n_rows && rows[reachable].state < EDGE_DOWN)
+		reachable++;
+	if (reachable == n_rows || rows[reachable].state == EDGE_LEFT)
+		reachable = 0;
+	for (size_t i = 0; i < n; i++) {
+		const struct edge_row *row = &rows[i + 1 == n ? MAX(i, reachable) : i];
+		json_int_t load_rps =
+			member_is_live(row->member->state) ? row->member->load_rps : 0;
+
+		json_array_append_new(list, json_pack("{s:s, s:s, s:I}", "name", row->member->name,
+						      "state", edge_state_names[row->state],
+						      "load_rps", load_rps));
+	}
+	json_object_set_new(region, "edge_list", list);
+	json_object_set_new(region, "edges_left_out", json_integer((json_int_t)(n_rows - n)));
 }
 
 /* False: out of memory. */
 static bool tell_members(json_t *overview, const struct view_member *members, size_t n_members)
 {
-	CLEANUP(free_drop)
-	const struct view_member **edges = calloc(n_members + 1, sizeof(struct view_member *));
+	CLEANUP(free_drop) struct edge_row *rows = calloc(n_members + 1, sizeof(*rows));
 	CLEANUP(arena_fini) struct arena arena;
-	struct region_sum sum = { .arena = &arena };
 	struct edges_sum total = { 0 };
 	size_t n = 0;
 
 	arena_init(&arena, SIZE_MAX / 2);
-	if (!edges)
+	if (!rows)
 		return false;
 	for (size_t i = 0; i < n_members; i++) {
 		if (members[i].roles & ROLE_EDGE)
-			edges[n++] = &members[i];
+			rows[n++] = (struct edge_row){ &members[i], edge_state_of(&members[i]) };
 		if (members[i].roles & ROLE_GTM)
 			json_object_set_new(object_at(overview, "gtms"), members[i].name,
 					    json_string(member_state_name(members[i].state)));
 	}
-	qsort(edges, n, sizeof(struct view_member *), compare_regions);
-	for (size_t i = 0; i < n; i++) {
-		edges_add(&total, edges[i]);
-		region_add(&sum, edges[i]);
-		if (i + 1 < n && compare_regions(&edges[i], &edges[i + 1]) == 0)
-			continue;
-		region_tell(overview, edges[i]->region, &sum);
+	qsort(rows, n, sizeof(*rows), compare_rows);
+	size_t max = max_listed(rows, n);
+	for (size_t first = 0, length; first < n; first += length) {
+		const char *region = rows[first].member->region;
+		struct region_sum sum = { .arena = &arena };
+
+		length = region_length(rows + first, n - first);
+		for (size_t i = first; i < first + length; i++) {
+			edges_add(&total, rows[i].member);
+			region_add(&sum, rows[i].member);
+		}
+		region_tell(overview, region, &sum);
+		list_edges(json_object_get(object_at(overview, "regions"), region), rows + first,
+			   length, max);
 		TABLE_CLEAR(sum.sites);
-		sum = (struct region_sum){ .arena = &arena };
 	}
 	return json_object_set_new(overview, "total", edges_json(&total)) == 0;
 }
@@ -238,14 +330,14 @@ static json_t *region_condition(json_t *services, const char *name, const json_t
 	}
 	if (worst == CONDITION_UP && best == CONDITION_DOWN) /* it has no sites */
 		return condition_to_json(CONDITION_DOWN,
-					 n_live ? "its edges name no service" : "no live edge");
+					 n_live ? "its edges report no service" : "no live edge");
 	if (best >= CONDITION_DRAINED && n_edges > 0 && n_live == 0)
 		return condition_to_json(CONDITION_DOWN,
 					 worst == CONDITION_DOWN ? why : "no live edge");
 	if (worst != CONDITION_UP)
 		return condition_to_json(MAX(best, CONDITION_DEGRADED), why);
 	if (n_live < n_edges)
-		return condition_to_json(CONDITION_DEGRADED, "not all of its edges live");
+		return condition_to_json(CONDITION_DEGRADED, "some of its edges are dead");
 	return condition_to_json(CONDITION_UP, NULL);
 }
 
@@ -327,12 +419,12 @@ json_t *overview_new(const struct view *view, json_t *decided)
 	if (!view)
 		overview_warn(overview, "This member is in no cluster.");
 	if (view && view->is_regional)
-		overview_warn(overview, "This member is a ward: it knows its own region alone.");
+		overview_warn(overview, "This edge knows only the members of its own region.");
 	if (view && view->is_incomplete)
-		overview_warn(overview, "Some large region has not told of all its edges yet.");
+		overview_warn(overview, "A large region has not reported all its edges yet.");
 	if (view && view->is_deaf)
-		overview_warn(overview,
-			      "No other member is heard: those shown as dead may well live.");
+		overview_warn(overview, "This member receives no gossip from any other. Members "
+					"shown as dead may be running.");
 	if (view)
 		warn_of_stale(overview, view);
 	return TAKE(overview);

@@ -61,7 +61,8 @@ static const char *read_partition(fault_word_fn word, const void *arg, struct cl
 		return "direction: expected both, in or out";
 	if (!read_text(word(arg, "regions"), cut->regions, sizeof(cut->regions)) ||
 	    !cut->regions[0])
-		return "regions: expected the regions to be cut off from, with commas between them";
+		return "regions: expected a comma-separated list of the regions to isolate this "
+		       "member from";
 	return NULL;
 }
 
@@ -105,12 +106,12 @@ const char *fault_order_read(fault_word_fn word, const void *arg, struct fault_o
 		return "fault: expected drain, stop, kill, blackhole, partition, brownout, "
 		       "origins, port-blackhole, origin-errors or origin-hang";
 	if (!read_number(word(arg, "for_ms"), DRILL_MAX_MS, &order->for_ms))
-		return "for_ms: expected at most a day";
+		return "for_ms: expected 0 to 86400000 (one day)";
 	if (!read_number(word(arg, "ramp_ms"), order->for_ms ? order->for_ms : DRILL_MAX_MS,
 			 &order->ramp_ms))
 		return "ramp_ms: expected no more than for_ms";
 	if (!read_number(word(arg, "real"), 1, &real) || (real && order->kind != FAULT_KILL))
-		return "real: expected 1, and only with a kill";
+		return "real: expected 0 or 1, and 1 only with fault=kill";
 	order->is_real = real;
 	if (fault_kind_has_dose(order->kind))
 		return read_dose(word, arg, order);
@@ -138,7 +139,7 @@ void fault_renew(struct fault *fault, mono_t asked_at, int64_t lease_ms, mono_t 
 const char *fault_why_over(const struct fault *fault, mono_t now)
 {
 	if (mono_diff_ms(now, fault->ordered_at) >= fault->order.for_ms)
-		return "its time is up";
+		return "its duration has ended";
 	return mono_before(now, fault->leased_until) ? NULL : "its lease was not renewed";
 }
 

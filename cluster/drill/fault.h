@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * fault: what a drill does to one member, and when: the order, and the dead man's handle
- * (docs/mechanism/drills.md). Pure; any thread.
+ * (docs/internals/drills.md). Pure; any thread.
  */
 #pragma once
 

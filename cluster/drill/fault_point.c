@@ -21,7 +21,7 @@ enum { TICK_MS = 100, ASK_MS = 500, ANSWER_MS = 2000 };
 enum { METRIC_ACTIVE, N_METRICS };
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
-	[METRIC_ACTIVE] = { "meridian_drill_fault_active", METRIC_GAUGE, "1: this member carries out a fault of a drill" },
+	[METRIC_ACTIVE] = { "meridian_drill_fault_active", METRIC_GAUGE, "Is 1 while a drill injects a fault on this member, otherwise 0." },
 };
 /* clang-format on */
 
@@ -93,9 +93,8 @@ static void act(struct fault_point *point)
 	int r = bring_about(point, &effect);
 	if (r < 0 && !point->is_unsure)
 		LOG_ERROR("drill.fault_stuck", KV_FAULT(point), kv_err(r),
-			  kv_str("do",
-				 "it is tried on; if meridian_drill_fault_active stays 1 after "
-				 "the drill, restart this member"));
+			  kv_str("do", "if meridian_drill_fault_active stays 1 after the drill, "
+				       "restart this member"));
 	point->is_unsure = r < 0;
 	metric_set(point->metrics, METRIC_ACTIVE, effect.strength_pct || point->is_unsure);
 	if (point->has_fault || point->is_unsure)
@@ -137,7 +136,7 @@ static void on_lease(const struct call_answer *answer, void *arg)
 	if (answer->status != 200 || !span_to_u64(answer->body, DRILL_MAX_MS, &lease_ms))
 		return;
 	if (lease_ms == 0) {
-		end(point, "its drill is over");
+		end(point, "the drill has ended");
 		return;
 	}
 	fault_renew(&point->fault, point->asked_at, (int64_t)lease_ms, loop_now(point->home->loop));
@@ -164,7 +163,7 @@ static void on_tick(void *arg)
 	mono_t now = loop_now(point->home->loop);
 	const char *why = point->host.conf(point->host.arg)->allow
 				  ? fault_why_over(&point->fault, now)
-				  : "drills are no longer allowed";
+				  : "a reload disabled drills.allow";
 
 	if (why)
 		cut_short(point, why);
@@ -200,16 +199,17 @@ static bool may_take(const struct fault_point *point, struct admin_request *requ
 	const struct drills_conf *conf = point->host.conf(point->host.arg);
 
 	if (!conf->allow)
-		return refuse(request, 403,
-			      "this member takes no part in drills: set drills.allow");
+		return refuse(
+			request, 403,
+			"this member does not allow drills; set drills.allow to true and reload");
 	if (order->is_real && !conf->supervised)
 		return refuse(request, 403,
-			      "nothing would start this member again: a real kill needs "
-			      "drills.supervised");
+			      "a real kill needs drills.supervised, which confirms that a "
+			      "supervisor restarts this member");
 	if (!request->caller.peer) /* the page is shared with GTMs alone */
 		return refuse(request, 403,
-			      "a fault is ordered through the GTM that conducts the drill, with "
-			      "at=; that GTM itself has none");
+			      "send the request to the coordinating GTM with at=MEMBER; the "
+			      "coordinating GTM cannot be a target");
 	return !point->is_closed || refuse(request, 409, "this member is stopping");
 }
 
@@ -233,12 +233,13 @@ static bool take(struct fault_point *point, struct admin_request *request)
 	if (point->has_fault)
 		return (id && strcmp(id, point->id) == 0 &&
 			order.kind == point->fault.order.kind) ||
-		       refuse(request, 409, "this member has another fault");
+		       refuse(request, 409, "another fault is already active on this member");
 	request->is_routine = admin_query(request, "check") != NULL;
 	if (request->is_routine)
 		return true;
 	if (!is_id(id) || !order.for_ms)
-		return refuse(request, 400, "expected id, of the drill's lease, and for_ms");
+		return refuse(request, 400,
+			      "expected the parameters id (the drill's lease) and for_ms");
 	snprintf(point->id, sizeof(point->id), "%s", id);
 	point->gtm = *request->caller.peer;
 	point->fault = fault_of(&order, now);
@@ -280,7 +281,7 @@ static void on_page(struct admin_request *request, void *arg)
 	const char *verb = admin_query(request, "do");
 
 	if (request->method == ADMIN_POST && verb && strcmp(verb, "end") == 0)
-		cut_short(point, "an operator has ended it");
+		cut_short(point, "an operator ended it");
 	else if (request->method == ADMIN_POST && !take(point, request))
 		return;
 	admin_say(request,
@@ -309,8 +310,9 @@ int fault_point_new(const struct fault_host *host, struct fault_point **ret_poin
 	loop_timer_init(&point->tick, point->home->loop, on_tick, point);
 	int r = metric_block_new(metric_defs, N_METRICS, NULL, &point->metrics);
 	if (r == 0)
-		r = admin_page(point->home->admin, "/drill/fault", ADMIN_GET | ADMIN_POST, on_page,
-			       point, "what a drill does to this member; POST ?do=end ends it");
+		r = admin_page(
+			point->home->admin, "/drill/fault", ADMIN_GET | ADMIN_POST, on_page, point,
+			"the drill fault that is active on this member; POST ?do=end removes it");
 	if (r == 0)
 		r = clients_page_new(point->home->loop, point->home->admin, allows_drills, point,
 				     &point->clients);
@@ -328,7 +330,7 @@ void fault_point_close(struct fault_point *point)
 	if (!point)
 		return;
 	point->is_closed = true;
-	cut_short(point, "the process ends");
+	cut_short(point, "the process is exiting");
 	loop_timer_stop(&point->tick);
 }
 

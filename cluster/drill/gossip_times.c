@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gossip_times: docs/drills.md states these formulas.
+ * gossip_times: docs/internals/drills.md states these formulas.
  */
 #include "cluster/drill/gossip_times.h"
 

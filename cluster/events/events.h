@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * events: the pure core of what all members must do, each in its owner's order, none left out:
- * events and the time go in, actions come out, as in cluster/swim. docs/mechanism/events.md says
+ * events and the time go in, actions come out, as in cluster/swim. docs/internals/gossip.md says
  * how it works.
  *
  *     for each event, and whenever ret.next_at has come (an event EVENTS_TICK):

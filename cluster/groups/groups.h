@@ -3,7 +3,7 @@
  * groups: the two levels of a cluster. All GTMs and up to five edges of each region gossip in the
  * WAN group. A region with more edges has a group of its own, which five *representatives* tie to
  * the WAN group; two of them, the *speakers*, say there how the others, their *wards*, are. Both
- * groups are a cluster/swim. docs/mechanism/groups.md says how it works.
+ * groups are a cluster/swim. docs/internals/gossip.md says how it works.
  *
  * As pure as they are, and driven by the same events:
  *

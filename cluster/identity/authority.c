@@ -181,7 +181,7 @@ static int check_admission(const struct admission *admission, char *reterr)
 	else if (!certificate_name_ok(span_str(admission->region)))
 		text = "a region is 1 to 63 of a-z, 0-9, '-', '_' and '.'";
 	else if (admission->days < 1 || admission->days > MAX_DAYS)
-		text = "a certificate lasts 1 to 36500 days";
+		text = "a certificate must be valid for 1 to 36500 days";
 	if (!text)
 		return 0;
 	snprintf(reterr, IDENTITY_ERROR_MAX, "%s", text);

@@ -58,12 +58,12 @@ static int read_secret(struct reading *reading, struct span value)
 	if (r < 0)
 		return err_pass(r);
 	if (keyring_find(keyring, id))
-		return fault(reading, "a second secret of that number");
+		return fault(reading, "another secret has that number");
 	if (keyring->n_secrets == KEYRING_MAX_SECRETS)
 		return fault(reading, "more than 8 secrets");
 	struct keyring_secret *secret = &keyring->secrets[keyring->n_secrets];
 	if (!hex_read(span_trim(value), secret->bytes, CRYPTO_KEY_BYTES))
-		return fault(reading, "expected 64 hexadecimal digits behind the number");
+		return fault(reading, "expected 64 hexadecimal digits after the number");
 	secret->id = id;
 	keyring->n_secrets++;
 	return 0;
@@ -119,7 +119,7 @@ static int finish(struct reading *reading)
 		return fault(reading, "the file has no `use` line");
 	const struct keyring_secret *used = keyring_find(keyring, reading->use);
 	if (!used)
-		return fault(reading, "`use` names a secret that is not there");
+		return fault(reading, "`use` names a secret that does not exist");
 	keyring->in_use = (size_t)(used - keyring->secrets);
 	return keyring_derive(keyring);
 }

@@ -2,7 +2,7 @@
  *
  * feed: how rows get from the edges' tables to the GTMs. A *reader* asks a *source* what is new
  * since his bookmark; the source answers when something is and its budget allows; he asks again.
- * GTMs read edges, and speakers the other edges of their region. docs/mechanism/latency.md
+ * GTMs read edges, and speakers the other edges of their region. docs/internals/steering.md
  *
  * Pure. After any call, feed_run() is due. One thread at a time.
  */

@@ -11,7 +11,7 @@
 
 #define BIT(state) (1u << (state))
 
-/* docs/fsm/member.dot. A new member begins in LEFT: it was not there before. */
+/* docs/internals/fsm/member.dot. A new member begins in LEFT: it was not there before. */
 static const unsigned may_follow[] = {
 	[MEMBER_ALIVE] = BIT(MEMBER_SUSPECT) | BIT(MEMBER_DEAD) | BIT(MEMBER_LEFT),
 	[MEMBER_SUSPECT] = BIT(MEMBER_ALIVE) | BIT(MEMBER_DEAD) | BIT(MEMBER_LEFT),

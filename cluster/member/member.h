@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * member: one member as another knows it, and the table of all. Its state changes in one place,
- * member_goto(), along docs/fsm/member.dot; who decides that is cluster/swim. One thread at a time.
+ * member_goto(), along docs/internals/fsm/member.dot; who decides that is cluster/swim. One thread
+ * at a time.
  */
 #pragma once
 

@@ -3,7 +3,7 @@
  * acme_board: what members say of certificates by ACME (NOTE_ACME). An edge says which it serves
  * and how it stands with each; who orders one asks that challenges be answered; GTMs and edges say
  * what they have done about them. A board is all that the others say in one view. Pure; one thread.
- * docs/mechanism/acme.md
+ * docs/internals/acme.md
  */
 #pragma once
 

@@ -34,10 +34,10 @@ enum {
 enum { METRIC_PROBES, METRIC_FAILED, METRIC_TARGETS, METRIC_LEFT_OUT, N_METRICS };
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
-	[METRIC_PROBES]   = { "meridian_probe_address_checks_total",        METRIC_COUNTER, "per-address probes that this member has run" },
-	[METRIC_FAILED]   = { "meridian_probe_address_checks_failed_total", METRIC_COUNTER, "per-address probes of this member that failed" },
-	[METRIC_TARGETS]  = { "meridian_probe_address_targets",             METRIC_GAUGE,   "addresses and ports that this member probes" },
-	[METRIC_LEFT_OUT] = { "meridian_probe_address_targets_left_out",    METRIC_GAUGE,   "addresses and ports assigned to this member beyond its limit" },
+	[METRIC_PROBES]   = { "meridian_probe_address_checks_total",        METRIC_COUNTER, "Counts the probes of individual edge addresses that this member has run." },
+	[METRIC_FAILED]   = { "meridian_probe_address_checks_failed_total", METRIC_COUNTER, "Counts this member's probes of individual edge addresses that failed." },
+	[METRIC_TARGETS]  = { "meridian_probe_address_targets",             METRIC_GAUGE,   "Reports the number of address and port pairs that this member probes." },
+	[METRIC_LEFT_OUT] = { "meridian_probe_address_targets_left_out",    METRIC_GAUGE,   "Reports the number of address and port pairs that are assigned to this member but not probed, because the member already probes as many as it may." },
 };
 /* clang-format on */
 
@@ -376,7 +376,7 @@ void address_prober_take_view(struct address_prober *prober, const struct view *
 		LOG_WARN("probe.too_many", kv_uint("left_out", assignment->n_left_out),
 			 kv_str("msg",
 				"more addresses and ports are assigned to this member than it "
-				"may probe; see the limits in docs/probes.md"));
+				"may probe; see the limits in docs/guides/dns/probes.md"));
 	if (assignment->is_requested != was_requested)
 		publish_soon(prober);
 	metric_set(prober->metrics, METRIC_TARGETS, TABLE_COUNT(prober->targets));

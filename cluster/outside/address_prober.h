@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * address_prober: runs this member's share of the per-address probes, and publishes the results as
- * NOTE_REACH (docs/probes.md). It is part of a prober, and runs on that prober's thread.
+ * NOTE_REACH (docs/guides/dns/probes.md). It is part of a prober, and runs on that prober's thread.
  */
 #pragma once
 

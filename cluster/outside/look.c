@@ -51,10 +51,11 @@ static struct look_result judge(const struct call *call, const struct fetch_resp
 
 	/* "Network is unreachable" from a remote router is a failure of the target. */
 	if (response->r == -ECONNREFUSED && !host_has_route(&call->addr))
-		return result_of(call, LOOK_BLIND,
-				 "this host has no route there, or no descriptor");
+		return result_of(
+			call, LOOK_BLIND,
+			"this host has no route to the address, or no free file descriptor");
 	if (response->r == -ETIMEDOUT && response->took_us / 1000 > look->timeout_ms + STALLED_MS)
-		return result_of(call, LOOK_BLIND, "this process has stood still");
+		return result_of(call, LOOK_BLIND, "the probing process was stalled");
 	if (response->r < 0)
 		return result_of(call, response->is_our_fault ? LOOK_BLIND : LOOK_FAILS,
 				 response->error);

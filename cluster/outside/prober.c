@@ -42,12 +42,12 @@ enum {
 };
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
-	[METRIC_LOOKS]   = { "meridian_probe_looks_total",         METRIC_COUNTER, "looks at a service in another region" },
-	[METRIC_FAILED]  = { "meridian_probe_looks_failed_total",  METRIC_COUNTER, "looks at another region that got no good answer" },
-	[METRIC_BLIND]   = { "meridian_probe_looks_blind_total",   METRIC_COUNTER, "looks that a fault of this host has kept from seeing" },
-	[METRIC_DELAYED] = { "meridian_probe_looks_delayed_total", METRIC_COUNTER, "looks that had to wait, since too many were under way" },
-	[METRIC_TARGETS] = { "meridian_probe_targets",             METRIC_GAUGE,   "pairs of service and region that this member is a vantage point for" },
-	[METRIC_FAILING] = { "meridian_probe_targets_failing",     METRIC_GAUGE,   "pairs of service and region that have failed three looks in a row" },
+	[METRIC_LOOKS]   = { "meridian_probe_looks_total",         METRIC_COUNTER, "Counts the probes (looks) that this member sent to a service in another region." },
+	[METRIC_FAILED]  = { "meridian_probe_looks_failed_total",  METRIC_COUNTER, "Counts probes (looks) of a service in another region that failed." },
+	[METRIC_BLIND]   = { "meridian_probe_looks_blind_total",   METRIC_COUNTER, "Counts probes (looks) that were inconclusive because of a problem on this host. They do not count against the probed region." },
+	[METRIC_DELAYED] = { "meridian_probe_looks_delayed_total", METRIC_COUNTER, "Counts probes (looks) that started late because too many were in flight." },
+	[METRIC_TARGETS] = { "meridian_probe_targets",             METRIC_GAUGE,   "Reports the number of service and region pairs that this member probes as a vantage point." },
+	[METRIC_FAILING] = { "meridian_probe_targets_failing",     METRIC_GAUGE,   "Reports the number of service and region pairs that have failed three consecutive probes from this member." },
 };
 /* clang-format on */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * prober: a member as a vantage point. It finds in views what GTMs ask, looks at its part of that,
- * and says what it sees (docs/probes.md). The control thread of an edge or a GTM.
+ * and says what it sees (docs/guides/dns/probes.md). The control thread of an edge or a GTM.
  */
 #pragma once
 

@@ -2,7 +2,7 @@
  *
  * swim: the pure core of membership and state. Events and the time go in, actions come out; it
  * reads no clock, no socket and no random source, so that the simulator (tests/sim) runs exactly
- * what ships. docs/mechanism/gossip.md says how it works.
+ * what ships. docs/internals/gossip.md says how it works.
  *
  *     for each event, and whenever ret.next_at has come (an event SWIM_TICK):
  *         swim_step(swim, loop_now(), &event, &actions);

@@ -2,7 +2,7 @@
  *
  * swim_conf: every number by which a group lives, with the values for a group within a region and
  * for one over the world. swim_conf.def has them all, and says what each does; the simulator chose
- * them: docs/mechanism/gossip.md.
+ * them: docs/internals/gossip.md.
  */
 #pragma once
 

@@ -7,7 +7,7 @@
  *
  * The 28 bytes of the header are authenticated with the content. Keys are made per sender and
  * session, so the counter alone is the nonce and never repeats under a key.
- * docs/mechanism/envelope.md says why it is so. One thread at a time.
+ * docs/internals/cluster-security.md says why it is so. One thread at a time.
  */
 #pragma once
 

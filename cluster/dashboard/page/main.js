@@ -2,6 +2,7 @@
 // What the page knows, and what the operator can do to it. Any change is followed by draw().
 import { $, html, patch } from "./dom.js";
 import { legend, map } from "./map.js";
+import { chooseEdge, pollOrigins } from "./origins.js";
 import * as panels from "./panels.js";
 import { follow, refusal } from "./stream.js";
 import { byName, moment } from "./words.js";
@@ -24,11 +25,11 @@ function drawMap() {
 function draw() {
   document.body.classList.toggle("stale", Boolean(lost));
   patch($("#lock"), token ? "Lock" : "Unlock");
-  patch($("#line"), lost ? "not live" : overview && `live from ${overview.member}`);
-  patch($("#notices"), lost ? panels.notice("down", `No news from this member since ${moment(lost.since)} UTC: ${lost.why}. Trying again.`)
+  patch($("#line"), lost ? "disconnected" : overview && `live from ${overview.member}`);
+  patch($("#notices"), lost ? panels.notice("down", `No data from this member since ${moment(lost.since)} UTC: ${lost.why}. Reconnecting.`)
     : overview && panels.notices(overview));
   if (!overview) return;
-  document.title = `${lost ? "Not live" : panels.verdict(overview)[1]} · Meridian`;
+  document.title = `${lost ? "Disconnected" : panels.verdict(overview)[1]} · Meridian`;
   const steers = overview.steered_by === overview.member; // an edge has no right to
   $("#lock").hidden = !steers;
   $("main").hidden = false;
@@ -38,12 +39,12 @@ function draw() {
 }
 
 function consequence(kind, region) {
-  if (kind === "clear") return "DNS sends its clients to it again, as far as it is healthy.";
+  if (kind === "clear") return "DNS sends this region's clients back to it, provided that it is healthy.";
   const others = byName(overview.regions).filter(([name, { state }]) => name !== region && (state === "up" || state === "degraded"));
   const spare = others.reduce((sum, [, other]) => sum + Math.max(0, other.capacity_rps - other.load_rps), 0);
-  if (others.length === 0) return "No other region is up: its clients have nowhere to go.";
-  return `DNS sends its ${overview.regions[region].load_rps} requests a second elsewhere, until it is undrained.`
-    + (others.every(([, other]) => other.capacity_rps) ? ` The other regions have room for ${spare}.` : "");
+  if (others.length === 0) return "No other region is up. With all regions out, DNS answers as if all were up (fail open).";
+  return `DNS moves this region's traffic (${overview.regions[region].load_rps} req/s) to other regions until it is undrained.`
+    + (others.every(([, other]) => other.capacity_rps) ? ` Their spare capacity is ${spare} req/s.` : "");
 }
 
 function askForOrder(button) {
@@ -94,6 +95,7 @@ $("#service").onchange = ({ target }) => {
 addEventListener("click", ({ target }) => {
   if (target.matches("[data-close]")) target.closest("dialog").close();
   if (target.matches("[data-order]")) askForOrder(target);
+  if (target.matches("button[data-edge]")) chooseEdge(target.closest("[data-region]").dataset.region, target.dataset.edge).then(draw);
 });
 addEventListener("resize", draw);
 
@@ -102,6 +104,8 @@ setInterval(() => {
   past.splice(0, past.length - panels.PAST_S);
   draw();
 }, 1000);
+
+pollOrigins(() => (overview && !lost ? overview.regions : {}), draw);
 
 follow("overview/stream", (news) => {
   [overview, lost] = [news, null];

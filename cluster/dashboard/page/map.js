@@ -48,23 +48,25 @@ function move(from, to, pct) {
 }
 
 // Labels go below, else above, else nowhere; regions in trouble choose first.
-function placeLabels(pins) {
+function placeLabels(pins, width) {
   const taken = [];
   for (const pin of [...pins].sort((a, b) => (a.state === "up") - (b.state === "up"))) {
     const half = 4 * Math.max(pin.name.length, 8);
-    const isFree = (dy) => taken.every((other) => Math.abs(other.x - pin.x) > other.half + half || Math.abs(other.y - pin.y - dy) > 26);
+    const x = Math.min(Math.max(pin.x, half), width - half); // keeps the label on the map
+    const isFree = (dy) => 2 * half <= width && taken.every((other) => Math.abs(other.x - x) > other.half + half || Math.abs(other.y - pin.y - dy) > 26);
     pin.labelY = [pin.r + 19, -pin.r - 23].find(isFree);
-    if (pin.labelY) taken.push({ x: pin.x, y: pin.y + pin.labelY, half });
+    pin.labelX = x - pin.x;
+    if (pin.labelY) taken.push({ x, y: pin.y + pin.labelY, half });
   }
 }
 
-function marker({ name, state, why, site, x, y, r, labelY }) {
+function marker({ name, state, why, site, x, y, r, labelX, labelY }) {
   return svg("g.pin", { "data-region": name, "data-state": state, transform: `translate(${x} ${y})` },
     svg("title", {}, `${name}: ${why ?? state}`),
     svg("circle.halo", { r: r + 6 }),
     svg("circle.core", { r }),
-    labelY && [svg("text", { y: labelY }, name),
-      svg("text.small", { y: labelY + 13 }, state === "up" ? `${count(site?.load_rps ?? 0)} req/s` : state)]);
+    labelY && [svg("text", { x: labelX, y: labelY }, name),
+      svg("text.small", { x: labelX, y: labelY + 13 }, state === "up" ? `${count(site?.load_rps ?? 0)} req/s` : state)]);
 }
 
 export function map({ regions, total }, service, width) {
@@ -77,7 +79,7 @@ export function map({ regions, total }, service, width) {
   const homes = pins.filter(({ name }) => service?.by_distance && flows.some(({ from }) => from === name));
   const origin = project({ latitude: 0, longitude: 0 });
 
-  placeLabels(pins);
+  placeLabels(pins, width);
   return svg("svg", { viewBox: `0 0 ${width} ${(NORTH - SOUTH) * scale * STRETCH}`, role: "img", "aria-label": "The regions on a map" },
     svg("use.land", { href: "#coasts", transform: `translate(${origin.x} ${origin.y}) scale(${scale} ${scale * STRETCH})` }),
     svg("g", {}, homes.length > 0 && CITIES.map((place) => city(place, project(place), homes, flows))),
@@ -86,7 +88,7 @@ export function map({ regions, total }, service, width) {
 }
 
 export function legend(service) {
-  if (!service?.flows) return "No GTM has told of steering for this service.";
-  return "Arrows: the share of a region's clients that DNS sends elsewhere, by the GTM's model."
-    + (service.by_distance ? " Thin lines: the nearest region by distance." : "");
+  if (!service?.flows) return "No GTM reports steering for this service.";
+  return "Arrows: the share of a region's clients that DNS sends elsewhere (estimated)."
+    + (service.by_distance ? " Thin lines: each city's nearest region." : "");
 }

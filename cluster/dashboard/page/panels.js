@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each part of the page but the map, from an overview. `past` has one overview's figures a second, null where none came.
 import { html, svg } from "./dom.js";
+import { canAnswer, originsOf } from "./origins.js";
 import { byName, count, duration, moment, percent, sentence } from "./words.js";
 
 export const PAST_S = 120;
 const OUTCOMES = { pass: "up", fail: "down", aborted: "degraded" };
+
+const COLOURS = {
+  up: "up", degraded: "degraded", suspect: "degraded", draining: "drained", down: "down", dead: "down", stale: "down", ejected: "down",
+};
 
 const badge = (state, text = state) => html("span.badge", { "data-state": state }, text);
 export const notice = (state, text) => html("p", { "data-state": state }, text);
@@ -29,14 +34,14 @@ export function verdict({ regions }) {
     const names = all.filter(([, region]) => region.state === state).map(([name]) => name);
     if (names.length > 0) return [state, `${names.length > 1 ? `${names.length} regions are` : `${names[0]} is`} ${state}`];
   }
-  return all.length > 0 ? ["up", "All regions are up"] : [null, "No region is known"];
+  return all.length > 0 ? ["up", "All regions are up"] : [null, "No regions are known"];
 }
 
 export function headline(overview) {
   const { total, gtms, member, steered_by } = overview, [state, text] = verdict(overview);
   return [
     html("h1", { "data-state": state }, text),
-    html("p.quiet", {}, `${count(total.edges_live)} of ${count(total.edges)} edges alive · as seen by ${steered_by ?? member}`),
+    html("p.quiet", {}, `${count(total.edges_live)} of ${count(total.edges)} edges up · reported by ${steered_by ?? member}`),
     html("p.gtms", {}, byName(gtms).map(([name, its]) => (its === "alive" ? badge("up", name) : badge("down", `${name} ${its}`)))),
   ];
 }
@@ -44,7 +49,7 @@ export function headline(overview) {
 export function notices({ warnings, services, drills: { drill, incident } = {} }) {
   const failing = byName(services).filter(([, service]) => service.fail_open).map(([name]) => name);
   return [
-    failing.length > 0 && notice("down", `No region is up for ${failing.join(", ")}: DNS answers as if all were (fail open).`),
+    failing.length > 0 && notice("down", `No region is up for ${failing.join(", ")}: DNS answers as if all were up (fail open).`),
     incident && notice("down", `An incident is open: ${incident.reason} (${incident.by}, ${moment(incident.at_ms)} UTC)`),
     drill && notice("drill", `This is a drill: ${drill.name}, by ${drill.owner}. Fault: ${drill.fault} of ${drill.target}. Phase: ${drill.phase}.`),
     warnings.map((text) => notice("degraded", text)),
@@ -55,7 +60,7 @@ export function figures({ total }, past) {
   const figure = (label, read, say) => html("div.panel", {},
     html("span.quiet", {}, label), html("strong", {}, say(read(total))), sparkline(past.map((then) => then && read(then.total))));
   return [
-    figure("Requests a second", (sum) => sum.load_rps, count),
+    figure("Requests/s", (sum) => sum.load_rps, count),
     figure("Cache hit ratio", (sum) => sum.hit_ratio, percent),
     figure("Latency, p99", (sum) => sum.latency_us?.p99, duration),
     figure("Errors, 5xx", (sum) => sum.error_ratio, percent),
@@ -66,8 +71,8 @@ function loadBar({ load_rps, capacity_rps }) {
   const pct = capacity_rps ? Math.round((100 * load_rps) / capacity_rps) : 0;
   return [
     html("p.load", {}, html("span", {}, html("strong", {}, count(load_rps)), " req/s"),
-      capacity_rps > 0 && html("span.quiet", {}, `${pct}% of ${count(capacity_rps)}`)),
-    html("progress", { max: 100, value: pct, "aria-label": "Load" }),
+      capacity_rps > 0 && html("span.quiet", {}, `${pct}% of capacity (${count(capacity_rps)})`)),
+    html("progress", { max: 100, value: pct, "aria-label": "Utilization" }),
   ];
 }
 
@@ -78,23 +83,51 @@ function regionFacts(region) {
     "Client RTT": duration(region.rtt_us?.p50),
     "Cache hits": percent(region.hit_ratio),
     "Errors": percent(region.error_ratio),
-    "Edges": `${region.edges_live} of ${region.edges}${region.edges_draining ? `, ${region.edges_draining} draining` : ""}`,
+    "Edges up": `${region.edges_live} of ${region.edges}${region.edges_draining ? `, ${region.edges_draining} draining` : ""}`,
   }).map(([label, value]) => html("div", {}, html("dt.quiet", {}, label), html("dd", {}, value))));
 }
 
 function override({ kind, service, keeps_pct, left_s, reason }) {
-  return html("p.why", { "data-state": "drained" }, `Override: ${kind}${service ? ` of ${service}` : ""}, keeps ${keeps_pct}%`,
+  return html("p.why", { "data-state": "drained" }, `Override: ${kind}${service ? ` of ${service}` : ""}, keeping ${keeps_pct}% of its clients`,
     left_s > 0 && `, ${Math.ceil(left_s / 60)} min left`, reason && ` · ${reason}`);
+}
+
+const stateRow = (name, detail, state) => html("li", {},
+  html("div", {}, name, detail && html("small", {}, detail)), badge(COLOURS[state] ?? "none", state));
+
+function edgeList({ edge_list, edges_left_out }, source) {
+  const row = (edge) => (canAnswer(edge)
+    ? stateRow(html("button.link", { "data-edge": edge.name, "aria-pressed": edge.name === source, title: "Show this edge's origins" }, edge.name),
+      `${count(edge.load_rps)} req/s`, edge.state)
+    : stateRow(edge.name, null, edge.state));
+  return html("section.edges", {}, html("h3", {}, "Edges"), html("ul", {}, edge_list.map(row)),
+    edges_left_out > 0 && html("p.quiet", {}, `${count(edges_left_out)} more not shown. To list all: meridianctl status --all`));
+}
+
+function originList({ edge, rows, total, error }) {
+  const row = ({ pool, server, address, state, why }) =>
+    stateRow(server, [`pool ${pool}`, address !== server && address, why].filter(Boolean).join(" · "), state);
+  const note = () => {
+    if (!edge) return "Unknown: no edge of this region can report them.";
+    if (error) return `Unknown: ${error}`;
+    if (!rows) return "Loading.";
+    if (total === 0) return "This edge has no origins.";
+    return total > rows.length && `${count(total - rows.length)} more not shown. To list all: meridianctl pool list --at ${edge}`;
+  };
+  return html("section.origins", {}, html("h3", {}, "Origins ", edge && html("span.quiet", {}, `as seen by ${edge}`)),
+    html("ul", {}, rows?.map(row)), note() && html("p.quiet", {}, note()));
 }
 
 export function regions(overview, mayChange) {
   return byName(overview.regions).map(([name, region]) => {
     const orders = overview.overrides.filter((order) => order.region === name);
+    const origins = originsOf(name, region);
     const isOut = orders.some(({ kind, service }) => !service && (kind === "drain" || kind === "down"));
     return html("article.panel", { "data-region": name, "data-state": region.state },
       html("h2", {}, name, badge(region.state),
         mayChange && html("button", { "data-order": isOut ? "clear" : "drain" }, isOut ? "Undrain" : "Drain")),
-      loadBar(region), regionFacts(region), region.why && html("p.why", {}, region.why), orders.map(override));
+      loadBar(region), regionFacts(region), region.why && html("p.why", {}, region.why), orders.map(override),
+      region.edge_list && [edgeList(region, origins.edge), originList(origins)]);
   });
 }
 
@@ -102,7 +135,7 @@ function site({ regions: sites, flows = [] }, name) {
   if (!Object.hasOwn(sites, name)) return html("td.quiet", {}, "–");
   const { state, why, load_rps = 0 } = sites[name];
   return html("td", { "data-region": name, title: why }, badge(state), html("small", {}, `${count(load_rps)} req/s`),
-    flows.map(({ from, to, share_pct }) => from === name && to !== name && html("small", {}, `${share_pct}% → ${to}`)));
+    flows.map(({ from, to, share_pct }) => from === name && to !== name && html("small", {}, `${share_pct}% sent to ${to}`)));
 }
 
 export function services(overview) {
@@ -114,7 +147,7 @@ export function services(overview) {
     html("table", {},
       html("thead", {}, html("tr", {}, ["Service", ...names].map((name) => html("th.quiet", {}, name)))),
       html("tbody", {}, byName(overview.services).map(row))),
-    overview.services_left_out > 0 && html("p.quiet", {}, `And ${overview.services_left_out} more: see meridianctl status.`),
+    overview.services_left_out > 0 && html("p.quiet", {}, `${count(overview.services_left_out)} more not shown. To list all: meridianctl status --all`),
   ];
 }
 
@@ -132,7 +165,7 @@ export function events(overview) {
 
 export function drills({ steered_by, drills: { drill, history = [] } = {} }) {
   const all = drill ? [drill, ...history] : history;
-  if (all.length === 0) return html("li.quiet", {}, steered_by ? "No drill has been run lately." : "Only a GTM knows.");
+  if (all.length === 0) return html("li.quiet", {}, steered_by ? "No recent drills." : "Unknown while no GTM answers.");
   return all.map(({ began_at_ms, gtm, name, outcome, phase, fault, target, owner, reason }) =>
     entry(began_at_ms, gtm, outcome ? OUTCOMES[outcome] : "drill", `${name}: ${outcome ?? phase}`,
       `${fault} of ${target}, by ${owner}${reason ? ` · ${reason}` : ""}`));

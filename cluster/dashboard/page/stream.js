@@ -15,7 +15,7 @@ async function listen(url, signal, onData, onBytes) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   for (let rest = ""; ;) {
     const { value, done } = await reader.read();
-    if (done) throw new Error("it has closed the stream");
+    if (done) throw new Error("the connection was closed");
     const lines = (rest + value).split("\n");
     rest = lines.pop();
     onBytes();
@@ -31,7 +31,7 @@ export async function follow(url, onData, onTrouble) {
     let watchdog;
     const feed = () => {
       clearTimeout(watchdog);
-      watchdog = setTimeout(() => line.abort(new Error("it has fallen silent")), SILENCE_MS);
+      watchdog = setTimeout(() => line.abort(new Error("it has stopped responding")), SILENCE_MS);
     };
     feed();
     await listen(url, line.signal, onData, feed)

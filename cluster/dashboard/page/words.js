@@ -30,19 +30,26 @@ const LEVELS = { error: "down", warn: "degraded" };
 // From an event's fields: its colour, its headline, and what else is worth a line.
 const SENTENCES = new Map(Object.entries({
   "cluster.member": (f) => [MEMBER_STATES[f.to], `${f.member} ${f.to === "left" ? "has" : "is"} ${f.to}`],
-  "steer.region_down": (f) => ["down", `${f.region} is out of DNS`, joined(f.reason, f.name)],
-  "steer.region_up": (f) => ["up", `${f.region} is in DNS`, joined(f.reason !== "up" && f.reason, f.name)],
+  "steer.region_down": (f) => ["down", `${f.region} was removed from DNS`, joined(f.reason, f.name)],
+  "steer.region_up": (f) => ["up", `${f.region} was added to DNS`, joined(f.reason !== "up" && f.reason, f.name)],
   "steer.admits": (f) => [f.own_pct < 100 ? "degraded" : "up", `${f.region} keeps ${f.own_pct}% of its clients`, joined(f.reason, f.name)],
   "steer.override": (f) => ["drained", `Override: ${f.kind} ${f.region}`, joined(f.reason, f.service)],
-  "admin.change": (f, times) => [f.status >= 400 ? "degraded" : null, f.status >= 400 ? "A change was refused" : "A change was made", `${f.method} ${f.target}${times}`],
-  "drill.began": (f) => ["drill", `Drill ${f.name} has begun`, `${f.fault} of ${f.target}, by ${f.owner}`],
+  "admin.change": (f, times) => [f.status >= 400 ? "degraded" : null, f.status >= 400 ? "Admin change refused" : "Admin change", `${f.method} ${f.target}${times}`],
+  "origin.down": (f, times, member) => ["down", `Origin ${f.server} is down`, joined(f.reason, `pool ${f.pool}`, member)],
+  "origin.up": (f, times, member) => ["up", `Origin ${f.server} is up`, joined(`pool ${f.pool}`, member)],
+  "cluster.started": (f, times, member) => [null, `${member} started`],
+  "config.loaded": (f, times, member) => [null, `${member} loaded its configuration`],
+  "drill.incident_opened": (f) => ["down", "Incident opened", joined(f.reason, f.by)],
+  "drill.incident_closed": (f) => [null, "Incident closed", f.by],
+  "drill.began": (f) => ["drill", `Drill ${f.name} started`, `${f.fault} of ${f.target}, by ${f.owner}`],
   "drill.phase": (f) => ["drill", `Drill ${f.name}: ${f.phase}`],
-  "drill.ended": (f) => ["drill", `Drill ${f.name} has ended: ${f.outcome}`, f.reason],
+  "drill.ended": (f) => ["drill", `Drill ${f.name} ended: ${f.outcome}`, f.reason],
 }));
 
 export function sentence({ event, member, level, fields, times }) {
-  const pairs = Object.entries(fields).map(([key, value]) => `${key}=${value}`).join(" ");
+  const { msg, ...others } = fields;
+  const pairs = Object.entries(others).map(([key, value]) => `${key}=${value}`).join(" ");
   const state = event.startsWith("drill.") ? "drill" : LEVELS[level];
   const often = times ? ` ×${times}` : "";
-  return SENTENCES.get(event)?.(fields, often) ?? [state, `${member}: ${event}${often}`, pairs];
+  return SENTENCES.get(event)?.(fields, often, member) ?? [state, `${member}: ${msg ?? event}${often}`, joined(msg && event, pairs)];
 }

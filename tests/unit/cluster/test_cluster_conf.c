@@ -81,14 +81,14 @@ static void wrong_values_are_named_with_their_place(void **state)
 {
 	(void)state;
 	expect_error("node: {name: A B, region: r}\n", "t.yaml:1");
-	expect_error("node: {name: A B, region: r}\n", "'A B' is no name of a member");
-	expect_error("node: {name: a, region: R}\n", "'R' is no name of a region");
+	expect_error("node: {name: A B, region: r}\n", "invalid member name 'A B'");
+	expect_error("node: {name: a, region: R}\n", "invalid region name 'R'");
 	expect_error("cluster: {listen: \"0.0.0.0:1\", keyring: /k, identity: /i}\n",
-		     "unspecified address");
+		     "wildcard address");
 	expect_error("cluster: {listen: \"unix:/x\", keyring: /k, identity: /i}\n",
 		     "not a unix socket");
 	expect_error("cluster: {listen: \"10.0.0.1:1\", advertise: \"1.2.3.4:0\"}\n",
-		     "where others reach us");
+		     "specific IP address and non-zero port");
 }
 
 int main(void)

@@ -32,7 +32,8 @@ static struct view *cluster_of(size_t n_edges, size_t n_regions, size_t n_servic
 						     .health = HEALTH_UP };
 	for (size_t i = 0; i < n_edges; i++)
 		view->members[i] =
-			(struct view_member){ .region = numbered(view, 'r', i % n_regions),
+			(struct view_member){ .name = numbered(view, 'e', i),
+					      .region = numbered(view, 'r', i % n_regions),
 					      .roles = ROLE_EDGE,
 					      .load_rps = 10,
 					      .services = services,
@@ -87,6 +88,39 @@ static void a_gtm_has_the_last_word_but_a_drain_hides_no_death(void **state)
 	view_unref(view);
 }
 
+static void expect_listed(const json_t *region, size_t i, const char *name, const char *state)
+{
+	const json_t *row = json_array_get(json_object_get(region, "edge_list"), i);
+
+	assert_string_equal(json_string_value(json_object_get(row, "name")), name);
+	assert_string_equal(json_string_value(json_object_get(row, "state")), state);
+}
+
+static void edges_are_listed_worst_first_with_one_that_is_reachable(void **state)
+{
+	struct view *view = cluster_of(30, 1, 1);
+
+	(void)state;
+	view->members[7].draining = true;
+	view->members[8].staleness = REPORT_STALE;
+	view->members[9].state = MEMBER_DEAD;
+	CLEANUP(json_drop) json_t *few_dead = overview_new(view, NULL);
+	const json_t *region = json_object_get(json_object_get(few_dead, "regions"), "r0");
+	expect_listed(region, 0, "e9", "dead");
+	expect_listed(region, 1, "e8", "stale");
+	expect_listed(region, 2, "e7", "draining");
+	expect_listed(region, 3, "e0", "up");
+	assert_int_equal(json_integer_value(json_object_get(region, "edges_left_out")),
+			 30 - OVERVIEW_MAX_REGION_EDGES);
+
+	for (size_t i = 1; i < view->n_members; i++)
+		view->members[i].state = MEMBER_DEAD;
+	CLEANUP(json_drop) json_t *most_dead = overview_new(view, NULL);
+	region = json_object_get(json_object_get(most_dead, "regions"), "r0");
+	expect_listed(region, OVERVIEW_MAX_REGION_EDGES - 1, "e0", "up");
+	view_unref(view);
+}
+
 static void ten_thousand_edges_fit_one_event_with_what_is_in_trouble(void **state)
 {
 	struct view *view = cluster_of(10000, 32, 100);
@@ -113,6 +147,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_region_is_as_its_edges_are),
 		cmocka_unit_test(a_gtm_has_the_last_word_but_a_drain_hides_no_death),
+		cmocka_unit_test(edges_are_listed_worst_first_with_one_that_is_reachable),
 		cmocka_unit_test(ten_thousand_edges_fit_one_event_with_what_is_in_trouble),
 	};
 

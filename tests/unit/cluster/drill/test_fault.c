@@ -72,7 +72,7 @@ static void one_that_is_renewed_holds_to_its_end(void **state)
 	for (int64_t ms = 0; ms < 60000; ms += 500)
 		fault_renew(&fault, at(ms), 7000, at(ms + 300));
 	assert_int_equal(fault_effect(&fault, at(59999)).parking, SOCK_IS_DEAD);
-	assert_string_equal(fault_why_over(&fault, at(60000)), "its time is up");
+	assert_string_equal(fault_why_over(&fault, at(60000)), "its duration has ended");
 }
 
 static void a_ramp_raises_a_dose_and_delays_a_stop(void **state)

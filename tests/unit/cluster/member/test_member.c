@@ -31,7 +31,7 @@ static void drawing_and_table_have_the_same_edges(void **state)
 {
 	(void)state;
 	bool drawn[N_STATES][N_STATES] = { { false } };
-	FILE *file = fopen("docs/fsm/member.dot", "r");
+	FILE *file = fopen("docs/internals/fsm/member.dot", "r");
 	char line[256], from[32], to[32];
 
 	assert_non_null(file);
