@@ -22,6 +22,9 @@ target_sources(ctl-lib PRIVATE
 	command.c
 	config_check.c
 	glance.c
+	local_admin.c
+	problems.c
+	suggest.c
 	table.c
 	watch.c
 	drill/aborts.c

@@ -16,7 +16,13 @@ struct asking {
 	struct http_fetch *fetch;
 	ask_answer_fn fn;
 	void *arg;
+	bool wants_text;
 };
+
+const char *ask_address(const struct ask_door *door)
+{
+	return door->local ? local_admin_address(door->local) : door->admin;
+}
 
 void path_add(struct buf *path, const char *key, const char *value)
 {
@@ -43,13 +49,15 @@ static void refused(struct ask_answer *answer, const char *admin)
 								 : -EIO;
 	char text[64];
 
-	snprintf(text, sizeof(text), "it answered %ld", answer->status);
+	snprintf(text, sizeof(text), "the admin endpoint answered with HTTP status %ld",
+		 answer->status);
 	fault(answer, r, admin, error ? error : text);
 }
 
 static const char *unix_socket_of(const struct ask_door *door)
 {
-	return span_starts(span_str(door->admin), SPAN_LIT("unix:")) ? door->admin + 5 : NULL;
+	return span_starts(span_str(ask_address(door)), SPAN_LIT("unix:")) ? ask_address(door) + 5
+									   : NULL;
 }
 
 /* libcurl says only "Couldn't connect to server", whatever is wrong with a unix socket. */
@@ -58,38 +66,54 @@ static void unreachable(struct ask_answer *answer, const struct ask_door *door,
 {
 	const char *path = unix_socket_of(door);
 	const char *cause = response->error ? response->error : err_text(response->r);
-	const char *remedy = "check that the member is running, and --admin or MERIDIAN_ADMIN";
+	const char *remedy =
+		door->local && !path
+			? "check that the member is running and has admin.socket or admin.listen "
+			  "set, and pass that address with --admin or MERIDIAN_ADMIN"
+			: "check that the member is running, and --admin or MERIDIAN_ADMIN";
 
 	if (path && response->r == -ECONNREFUSED) {
 		int e = access(path, W_OK) < 0 ? errno : ECONNREFUSED;
 
-		cause = e == ENOENT   ? "the socket does not exist"
-			: e == EACCES ? "permission denied"
-				      : "nothing listens on this socket";
+		cause = local_admin_cause(e);
 		if (e == EACCES)
 			remedy = "run meridianctl as root or as the member's process.user";
 	}
 	answer->r = -EHOSTUNREACH;
 	snprintf(answer->error, ASK_ERROR_MAX, "%s: no answer from the admin endpoint: %s; %s",
-		 door->admin, cause, remedy);
+		 ask_address(door), cause, remedy);
+}
+
+/* If the default port fails, the operator needs to know why no socket was used. */
+static void add_local_note(struct ask_answer *answer, const struct local_admin *local)
+{
+	size_t len = strlen(answer->error);
+
+	if (local && local->note[0] && (answer->status == 0 || answer->status == 403))
+		snprintf(answer->error + len, ASK_ERROR_MAX - len, ". %s", local->note);
 }
 
 static void on_fetched(const struct fetch_response *response, void *arg)
 {
 	CLEANUP(free_drop) struct asking *asking = arg;
-	const char *admin = asking->door->admin;
+	const char *admin = ask_address(asking->door);
 	struct ask_answer answer = { .status = response->status };
 	char why[160];
 
 	if (response->r == 0 && response->body.len)
-		answer.json = json_from(response->body, ASK_MAX_BYTES, why, sizeof(why));
+		answer.json = asking->wants_text
+				      ? json_stringn_nocheck((const char *)response->body.at,
+							     response->body.len)
+				      : json_from(response->body, ASK_MAX_BYTES, why, sizeof(why));
 	if (response->r < 0)
 		unreachable(&answer, asking->door, response);
 	else if (response->status != 200)
 		refused(&answer, admin);
 	else if (!answer.json && response->body.len)
 		fault(&answer, -EIO, admin,
-		      "its answer is not JSON: is this a Meridian admin port?");
+		      "the response is not JSON; check that this is a Meridian admin endpoint");
+	if (answer.r < 0)
+		add_local_note(&answer, asking->door->local);
 	asking->fn(&answer, asking->arg);
 	json_decref(answer.json);
 }
@@ -103,7 +127,8 @@ static void url_compose(const struct ask_door *door, const struct ask *ask, stru
 	if (unix_socket_of(door))
 		buf_add_str(url, "http://localhost");
 	else
-		buf_printf(url, "%s%s", strstr(door->admin, "://") ? "" : "http://", door->admin);
+		buf_printf(url, "%s%s", strstr(ask_address(door), "://") ? "" : "http://",
+			   ask_address(door));
 	buf_add_str(url, ask->path + span_ends(buf_span(url), SPAN_LIT("/")));
 	path_add(url, "at", door->at && !is_named ? door->at : ask->at);
 }
@@ -111,7 +136,7 @@ static void url_compose(const struct ask_door *door, const struct ask *ask, stru
 /* The token crosses no network in the clear. */
 static bool is_private(const struct ask_door *door)
 {
-	struct span admin = span_str(door->admin);
+	struct span admin = span_str(ask_address(door));
 	struct addr addr;
 
 	if (span_starts(admin, SPAN_LIT("http://")))
@@ -154,7 +179,9 @@ int ask_start(struct fetcher *fetcher, const struct ask_door *door, const struct
 	buf_init(&token, MAX_FIELD_BYTES);
 	if (!asking)
 		return err_new(-ENOMEM);
-	*asking = (struct asking){ .door = door, .fn = fn, .arg = arg };
+	*asking = (struct asking){
+		.door = door, .fn = fn, .arg = arg, .wants_text = ask->wants_text
+	};
 	url_compose(door, ask, &url);
 	int r = buf_text(&url) ? token_compose(door, &token) : err_new(-E2BIG);
 	if (r < 0)
@@ -219,7 +246,7 @@ void ask_admin(const struct ask_door *door, const struct ask *ask, struct ask_an
 	if (r == 0)
 		r = loop_run(waiting.loop);
 	if (r < 0)
-		fault(ret_answer, -EIO, door->admin, err_text(r));
+		fault(ret_answer, -EIO, ask_address(door), err_text(r));
 	ask_cancel(waiting.asking);
 	if (fetcher)
 		fetcher_free(fetcher);

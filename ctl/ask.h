@@ -6,6 +6,7 @@
 
 #include "core/json.h"
 #include "core/net/fetch.h"
+#include "ctl/local_admin.h"
 
 enum {
 	ASK_TIMEOUT_MS = 10000,
@@ -18,7 +19,10 @@ struct ask_door {
 	const char *admin; /* "127.0.0.1:9101", "unix:/run/…", "https://gtm-1.example.net:9443" */
 	const char *at;    /* the member whom the operator means */
 	const char *token_file, *ca, *certificate, *key;
+	struct local_admin *local; /* set if `admin` is only the default: it chooses the endpoint */
 };
+
+const char *ask_address(const struct ask_door *door); /* the endpoint that requests go to */
 
 struct ask {
 	const char *path;   /* with its query */
@@ -28,6 +32,7 @@ struct ask {
 	 * which do not. NULL: as the door says. */
 	const char *at;
 	int64_t timeout_ms; /* 0: ASK_TIMEOUT_MS */
+	bool wants_text;    /* the response body is returned as one JSON string */
 };
 
 struct ask_answer {

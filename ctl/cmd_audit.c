@@ -12,7 +12,7 @@ enum { MAX_FILE_BYTES = 1 << 30 };
 
 static int print_changes(struct buf *out, const json_t *root)
 {
-	static const char *const headings[] = { "TIME", "WHO", ">STATUS", "CHANGE" };
+	static const char *const headings[] = { "TIME", "CALLER", ">STATUS", "REQUEST" };
 	const json_t *changes = json_object_get(root, "changes");
 	struct grid *table = NULL;
 	int r = changes ? grid_new(headings, ARRAY_LEN(headings), &table) : err_new(-ENOENT);
@@ -39,8 +39,7 @@ static int verify(struct ctl *ctl, const char *file)
 	buf_init(&text, MAX_FILE_BYTES);
 	int r = format_read(&audit_format, file, &text);
 	if (r < 0)
-		return command_fail(ctl, COMMAND_FAILED, "%s: cannot be read: %s", file,
-				    err_text(r));
+		return command_fail(ctl, COMMAND_FAILED, "cannot read %s: %s", file, err_text(r));
 	const struct audit_proof proof = audit_verify(buf_span(&text));
 	r = format_check_version(file, proof.version);
 	if (r < 0)
@@ -52,25 +51,26 @@ static int verify(struct ctl *ctl, const char *file)
 	if (ctl->as_json)
 		command_print_json(ctl, json);
 	else if (proof.is_whole)
-		buf_printf(&ctl->out,
-			   "%s: %zu changes, each after the other; the last has hash=%s\n", file,
-			   proof.n_lines, proof.last);
+		buf_printf(&ctl->out, "%s: the hash chain is intact: %zu changes, last hash=%s\n",
+			   file, proof.n_lines, proof.last);
 	else
 		buf_printf(&ctl->out,
-			   "%s:%zu: does not follow the line before it: one of them was altered, "
-			   "or some between are gone\n",
+			   "%s:%zu: the hash chain is broken: this line or the one before it was "
+			   "altered, or lines between them were removed\n",
 			   file, proof.n_lines + proof.n_torn + 1);
 	if (proof.n_torn)
-		return command_fail(ctl, COMMAND_NO,
-				    "%s: lines that cannot be read, as after a power cut, were "
-				    "passed over: %zu",
-				    file, proof.n_torn);
+		return command_fail(
+			ctl, COMMAND_NO,
+			"%s: unreadable lines were skipped, which a power failure can cause: %zu",
+			file, proof.n_torn);
 	return proof.is_whole ? COMMAND_OK : COMMAND_NO;
 }
 
 static int run(struct ctl *ctl, int argc, char **argv)
 {
-	static const struct command_view view = { print_changes, "it has no audit log" };
+	static const struct command_view view = {
+		print_changes, "the member has no audit log; set admin.audit_log"
+	};
 
 	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
@@ -83,13 +83,15 @@ static int run(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_audit = {
 	.name = "audit",
-	.summary = "who has changed what",
+	.summary = "show or verify the audit log",
 	.forms = COMMAND_FORMS(
 		{ "",
-		  "Shows the latest changes that were made at a member, or through it." },
+		  "Lists the latest changes made on the member or forwarded by it." },
 		{ "verify FILE",
-		  "Follows the chain of hashes through an audit log. The last hash must be that of the member's "
-		  "last admin.change in its log: else the end was cut off, or all was written anew." }),
+		  "Verifies the hash chain of an audit log, and exits with 2 if it is broken. Compare "
+		  "the printed hash with that of the last admin.change event in the member's log: a "
+		  "difference means that the file was truncated or rewritten." }),
+	.local = LOCAL_NO_GUESS,
 	.run = run,
 };
 /* clang-format on */

@@ -38,7 +38,7 @@ static void add_acme(struct grid *table, const json_t *row, long long now_s)
 	grid_cell(table, "%lld/%lld", number_at(row, "edges_with_it"), number_at(row, "edges"));
 	grid_cell(table, "%lld", number_at(row, "failures"));
 	if (json_is_string(json_object_get(row, "ordering")))
-		grid_cell(table, "under way at %s", string_at(row, "ordering"));
+		grid_cell(table, "in progress on %s", string_at(row, "ordering"));
 	else
 		cell_when(table, number_at(row, "next_order_at"), now_s, "now");
 }
@@ -50,9 +50,10 @@ struct part {
 	void (*add)(struct grid *table, const json_t *row, long long now_s);
 };
 static const struct part parts[] = {
-	{ "served", { "SERVED", "EXPIRES" }, 2, add_served },
+	{ "served", { "CERTIFICATE", "EXPIRES" }, 2, add_served },
 	{ "acme",
-	  { "ACME", "CHALLENGE", "STATE", "EXPIRES", ">EDGES", ">FAILURES", "NEXT ORDER" },
+	  { "ACME CERTIFICATE", "CHALLENGE", "STATE", "EXPIRES", ">ON EDGES", ">FAILURES",
+	    "NEXT ORDER" },
 	  7,
 	  add_acme },
 };
@@ -135,13 +136,15 @@ static int renew(struct ctl *ctl, const char *name)
 	path_add(&path, "name", name);
 	return command_do(ctl,
 			  &(struct ask){ .path = buf_text(&path), .method = "POST", .at = "@edge" },
-			  "ordering %s: \"meridianctl certificates\" shows how it goes", name);
+			  "ordering %s; follow the progress with: meridianctl certificates", name);
 }
 
 static int run(struct ctl *ctl, int argc, char **argv)
 {
 	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
+	if (!ctl->door.at)
+		command_prefer(ctl, LOCAL_EDGE);
 	if (argc == 3 && strcmp(argv[1], "renew") == 0)
 		return renew(ctl, argv[2]);
 	return argc == 1 ? show(ctl) : command_usage(ctl);
@@ -150,13 +153,15 @@ static int run(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_certificates = {
 	.name = "certificates",
-	.summary = "when an edge's certificates end, and how ACME fares",
+	.summary = "show an edge's TLS certificates, or renew one",
 	.forms = COMMAND_FORMS(
 		{ "",
-		  "Shows the certificates that an edge serves, and of those by ACME how many edges have them, when the next is ordered, and why the "
-		  "last order has failed. Exits with 2 if one has expired, is missing or overdue, or fails to be renewed." },
+		  "Lists an edge's certificates and when they expire. For ACME certificates, also shows "
+		  "how many edges have each, the next order and the last error. Exits with 2 if a "
+		  "certificate is expired, missing or overdue, or fails to renew." },
 		{ "renew NAME",
-		  "Orders a certificate with a new key now, also in the pause after a failure. It counts against the authority's limits." }),
+		  "Orders an ACME certificate with a new key at once, even during the backoff after a "
+		  "failure. The order counts against the CA's rate limits." }),
 	.run = run,
 };
 /* clang-format on */

@@ -10,7 +10,7 @@
 #include "core/error.h"
 #include "core/obj.h"
 #include "core/small_file.h"
-#include "ctl/command.h"
+#include "ctl/suggest.h"
 
 /* `json` is moved. */
 static int say_json(struct ctl *ctl, json_t *json)
@@ -34,11 +34,12 @@ static int init(struct ctl *ctl, int argc, char **argv)
 		return say_json(ctl,
 				json_pack("{s:s+, s:s+}", "key", argv[1], "/" AUTHORITY_KEY_FILE,
 					  "keyring", argv[1], "/" AUTHORITY_KEYRING_FILE));
-	buf_printf(
-		&ctl->out,
-		"%s/" AUTHORITY_KEY_FILE "   the cluster key: keep it here, and a copy in a safe\n"
-		"%s/" AUTHORITY_KEYRING_FILE "  the keyring: copy it to every member, mode 0600\n",
-		argv[1], argv[1]);
+	buf_printf(&ctl->out,
+		   "%s/" AUTHORITY_KEY_FILE
+		   "   the cluster key: keep it off the members, and back it up\n"
+		   "%s/" AUTHORITY_KEYRING_FILE
+		   "  the keyring: copy it to every member, with mode 0600\n",
+		   argv[1], argv[1]);
 	return COMMAND_OK;
 }
 
@@ -94,7 +95,8 @@ static int admit(struct ctl *ctl, int argc, char **argv)
 		return command_usage(ctl);
 	admission.roles = roles_of(role);
 	if (admission.roles == 0)
-		return command_fail(ctl, COMMAND_USAGE, "no role '%s': expected edge or gtm", role);
+		return command_fail(ctl, COMMAND_USAGE, "unknown role '%s'; expected edge or gtm",
+				    role);
 	if (days) {
 		if (!span_to_u64(span_str(days), 36500, &n_days) || n_days == 0)
 			return command_fail(ctl, COMMAND_USAGE, "--days: expected 1 to 36500");
@@ -138,14 +140,18 @@ static int identify(struct ctl *ctl, const char *name, struct member_id *ret_id)
 		return asked;
 	buf_init(&ids, 4096);
 	size_t n = find_member(status, name, &ids, ret_id);
-	if (n == 0)
-		(void)command_fail(
-			ctl, COMMAND_FAILED,
-			"%s knows no member '%s': ask a GTM, or say its id, as `admit` printed it",
-			ctl->door.admin, name);
+	const json_t *view = json_object_get(status, "view");
+	CLEANUP(json_drop) json_t *names = names_in(json_object_get(view, "members"), "name");
+	if (n == 0 &&
+	    (is_true_at(view, "regional") || !suggest_if_near(ctl, "member", name, names)))
+		(void)command_fail(ctl, COMMAND_FAILED,
+				   "%s knows no member '%s'; connect to a GTM, or give the id that "
+				   "`cluster admit` printed",
+				   ask_address(&ctl->door), name);
 	else if (n > 1)
-		(void)command_fail(ctl, COMMAND_FAILED, "%zu members are '%s': say which:%s", n,
-				   name, buf_text(&ids));
+		(void)command_fail(ctl, COMMAND_FAILED,
+				   "%zu members are named '%s'; give one of these ids:%s", n, name,
+				   buf_text(&ids));
 	buf_fini(&ids);
 	json_decref(status);
 	return n == 1 ? COMMAND_OK : COMMAND_FAILED;
@@ -167,13 +173,15 @@ static int evict(struct ctl *ctl, int argc, char **argv)
 	const struct ask ask = { .path = "/evictions",
 				 .method = "POST",
 				 .body = evictions_bytes(&evictions) };
-	status = command_do(ctl, &ask,
-			    "%s is evicted: no member listens to it any more. It knows the "
-			    "cluster's secrets: replace them\n(meridianctl keyring install)",
-			    argv[2]);
+	status = command_do(
+		ctl, &ask,
+		"%s is evicted, and all members now ignore it.\nIt still has the cluster's "
+		"secrets. Rotate them, starting with: meridianctl keyring install",
+		argv[2]);
 	if (status != COMMAND_OK)
-		return command_fail(ctl, status,
-				    "nobody was told; the same command tells it again");
+		return command_fail(
+			ctl, status,
+			"the eviction did not reach the cluster; run the same command again");
 	return COMMAND_OK;
 }
 
@@ -193,19 +201,30 @@ static int run(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_cluster = {
 	.name = "cluster",
-	.summary = "makes a cluster's keys, admits members, throws them out",
+	.summary = "create a cluster's keys, admit or evict members",
 	.forms = COMMAND_FORMS(
-		{ "init FOLDER",
-		  "Makes the keys of a new cluster: cluster.key, which admits members and never leaves the "
-		  "operator's hands, and cluster.keys, the keyring that each member has a copy of. A folder that "
-		  "has a cluster key is left alone." },
-		{ "admit FOLDER --name NAME --region REGION --role edge|gtm --out FOLDER [--days N]",
-		  "Makes a member's key and certificate, for 3650 days, in a folder that becomes its "
-		  "cluster.identity. Name and region are those of its configuration. Done again on the same folder,"
-		  " it renews the certificate and keeps the key." },
-		{ "evict FOLDER MEMBER",
-		  "Throws a member out, by its name or its id: no other listens to it from then on. It takes the "
-		  "folder of the cluster key, and one member to tell it to." }),
+		{ "init DIRECTORY",
+		  "Creates the keys of a new cluster. The file cluster.key signs member certificates "
+		  "and stays with the operator. The file cluster.keys is the keyring, which every "
+		  "member needs. An existing cluster key is never overwritten." },
+		{ "admit DIRECTORY --name NAME --region REGION --role edge|gtm --out DIRECTORY [--days N]",
+		  "Creates a member's key and certificate, signed by the cluster key in DIRECTORY. "
+		  "Running it again with the same --out renews the certificate and keeps the key." },
+		{ "evict DIRECTORY MEMBER",
+		  "Revokes a member, by name or id, so that all other members ignore it. Needs the "
+		  "cluster key in DIRECTORY and a connection to any member." }),
+	.options = COMMAND_FORMS(
+		{ "--name NAME",
+		  "The member's node.name." },
+		{ "--region REGION",
+		  "The member's node.region." },
+		{ "--role edge|gtm",
+		  "The daemon that the member runs." },
+		{ "--out DIRECTORY",
+		  "Where to write the key and certificate. Set the member's cluster.identity to a copy "
+		  "of this directory." },
+		{ "--days N",
+		  "How long the certificate is valid, from 1 to 36500 days. The default is 3650." }),
 	.run = run,
 };
 /* clang-format on */

@@ -169,11 +169,12 @@ static int run(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_complete = {
 	.name = "complete",
-	.summary = "what may follow, for bash, zsh and fish",
+	.summary = "print shell completions",
 	.forms = COMMAND_FORMS(
 		{ "-- WORD...",
-		  "Prints what the last word of a command line may become. The completions of bash, zsh and fish "
-		  "call it." }),
+		  "Prints the possible completions of the last word. The bash, zsh and fish completion "
+		  "scripts call this command." }),
+	.local = LOCAL_EITHER,
 	.run = run,
 };
 /* clang-format on */

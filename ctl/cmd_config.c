@@ -25,6 +25,11 @@ struct given {
 	struct buf text;
 };
 
+static bool is_for_gtm(const struct given *given)
+{
+	return conf_text_has_key(buf_span(&given->text), "dns");
+}
+
 /* ---- what the member says ---- */
 
 static void print_change(struct buf *out, const json_t *change)
@@ -46,7 +51,7 @@ static void print_restart(struct buf *out, const char *mark, const json_t *answe
 	const json_t *keys = json_object_get(answer, "restart_needed");
 
 	for (size_t i = 0; i < json_array_size(keys); i++) {
-		buf_printf(out, "%s needs a restart or a take-over: ", mark);
+		buf_printf(out, "%s needs a restart or a binary upgrade: ", mark);
 		conf_text_print(out, json_array_get(keys, i), true);
 	}
 }
@@ -72,7 +77,7 @@ static int attempt(struct ctl *ctl, struct ask ask, const struct given *given, b
 	struct ask_answer answer;
 
 	if (ask.body.len > ADMIN_MAX_BODY_BYTES &&
-	    !span_starts(span_str(ctl->door.admin), SPAN_LIT("unix:"))) {
+	    !span_starts(span_str(ask_address(&ctl->door)), SPAN_LIT("unix:"))) {
 		buf_printf(&ctl->err,
 			   "%s has %zu bytes, over the limit of %d MiB for an admin port; use the "
 			   "member's unix socket, which takes %d MiB\n",
@@ -97,7 +102,7 @@ static int attempt(struct ctl *ctl, struct ask ask, const struct given *given, b
 		*ret_differs = json_array_size(changes) > 0;
 	if (answer.status == RELOAD_STATUS_WRONG)
 		return COMMAND_CONFIG;
-	return answer.r < 0 ? command_refused(ctl, &answer) : COMMAND_OK;
+	return answer.r < 0 ? command_refused(ctl, &ask, &answer) : COMMAND_OK;
 }
 
 /* ---- show, check, diff ---- */
@@ -106,7 +111,7 @@ static int print_config(struct buf *out, const json_t *root)
 {
 	if (!json_object_get(root, "config"))
 		return -ENOENT;
-	buf_printf(out, "# %s, as it was last taken\n", string_at(root, "file"));
+	buf_printf(out, "# %s, as last loaded\n", string_at(root, "file"));
 	print_restart(out, "#", root);
 	conf_text_print(out, json_object_get(root, "config"), false);
 	return 0;
@@ -114,7 +119,8 @@ static int print_config(struct buf *out, const json_t *root)
 
 static int show(struct ctl *ctl, const struct given *given)
 {
-	static const struct command_view view = { print_config, "shows no configuration" };
+	static const struct command_view view = { print_config,
+						  "the response contains no configuration" };
 
 	return given->path ? command_usage(ctl)
 			   : command_show(ctl, &(struct ask){ .path = "/config" }, &view);
@@ -122,14 +128,12 @@ static int show(struct ctl *ctl, const struct given *given)
 
 static int check_here(struct ctl *ctl, const struct given *given)
 {
-	const char *program =
-		conf_text_has_key(buf_span(&given->text), "dns") ? "meridian-gtm" : "meridian-edge";
+	const char *program = is_for_gtm(given) ? "meridian-gtm" : "meridian-edge";
 	int status = config_check(program, given->path, &ctl->err);
 
 	if (status < 0)
-		return command_fail(ctl, COMMAND_FAILED,
-				    "%s, which checks such a file, cannot be started: %s", program,
-				    err_text(status));
+		return command_fail(ctl, COMMAND_FAILED, "cannot run %s to check the file: %s",
+				    program, err_text(status));
 	if (ctl->as_json) {
 		CLEANUP(json_drop) json_t *verdict = json_pack("{s:b}", "ok", status == 0);
 		json_set_span(verdict, "file", span_str(given->path));
@@ -147,8 +151,8 @@ static int check(struct ctl *ctl, const struct given *given)
 			     : attempt(ctl, (struct ask){ .path = "/config/check" }, given, NULL);
 
 	if (status == COMMAND_OK && !ctl->as_json)
-		buf_printf(&ctl->out, "%s is in order\n",
-			   given->path ? given->path : "the member's file");
+		buf_printf(&ctl->out, "%s is valid\n",
+			   given->path ? given->path : "the member's configuration file");
 	return status;
 }
 
@@ -189,27 +193,28 @@ static int replace(struct ctl *ctl, const char *file, const struct given *given)
 
 	if (lstat(file, &old) < 0 || !S_ISREG(old.st_mode))
 		return command_fail(ctl, COMMAND_FAILED,
-				    "%s is a link, or gone: put the new one there, then `config "
-				    "apply` without a file",
+				    "%s is a symbolic link or is missing; install the new file "
+				    "there, then run `config apply` without a file",
 				    file);
 	snprintf(staged, sizeof(staged), "%s" RELOAD_STAGED, file);
 	int r = stage(staged, given, &old);
 	if (r < 0)
 		return command_fail(ctl, COMMAND_FAILED, "%s: %s", staged,
-				    r == -EEXIST ? "another apply is under way; if it was broken "
-						   "off, remove this file"
+				    r == -EEXIST ? "another `config apply` is running; if it was "
+						   "interrupted, remove this file"
 						 : err_text(r));
 	int status = reload_by(ctl, "/config/apply?staged=1", given);
 	if (status != COMMAND_OK)
 		(void)unlink(staged);
 	else if (rename(staged, file) < 0)
-		return command_fail(ctl, COMMAND_FAILED,
-				    "%s is in use, but cannot become %s: %s; copy it there", staged,
-				    file, err_text(-errno));
+		return command_fail(
+			ctl, COMMAND_FAILED,
+			"the member loaded %s, but renaming it to %s failed: %s; copy it there",
+			staged, file, err_text(-errno));
 	if (status == COMMAND_UNREACHABLE)
 		return command_fail(ctl, status,
-				    "%s is as it was, but the member may have taken the new one: "
-				    "see `config diff`",
+				    "%s is unchanged, but the member may have loaded the new "
+				    "configuration; check with `config diff`",
 				    file);
 	return status;
 }
@@ -254,15 +259,15 @@ static int apply_given(struct ctl *ctl, const struct given *given)
 		return reload_by(ctl, "/config/apply", given);
 	if (stamp != hash_file_stamp(file, 0))
 		return command_fail(ctl, COMMAND_FAILED,
-				    "the member's %s is out of reach from here: put the new one "
-				    "there, then `config apply` without a file",
+				    "the member's file %s is not accessible from here; install the "
+				    "new file there, then run `config apply` without a file",
 				    file);
 	if (!is_of_a_member(file))
-		return command_fail(
-			ctl, COMMAND_FAILED,
-			"the member names %s, which does not look like a configuration of ours: if "
-			"it is, put the new one there, then `config apply` without a file",
-			file);
+		return command_fail(ctl, COMMAND_FAILED,
+				    "the member reports its file as %s, which does not look like a "
+				    "Meridian configuration; if it is one, install the new file "
+				    "there, then run `config apply` without a file",
+				    file);
 	return replace_undisturbed(ctl, file, given);
 }
 
@@ -271,7 +276,9 @@ static int apply(struct ctl *ctl, const struct given *given)
 	int status = given->path ? apply_given(ctl, given) : reload_by(ctl, "/config/apply", given);
 
 	if (status == COMMAND_CONFIG)
-		return command_fail(ctl, status, "refused: the old configuration stays in use");
+		return command_fail(
+			ctl, status,
+			"the configuration is invalid; the previous configuration stays in use");
 	if (status == COMMAND_OK && !ctl->as_json)
 		buf_add_str(&ctl->out, "applied\n");
 	return status;
@@ -288,12 +295,14 @@ static int run_with(struct ctl *ctl, verb_fn verb, const char *path)
 
 	buf_init(&given.text, MAX_FILE_BYTES);
 	int r = path ? small_file_read(path, &given.text) : 0;
+	if (path && r == 0)
+		command_prefer(ctl, is_for_gtm(&given) ? LOCAL_GTM : LOCAL_EDGE);
 	if (r == -EFBIG)
 		status = command_fail(ctl, COMMAND_CONFIG, "%s is larger than the limit of %d MiB",
 				      path, MAX_FILE_BYTES >> 20);
 	else if (path && (r < 0 || given.text.len == 0))
 		status = command_fail(ctl, COMMAND_CONFIG, "%s: %s", path,
-				      r < 0 ? err_text(r) : "it is empty");
+				      r < 0 ? err_text(r) : "the file is empty");
 	else
 		status = verb(ctl, &given);
 	buf_fini(&given.text);
@@ -316,17 +325,23 @@ static int run(struct ctl *ctl, int argc, char **argv)
 	return command_usage(ctl);
 }
 
+/* clang-format off */
 const struct command command_config = {
 	.name = "config",
-	.summary = "show, check, compare and apply a member's configuration",
+	.summary = "show, check, compare or apply a member's configuration",
 	.forms = COMMAND_FORMS(
-		{ "show", "The configuration in use, without its secrets." },
-		{ "check [FILE]", "Says all that is wrong with FILE; no member needs to run. "
-				  "Without FILE the member checks its own." },
-		{ "diff [FILE]", "What FILE, or the member's own, would change, and what of that "
-				 "needs a restart. Exits with 2 if anything differs." },
+		{ "show",
+		  "Prints the running configuration, without secrets." },
+		{ "check [FILE]",
+		  "Reports every error in FILE; no daemon has to be running. Without FILE, the member "
+		  "checks its own file." },
+		{ "diff [FILE]",
+		  "Shows what FILE, or the member's own file, would change, and which changes need a "
+		  "restart. Exits with 2 if anything differs." },
 		{ "apply [FILE]",
-		  "Reloads, and waits for the outcome. FILE replaces the member's own once it is "
-		  "taken; that works on the member's machine only." }),
+		  "Reloads the configuration and waits for the result. With FILE, which works only on "
+		  "the member's host, FILE replaces the member's file once the member has accepted it." }),
+	.local = LOCAL_NO_GUESS,
 	.run = run,
 };
+/* clang-format on */

@@ -35,16 +35,16 @@ static void add_zone(struct grid *table, struct buf *records, const json_t *zone
 	const json_t *awaited = json_object_get(zone, "awaits_ds_of");
 	if (!json_is_integer(awaited))
 		return;
-	buf_add_str(records,
-		    "; the last is awaited. When it is there: meridianctl dnssec ds-seen ");
+	buf_add_str(records, "; the key rollover is waiting for the DS record above. Once the "
+			     "parent zone publishes it, run: meridianctl dnssec ds-seen ");
 	text_add_plain(records, string_at(zone, "name"));
 	buf_printf(records, " %lld\n", (long long)json_integer_value(awaited));
 }
 
 static int print_zones(struct buf *out, const json_t *root)
 {
-	static const char *const headings[] = { "ZONE",  ">KEY", "ALGORITHM",
-						"SIGNS", "NEXT", "SIGNED UNTIL" };
+	static const char *const headings[] = { "ZONE",  ">KEY TAG",  "ALGORITHM",
+						"SIGNS", "NEXT STEP", "SIGNED UNTIL" };
 	const json_t *zones = json_object_get(root, "signed_zones"), *zone;
 	struct grid *table;
 	struct buf records;
@@ -62,14 +62,16 @@ static int print_zones(struct buf *out, const json_t *root)
 	}
 	r = grid_print(table, out);
 	if (records.len)
-		buf_add_str(out, "\nfor the parent zones:\n");
+		buf_add_str(out, "\nDS records for the parent zones:\n");
 	buf_add(out, buf_span(&records));
 	buf_fini(&records);
 	grid_free(table);
 	return err_pass(r);
 }
 
-static const struct command_view zones_view = { print_zones, "no zones: is this a GTM?" };
+static const struct command_view zones_view = {
+	print_zones, "the response lists no zones; check that this member is a GTM"
+};
 
 static int say_ds_seen(struct ctl *ctl, const char *zone, const char *key)
 {
@@ -80,7 +82,8 @@ static int say_ds_seen(struct ctl *ctl, const char *zone, const char *key)
 	path_add(&path, "zone", zone);
 	path_add(&path, "key", key);
 	return command_do(ctl, &(struct ask){ .path = buf_text(&path), .method = "POST" },
-			  "noted: the old key ends when nobody has its DS any more");
+			  "confirmed: the old key is retired once its DS record has expired from "
+			  "resolvers' caches");
 }
 
 static int run(struct ctl *ctl, int argc, char **argv)
@@ -97,14 +100,14 @@ static int run(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_dnssec = {
 	.name = "dnssec",
-	.summary = "the keys of signed zones, and their DS records",
+	.summary = "show DNSSEC keys and DS records",
 	.forms = COMMAND_FORMS(
 		{ "",
-		  "Shows the zones that a GTM signs, their keys, until when all is signed, and the DS records that "
-		  "their parent zones have to publish." },
+		  "Lists a GTM's signed zones, their keys, when their signatures expire, and the DS "
+		  "records to publish in the parent zones." },
 		{ "ds-seen ZONE KEY",
-		  "Tells a GTM that waits for it that the parent zone has the DS of KEY, a number. Then the old key"
-		  " can go." }),
+		  "Confirms that the parent zone publishes the DS record for the key tag KEY. A key "
+		  "rollover that waits for this then continues." }),
 	.run = run,
 };
 /* clang-format on */

@@ -35,9 +35,10 @@ static int run_and_report(struct ctl *ctl, const struct drill *drill, const stru
 	int r = shelf_prepare(folder);
 
 	if (r < 0)
-		return command_fail(ctl, COMMAND_FAILED,
-				    "%s: %s; name a folder for the report with --out", folder,
-				    err_text(r));
+		return command_fail(
+			ctl, COMMAND_FAILED,
+			"cannot write reports to %s: %s; choose another directory with --out",
+			folder, err_text(r));
 	int status = drill_run(ctl, drill, survey, &report);
 	if (status != COMMAND_OK)
 		return status;
@@ -47,8 +48,10 @@ static int run_and_report(struct ctl *ctl, const struct drill *drill, const stru
 	status = show(ctl, report, drill_print_report,
 		      strcmp(string_at(report, "outcome"), "pass") == 0);
 	if (r < 0)
-		return command_fail(ctl, COMMAND_FAILED, "%s: the report is not saved: %s", folder,
-				    err_text(r));
+		return command_fail(ctl, COMMAND_FAILED,
+				    "cannot save the report in %s: %s; check the free space and "
+				    "the permissions",
+				    folder, err_text(r));
 	return status;
 }
 
@@ -66,7 +69,8 @@ static int rehearse(struct ctl *ctl, struct conf *conf, struct drill *drill, con
 	status = show(ctl, survey.plan, drill_print_plan, survey.is_clear);
 	if (!ctl->as_json)
 		buf_printf(&ctl->out, "\n%s %s. Nothing was changed.\n", drill->name,
-			   survey.is_clear ? "may begin" : "may NOT begin");
+			   survey.is_clear ? "can start: all pre-checks passed"
+					   : "CANNOT start: a pre-check failed");
 	return status;
 }
 
@@ -81,7 +85,8 @@ static int rehearse_file(struct ctl *ctl, const struct given *given, const char 
 		return command_usage(ctl);
 	if (given->url && !script_place_parse(given->url, &place))
 		return command_fail(ctl, COMMAND_USAGE,
-				    "--url %s: expected https://NAME[:PORT][/PATH], or http://",
+				    "--url %s: expected a URL such as https://NAME[:PORT][/PATH] "
+				    "or http://NAME",
 				    given->url);
 	if (conf_read_file(given->word, &drill_section, &conf, &root) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "out of memory");
@@ -125,16 +130,17 @@ static int order(struct ctl *ctl, const char *what, const char *reason, const ch
 static int do_abort(struct ctl *ctl, const struct given *given)
 {
 	return order(ctl, "abort", given->reason,
-		     "the drill is aborted: its members end their faults");
+		     "the drill was aborted; the members are removing the fault");
 }
 
 static int do_incident(struct ctl *ctl, const struct given *given)
 {
 	if (given->word && strcmp(given->word, "open") == 0 && given->reason)
 		return order(ctl, "open-incident", given->reason,
-			     "an incident is open: no drill runs until it is closed");
+			     "an incident is open: drills are blocked until `meridianctl drill "
+			     "incident close`");
 	if (given->word && strcmp(given->word, "close") == 0)
-		return order(ctl, "close-incident", NULL, "no incident is open: drills may run");
+		return order(ctl, "close-incident", NULL, "no incident is open: drills can run");
 	return command_usage(ctl);
 }
 
@@ -155,12 +161,14 @@ static int do_report(struct ctl *ctl, const struct given *given)
 
 	if (!report && is_file)
 		return command_fail(ctl, COMMAND_FAILED,
-				    "%s cannot be read as a drill's report in JSON", given->word);
+				    "cannot read %s as a drill report; give the .json file that "
+				    "`drill run` wrote",
+				    given->word);
 	if (!report)
-		return command_fail(
-			ctl, COMMAND_FAILED,
-			"%s has no such report: they lie where the drill was run, see --out",
-			given->folder);
+		return command_fail(ctl, COMMAND_FAILED,
+				    "no matching report in %s; reports are stored on the host that "
+				    "ran the drill, and --out selects the directory",
+				    given->folder);
 	if (!given->as_html)
 		return show(ctl, report, drill_print_report, true);
 	page_write(&ctl->out, report);
@@ -208,24 +216,25 @@ static int run(struct ctl *ctl, int argc, char **argv)
 
 const struct command command_drill = {
 	.name = "drill",
-	.summary = "rehearse a failover",
+	.summary = "run a failover drill (fault injection)",
 	.forms = COMMAND_FORMS(
 		{ "plan FILE [--target NAME] [--url URL] [--url-ca FILE]",
-		  "A dry run at a GTM: what would move where, the objectives, and whether the "
-		  "pre-checks hold. Exits with 2 if not. The options replace the file's target (a "
-		  "region, or a member), its URL and its CA certificates." },
-		{ "run FILE [--target NAME] [--url URL] [--url-ca FILE] [--out FOLDER]",
-		  "Runs the drill through a GTM, and writes its report as HTML and JSON into the "
-		  "folder, " USUAL_FOLDER
-		  " by default. Ctrl-C takes the fault back. Exits with 2 unless it has passed." },
+		  "Dry run: shows which traffic would move, the objectives and the pre-checks, and "
+		  "changes nothing. Exits with 2 if a pre-check fails. The options override the "
+		  "file's target (a region or a member), URL and CA certificates." },
+		{ "run FILE [--target NAME] [--url URL] [--url-ca FILE] [--out DIRECTORY]",
+		  "Runs the drill through a GTM and writes an HTML and a JSON report to the "
+		  "directory, " USUAL_FOLDER " by default. Ctrl-C aborts the drill and removes the "
+		  "fault. Exits with 2 unless the drill passes." },
 		{ "abort [--reason TEXT]",
-		  "Ends the drill that is running, whoever has begun it." },
-		{ "list", "The drill that is running, the last ones, and the incident flag." },
-		{ "report [NAME] [--out FOLDER] [--html]",
-		  "Shows the newest report in the folder, or that of a drill's name, of an id, or "
-		  "in a file." },
-		{ "incident open --reason TEXT", "Aborts any drill, and lets none begin." },
-		{ "incident close", "Lets drills begin again." },
-		{ "reference", "All keys of a drill's file, in Markdown." }),
+		  "Aborts the running drill, even if another operator started it." },
+		{ "list", "Lists the running drill, recent drills and any open incident." },
+		{ "report [NAME] [--out DIRECTORY] [--html]",
+		  "Shows a stored report. NAME is a drill name, a drill ID or a JSON file; the "
+		  "default is the newest report in the directory. --html prints it as HTML." },
+		{ "incident open --reason TEXT",
+		  "Aborts the running drill and blocks new drills." },
+		{ "incident close", "Allows drills again." },
+		{ "reference", "Prints the keys of a drill file as Markdown." }),
 	.run = run,
 };

@@ -51,12 +51,10 @@ static void ask_other(struct ctl *ctl, struct reading *reading, const char *at, 
 	ctl->ask(&ctl->door, &(struct ask){ .path = buf_text(&path), .at = at }, &answer);
 	if (answer.r == 0 && strcmp(string_at(answer.json, "member"), first) != 0)
 		take(reading, at, answer.json);
-	if (answer.r < 0 && !json_is_true(json_object_get(reading->silent, at))) {
-		buf_add_str(&ctl->err, "meridianctl: without the events of ");
-		text_add_plain(&ctl->err, at[0] == '@' ? "a GTM" : at);
-		buf_add_str(&ctl->err, ": ");
-		text_add_plain(&ctl->err, answer.error);
-		buf_add_byte(&ctl->err, '\n');
+	if (answer.r < 0 && !is_standalone_error(&answer) &&
+	    !json_is_true(json_object_get(reading->silent, at))) {
+		command_warn(ctl, "cannot get the events of %s: %s", at[0] == '@' ? "a GTM" : at,
+			     answer.error);
 	}
 	json_object_set_new(reading->silent, at, json_boolean(answer.r < 0));
 	json_decref(answer.json);
@@ -71,7 +69,7 @@ static int ask_all(struct ctl *ctl, struct reading *reading, const char *first)
 
 	if (json_array_size(members) > MAX_MEMBERS)
 		return command_fail(ctl, COMMAND_FAILED,
-				    "--all is for at most %d members: name one with --at",
+				    "--all supports at most %d members; choose one with --at",
 				    MAX_MEMBERS);
 	json_array_foreach(members, i, member)
 	{
@@ -84,6 +82,24 @@ static int ask_all(struct ctl *ctl, struct reading *reading, const char *first)
 }
 
 /* ---- telling ---- */
+
+/* The fields of log events are a stable interface. Some are shown under the standard term. */
+static const char *field_label(const char *key)
+{
+	static const char *const labels[][2] = {
+		{ "own_pct", "own_clients_kept_pct" },
+		{ "guests_pct", "spillover_accepted_pct" },
+		{ "full_pct", "utilization_pct" },
+		{ "eyes", "vantage_points" },
+		{ "eyes_failing", "vantage_points_failing" },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(labels); i++) {
+		if (strcmp(key, labels[i][0]) == 0)
+			return labels[i][1];
+	}
+	return key;
+}
 
 static void print_field(struct buf *line, const char *key, const json_t *value)
 {
@@ -113,9 +129,12 @@ static void print_event(struct ctl *ctl, const json_t *event)
 		   string_at(event, "member"), string_at(event, "level"),
 		   string_at(event, "event"));
 	json_object_foreach(json_object_get(event, "fields"), key, value)
-		print_field(&line, key, value);
+	{
+		if (strcmp(key, "hash") != 0) /* of the audit log's chain */
+			print_field(&line, field_label(key), value);
+	}
 	if (number_at(event, "times"))
-		buf_printf(&line, " (the last of %lld)", number_at(event, "times"));
+		buf_printf(&line, " (last of %lld similar events)", number_at(event, "times"));
 	const char *text = buf_text(&line);
 	text_add_plain(&ctl->out, text ? text : "out of memory");
 	buf_add_byte(&ctl->out, '\n');
@@ -173,7 +192,7 @@ static int run(struct ctl *ctl, int argc, char **argv)
 		return command_usage(ctl);
 	if (since && !conf_parse_duration_ms(span_str(since), &since_ms))
 		return command_fail(ctl, COMMAND_USAGE,
-				    "--since: expected a duration, such as 15m");
+				    "--since: expected a duration with a unit, such as 15m");
 	int64_t now_ms = wall_read_us() / US_PER_MS;
 	if (since && since_ms < now_ms)
 		reading.since_us = (now_ms - since_ms) * US_PER_MS;
@@ -184,13 +203,20 @@ static int run(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_events = {
 	.name = "events",
-	.summary = "what has happened lately, in order",
+	.summary = "show recent events in time order",
 	.forms = COMMAND_FORMS(
 		{ "[--since DURATION] [--all] [--follow]",
-		  "Shows the timelines of the member that is asked and of a GTM: members, steering "
-		  "with its reasons, changes, drills, certificates, errors. With --at, of that member "
-		  "alone; with --all, of every living member that it knows. With --follow it goes on "
-		  "until it is interrupted. As JSON, each event is a line." }),
+		  "Shows recent events of the connected member and of one GTM: membership, steering "
+		  "decisions, changes, drills, certificates and errors. With --at, shows only that "
+		  "member's events." }),
+	.options = COMMAND_FORMS(
+		{ "--since DURATION",
+		  "Shows only events of this last period, such as 15m." },
+		{ "--all",
+		  "Collects events from every live member, in a cluster of up to 100 members." },
+		{ "--follow",
+		  "Keeps printing new events until interrupted." }),
+	.local = LOCAL_EITHER,
 	.run = run,
 };
 /* clang-format on */

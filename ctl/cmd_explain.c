@@ -3,33 +3,45 @@
  * meridianctl explain: the steps by which a GTM chose, as it tells them.
  */
 #include "core/error.h"
+#include "core/net/addr.h"
 #include "core/obj.h"
 #include "ctl/command.h"
 #include "ctl/table.h"
 
+/* Without a region, the answer is the name's fallback, or SERVFAIL if that has no address. */
 static void print_answer(struct buf *out, const json_t *answer)
 {
-	const json_t *address;
+	const json_t *addresses = json_object_get(answer, "addresses"), *address;
+	const char *region = json_string_value(json_object_get(answer, "region"));
 	size_t i;
 
-	buf_add_str(out, "answer    ");
-	text_add_plain(out, string_at(answer, "region"));
-	json_array_foreach(json_object_get(answer, "addresses"), i, address)
+	if (!region && json_array_size(addresses) == 0) {
+		buf_add_str(out, "Answer:  SERVFAIL\n");
+		return;
+	}
+	buf_add_str(out, "Region:  ");
+	text_add_plain(out, region ? region : "none (fallback addresses)");
+	buf_add_str(out, "\nAnswer: ");
+	json_array_foreach(addresses, i, address)
 	{
 		buf_add_byte(out, ' ');
 		text_add_plain(out, json_string_value(address) ? json_string_value(address) : "-");
 	}
-	buf_printf(out, "  TTL %lld s",
-		   (long long)json_integer_value(json_object_get(answer, "ttl_s")));
-	const json_t *scope = json_object_get(answer, "scope");
-	if (json_is_integer(scope))
-		buf_printf(out, "  scope /%lld", (long long)json_integer_value(scope));
-	buf_add_byte(out, '\n');
+	buf_printf(out, " (TTL %lld s, ECS scope /%lld)\n", number_at(answer, "ttl_s"),
+		   number_at(answer, "scope"));
+}
+
+/* The step names in JSON are a stable interface. Two of them are shown under the standard term. */
+static const char *step_label(const char *step)
+{
+	if (strcmp(step, "room") == 0)
+		return "capacity";
+	return strcmp(step, "outside") == 0 ? "probe" : step;
 }
 
 static int print_explanation(struct buf *out, const json_t *root)
 {
-	static const char *const headings[] = { "STEP", "WHAT WAS SEEN" };
+	static const char *const headings[] = { "STEP", "DETAIL" };
 	struct grid *table;
 	const json_t *step;
 	size_t i;
@@ -39,9 +51,9 @@ static int print_explanation(struct buf *out, const json_t *root)
 	int r = grid_new(headings, ARRAY_LEN(headings), &table);
 	if (r < 0)
 		return err_pass(r);
-	buf_add_str(out, "name      ");
+	buf_add_str(out, "Name:    ");
 	text_add_plain(out, string_at(root, "name"));
-	buf_add_str(out, "\nclient    ");
+	buf_add_str(out, "\nClient:  ");
 	text_add_plain(out, string_at(root, "client"));
 	buf_add_byte(out, '\n');
 	if (json_is_object(json_object_get(root, "answer")))
@@ -49,7 +61,7 @@ static int print_explanation(struct buf *out, const json_t *root)
 	buf_add_byte(out, '\n');
 	json_array_foreach(json_object_get(root, "steps"), i, step)
 	{
-		grid_cell(table, "%s", string_at(step, "step"));
+		grid_cell(table, "%s", step_label(string_at(step, "step")));
 		grid_cell(table, "%s", string_at(step, "text"));
 	}
 	r = grid_print(table, out);
@@ -57,8 +69,18 @@ static int print_explanation(struct buf *out, const json_t *root)
 	return err_pass(r);
 }
 
-static const struct command_view explanation_view = { print_explanation,
-						      "no explanation: is this a GTM?" };
+static const struct command_view explanation_view = {
+	print_explanation, "the response has no explanation: is this a GTM?"
+};
+
+static bool is_client(const char *text)
+{
+	struct prefix prefix;
+	struct addr addr;
+
+	return addr_parse_ip(span_str(text), &addr) ||
+	       (prefix_parse(span_str(text), &prefix) && prefix.bits > 0);
+}
 
 static int run(struct ctl *ctl, int argc, char **argv)
 {
@@ -69,8 +91,16 @@ static int run(struct ctl *ctl, int argc, char **argv)
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
+	if (!client)
+		command_warn(ctl, "--client is required: the client's IP address or prefix, such "
+				  "as 198.51.100.0/24");
 	if (argc != 2 || !client)
 		return command_usage(ctl);
+	if (!is_client(client))
+		return command_fail(ctl, COMMAND_FAILED,
+				    "--client expects an IP address or prefix, such as "
+				    "198.51.100.0/24, not '%s'",
+				    client);
 	buf_add_str(&path, "/explain");
 	path_add(&path, "name", argv[1]);
 	path_add(&path, "client", client);
@@ -81,11 +111,12 @@ static int run(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_explain = {
 	.name = "explain",
-	.summary = "which region a client gets, and why",
+	.summary = "show which region a client gets, and why",
 	.forms = COMMAND_FORMS(
 		{ "NAME --client PREFIX",
-		  "Asks a GTM which region it gives the clients of a network, such as 198.51.100.0/24, for a "
-		  "steered name, and prints each step of that decision." }),
+		  "Shows the DNS answer that a client gets for a steered name, and each step of the decision: "
+		  "location, latency, ranking, health and capacity. PREFIX is the client's subnet, such as "
+		  "198.51.100.0/24, or the address of a resolver." }),
 	.run = run,
 };
 /* clang-format on */

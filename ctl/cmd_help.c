@@ -2,18 +2,18 @@
  *
  * meridianctl help, manual: what the commands say of themselves, for a terminal and for man(1).
  */
-#include "ctl/command.h"
+#include "ctl/suggest.h"
 
 enum { WIDTH = 72 };
 
 static const struct command_form common[] = {
 #define X(field, option, value, variable, help)                                                    \
-	{ "--" option " " value, help " Also $" variable "." },
+	{ "--" option " " value, help " Environment variable: $" variable "." },
 #include "ctl/doors.def"
 #undef X
-	{ "--json", "Prints JSON, a value a line, instead of text for people. Errors stay text, on "
-		    "standard error." },
-	{ "--help, --version", "Prints how a command is used, or the version." },
+	{ "--json", "Prints JSON, one value per line. Errors are still text, on standard error." },
+	{ "-h, --help", "Prints help, also after a command or a subcommand." },
+	{ "--version", "Prints the version." },
 	{ NULL, NULL },
 };
 
@@ -28,13 +28,14 @@ static const struct command_form exits[] = {
 struct style {
 	const char *form, *line;
 };
-static const struct style terminal = { "  ", "      " }, roff = { ".TP\n.B ", "\\&" };
+static const struct style terminal = { "  ", "      " }, roff = { ".TP\n.B ", "\\&" },
+			  roff_option = { ".TP\n.I ", "\\&" };
 
 /* To roff a bare '-' is a hyphen, which no shell takes for an option. */
 static void print_line(struct buf *out, const struct style *style, struct span line)
 {
 	for (size_t i = 0; i < line.len; i++) {
-		if (style == &roff && line.at[i] == '-')
+		if (style != &terminal && line.at[i] == '-')
 			buf_add_byte(out, '\\');
 		buf_add_byte(out, line.at[i]);
 	}
@@ -67,14 +68,20 @@ static int help(struct ctl *ctl, int argc, char **argv)
 		const struct command *command = command_find(argv[1]);
 
 		if (!command)
-			return command_fail(ctl, COMMAND_USAGE, "no command '%s'", argv[1]);
+			return suggest_command(ctl, argv[1]);
+		buf_printf(out, "meridianctl %s: %s\n\n", command->name, command->summary);
 		print_forms(out, &terminal, command->name, command->forms);
+		if (command->options) {
+			buf_add_str(out, "\nOptions:\n");
+			print_forms(out, &terminal, "", command->options);
+		}
+		buf_add_str(out, "\nFor the options of all commands, run: meridianctl --help\n");
 		return COMMAND_OK;
 	}
-	buf_add_str(out, "usage: meridianctl COMMAND [--help]\n\n");
+	buf_add_str(out, "usage: meridianctl COMMAND [OPTION]...\n\nCommands:\n");
 	for (const struct command *const *command = commands; *command; command++)
 		buf_printf(out, "  %-13s %s\n", (*command)->name, (*command)->summary);
-	buf_add_str(out, "\nAll of them take:\n");
+	buf_add_str(out, "\nOptions of all commands:\n");
 	print_forms(out, &terminal, "", common);
 	return COMMAND_OK;
 }
@@ -90,16 +97,19 @@ static int manual(struct ctl *ctl, int argc, char **argv)
 		    ".\\\" SPDX-License-Identifier: Apache-2.0\n"
 		    ".\\\" Printed by `meridianctl manual`.\n"
 		    ".TH MERIDIANCTL 1 2026-12-25 Meridian\n"
-		    ".SH NAME\nmeridianctl \\- the operator's command of a Meridian cluster\n"
+		    ".SH NAME\nmeridianctl \\- inspect and operate a Meridian cluster\n"
 		    ".SH SYNOPSIS\n.B meridianctl\nCOMMAND [OPTION]...\n"
 		    ".SH DESCRIPTION\n"
-		    "Asks a member of a cluster at its admin port.\n"
-		    "Any member tells of all; a GTM takes changes of steering, drains and drills,\n"
-		    "an edge takes purges.\n"
+		    "meridianctl sends requests to the admin API of one member, an edge or a GTM.\n"
+		    "Any member can report on the whole cluster.\n"
+		    "Send steering changes, drains of other members and drills to a GTM.\n"
+		    "Send purges to an edge.\n"
 		    ".SH COMMANDS\n");
 	for (const struct command *const *command = commands; *command; command++) {
 		buf_printf(out, ".SS %s: %s\n", (*command)->name, (*command)->summary);
 		print_forms(out, &roff, (*command)->name, (*command)->forms);
+		if ((*command)->options)
+			print_forms(out, &roff_option, "", (*command)->options);
 	}
 	buf_add_str(out, ".SH OPTIONS\n");
 	print_forms(out, &roff, "", common);
@@ -112,10 +122,10 @@ static int manual(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_help = {
 	.name = "help",
-	.summary = "how a command is used",
+	.summary = "show help for a command",
 	.forms = COMMAND_FORMS(
 		{ "[COMMAND]",
-		  "Lists the commands, or says how one is used." }),
+		  "Lists the commands, or describes one." }),
 	.run = help,
 };
 /* clang-format on */
@@ -123,10 +133,10 @@ const struct command command_help = {
 /* clang-format off */
 const struct command command_manual = {
 	.name = "manual",
-	.summary = "the manual page",
+	.summary = "print the manual page",
 	.forms = COMMAND_FORMS(
 		{ "",
-		  "Prints the manual page, for man -l." }),
+		  "Prints the manual page in roff format. Read it with: meridianctl manual | man -l -" }),
 	.run = manual,
 };
 /* clang-format on */

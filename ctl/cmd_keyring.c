@@ -29,8 +29,8 @@ static void add_missing(struct grid *table, const json_t *without)
 
 static int print_secrets(struct buf *out, const json_t *root)
 {
-	static const char *const headings[] = { ">SECRET", "MARK", "IN USE", ">LIVE MEMBERS",
-						"WITHOUT IT" };
+	static const char *const headings[] = { ">SECRET", "FINGERPRINT", "IN USE", ">LIVE MEMBERS",
+						"MISSING ON" };
 	const json_t *secrets = json_object_get(root, "secrets"), *secret;
 	struct grid *table;
 	size_t i;
@@ -61,25 +61,25 @@ static int print_installed(struct buf *out, const json_t *root)
 {
 	long long id = json_integer_value(json_object_get(root, "id"));
 
-	buf_printf(
-		out,
-		"secret %lld is on its way to all members. When `meridianctl keyring list` shows "
-		"that they have it:\nmeridianctl keyring use %lld\n",
-		id, id);
+	buf_printf(out,
+		   "secret %lld is being distributed. When `meridianctl keyring list` shows that "
+		   "all members have it, run:\nmeridianctl keyring use %lld\n",
+		   id, id);
 	return 0;
 }
 
 static int print_used(struct buf *out, const json_t *root)
 {
 	buf_printf(out,
-		   "secret %lld is used from now on; the others are good until they are removed\n",
+		   "secret %lld is now in use; the other secrets are accepted until they are "
+		   "removed\n",
 		   json_integer_value(json_object_get(root, "id")));
 	return 0;
 }
 
 static int print_removed(struct buf *out, const json_t *root)
 {
-	buf_printf(out, "secret %lld opens nothing any more\n",
+	buf_printf(out, "secret %lld is removed and is no longer accepted\n",
 		   json_integer_value(json_object_get(root, "id")));
 	return 0;
 }
@@ -91,7 +91,7 @@ static const struct verb {
 	bool has_id;
 	struct command_view view;
 } verbs[] = {
-	{ "list", NULL, "/keyring", false, { print_secrets, "it has no keyring" } },
+	{ "list", NULL, "/keyring", false, { print_secrets, "the member has no keyring" } },
 	{ "install", "POST", "/keyring?install=1", false, { print_installed, NULL } },
 	{ "use", "POST", "/keyring?use=", true, { print_used, NULL } },
 	{ "remove", "POST", "/keyring?remove=", true, { print_removed, NULL } },
@@ -125,15 +125,18 @@ static int run(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_keyring = {
 	.name = "keyring",
-	.summary = "the secrets that members greet each other with",
+	.summary = "list or rotate the cluster's gossip secrets",
 	.forms = COMMAND_FORMS(
 		{ "[list]",
-		  "Shows the secrets, and who has them." },
+		  "Lists the secrets, and the members that lack each one." },
 		{ "install",
-		  "Makes a new secret and gives it to all members." },
+		  "Creates a secret and distributes it to all members." },
 		{ "use|remove N [--force]",
-		  "Takes a secret into use when all have it, or makes an old one worthless. What would cut members "
-		  "off is refused without --force." }),
+		  "With use, switches the cluster to secret N. With remove, revokes secret N. A change "
+		  "that would cut members off is refused." }),
+	.options = COMMAND_FORMS(
+		{ "--force",
+		  "Makes the change even if it cuts members off." }),
 	.run = run,
 };
 /* clang-format on */

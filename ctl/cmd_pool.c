@@ -3,7 +3,7 @@
  * meridianctl pool: the servers of an edge's pools: who they are, and changes by hand.
  */
 #include "core/error.h"
-#include "ctl/command.h"
+#include "ctl/suggest.h"
 #include "ctl/table.h"
 
 struct wish {
@@ -15,10 +15,10 @@ struct wish {
 static const struct verb {
 	const char *name, *method, *query, *done;
 } verbs[] = {
-	{ "add", "POST", "", "is one of its servers" },
-	{ "set", "PUT", "", "is changed" },
-	{ "reset", "PUT", "&reset=1", "is as its list says" },
-	{ "remove", "DELETE", "", "is no server any more" },
+	{ "add", "POST", "", "was added" },
+	{ "set", "PUT", "", "was changed" },
+	{ "reset", "PUT", "&reset=1", "was reset: manual changes are discarded" },
+	{ "remove", "DELETE", "", "was removed" },
 };
 
 /* ---- list --------------------------------------------------------------------------------------
@@ -26,8 +26,26 @@ static const struct verb {
 
 static const char *state_of(const json_t *origin)
 {
-	return json_is_true(json_object_get(origin, "draining")) ? "draining"
-								 : string_at(origin, "health");
+	if (is_true_at(origin, "draining"))
+		return "draining";
+	if (json_is_object(json_object_get(origin, "ejected")) &&
+	    !has_text(origin, "health", "down"))
+		return "ejected";
+	return string_at(origin, "health");
+}
+
+static const char *reason_of(const json_t *origin)
+{
+	bool is_ejected = strcmp(state_of(origin), "ejected") == 0;
+
+	return string_at(is_ejected ? json_object_get(origin, "ejected") : origin, "reason");
+}
+
+static const char *role_of(const json_t *origin)
+{
+	if (has_text(origin, "tier", "far"))
+		return "primary, other zone";
+	return has_text(origin, "tier", "near") ? "primary" : string_at(origin, "tier");
 }
 
 static void origin_row(struct grid *table, const char *pool, const json_t *origin)
@@ -38,10 +56,11 @@ static void origin_row(struct grid *table, const char *pool, const json_t *origi
 	grid_cell(table, "%.60s", string_at(origin, "server"));
 	grid_cell(table, "%.60s", string_at(origin, "address"));
 	grid_cell(table, "%.20s", string_at(origin, "by"));
-	grid_cell(table, "%s", string_at(origin, "tier"));
+	grid_cell(table, "%s", role_of(origin));
 	grid_cell(table, "%s", state_of(origin));
 	grid_cell(table, "%lld", (long long)json_integer_value(json_object_get(origin, "weight")));
 	grid_cell(table, "%lld", (long long)json_integer_value(json_object_get(load, "in_hand")));
+	grid_cell(table, "%s", reason_of(origin));
 }
 
 static void removed_row(struct grid *table, const char *pool, const json_t *server)
@@ -52,6 +71,7 @@ static void removed_row(struct grid *table, const char *pool, const json_t *serv
 	grid_cell(table, "-");
 	grid_cell(table, "-");
 	grid_cell(table, "removed");
+	grid_cell(table, "-");
 	grid_cell(table, "-");
 	grid_cell(table, "-");
 }
@@ -73,8 +93,8 @@ static void pool_rows(struct grid *table, const json_t *pool)
 
 static int pools_print(struct buf *out, const json_t *pools)
 {
-	static const char *const headings[] = { "POOL", "SERVER", "ADDRESS", "BY",
-						"TIER", "STATE",  ">WEIGHT", ">IN HAND" };
+	static const char *const headings[] = { "POOL",  "SERVER",  "ADDRESS",    "SOURCE", "ROLE",
+						"STATE", ">WEIGHT", ">IN FLIGHT", "REASON" };
 	const json_t *pool;
 	struct grid *table;
 	size_t i;
@@ -104,7 +124,7 @@ static void troubles_print(struct buf *out, const json_t *pools)
 			continue;
 		buf_add_str(out, "\n");
 		text_add_plain(out, string_at(pool, "name"));
-		buf_add_str(out, " may be out of date: ");
+		buf_add_str(out, " may be out of date, because service discovery fails: ");
 		text_add_plain(out, trouble);
 		buf_add_byte(out, '\n');
 	}
@@ -117,6 +137,9 @@ static int list(struct ctl *ctl, const char *pool)
 
 	if (status != COMMAND_OK)
 		return status;
+	CLEANUP(json_drop) json_t *names = names_in(pools, "name");
+	if (pool && !json_object_get(names, pool))
+		suggest_report(ctl, "pool", pool, names);
 	for (size_t i = json_array_size(pools); pool && i-- > 0;) {
 		if (strcmp(string_at(json_array_get(pools, i), "name"), pool) != 0)
 			json_array_remove(pools, i);
@@ -125,6 +148,8 @@ static int list(struct ctl *ctl, const char *pool)
 		command_print_json(ctl, pools);
 		return COMMAND_OK;
 	}
+	if (pool && json_array_size(pools) == 0)
+		return COMMAND_OK;
 	if (pools_print(&ctl->out, pools) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "out of memory");
 	troubles_print(&ctl->out, pools);
@@ -148,7 +173,7 @@ static int change(struct ctl *ctl, const struct wish *wish, const struct verb *v
 	path_add(&path, "backup", wish->backup ? "true" : NULL);
 	buf_add_str(&path, verb->query);
 	return command_do(ctl, &(struct ask){ .path = buf_text(&path), .method = verb->method },
-			  "%s: %s %s", argv[2], argv[3], verb->done);
+			  "pool %s: %s %s", argv[2], argv[3], verb->done);
 }
 
 static int run(struct ctl *ctl, int argc, char **argv)
@@ -169,7 +194,7 @@ static int run(struct ctl *ctl, int argc, char **argv)
 		return list(ctl, argc == 3 ? argv[2] : NULL);
 	if (strcmp(word, "save") == 0 && argc == 2)
 		return command_do(ctl, &(struct ask){ .path = "/pools/save", .method = "POST" },
-				  "saved: the next process begins with it");
+				  "saved: the pool changes will survive a restart");
 	for (size_t i = 0; i < ARRAY_LEN(verbs); i++) {
 		if (strcmp(word, verbs[i].name) == 0 && argc == 4)
 			return change(ctl, &wish, &verbs[i], argv);
@@ -180,17 +205,28 @@ static int run(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_pool = {
 	.name = "pool",
-	.summary = "the servers of an edge's pools",
+	.summary = "list or change the origins of an edge's pools",
 	.forms = COMMAND_FORMS(
 		{ "list [POOL]",
-		  "Shows the servers, how they are, and who lists them." },
+		  "Lists the origins, with their source, health and requests in flight." },
 		{ "add|set POOL SERVER [--weight N] [--max-connections N] [--zone ZONE] [--backup]",
-		  "Makes SERVER, a host and port, one of the pool's, or changes it. Changes are told to the edge's "
-		  "own admin port, and outlast a reload." },
+		  "Adds an origin to a pool, or changes one. SERVER is a host and port. Changes need "
+		  "the edge's own admin endpoint, and survive a reload." },
 		{ "remove|reset POOL SERVER",
-		  "Takes it out, whoever lists it; or forgets all that was said of it by hand." },
+		  "With remove, takes an origin out of the pool, even if the configuration or service "
+		  "discovery lists it. With reset, discards the manual changes to it." },
 		{ "save",
-		  "Has the changes outlast a restart too, if the edge has a state_folder." }),
+		  "Writes the manual changes to state_directory, so that they survive a restart." }),
+	.options = COMMAND_FORMS(
+		{ "--weight N",
+		  "The origin's share of requests, relative to the other origins." },
+		{ "--max-connections N",
+		  "The origin's max_connections limit." },
+		{ "--zone ZONE",
+		  "The origin's availability zone." },
+		{ "--backup",
+		  "Uses the origin only when no primary origin is available." }),
+	.local = LOCAL_EDGE,
 	.run = run,
 };
 /* clang-format on */

@@ -40,10 +40,10 @@ static void path_compose(const struct wish *wish, struct buf *path)
 static const char *outcome(const struct wish *wish, const json_t *answer)
 {
 	if (json_is_true(json_object_get(answer, "known")))
-		return "known, and done before";
+		return "skipped: this purge number was already applied";
 	if (json_integer_value(json_object_get(answer, "records")) == 0)
-		return "nothing that it could mean is ever stored";
-	return wish->soft ? "stale from now on" : "purged";
+		return "nothing to purge: no cache store can hold a matching response";
+	return wish->soft ? "marked stale" : "purged";
 }
 
 /* A row of the answer is one edge, or a `count` of them that have no names here. */
@@ -79,7 +79,7 @@ static struct progress progress_of(const json_t *answer)
 static void print_laggards(struct buf *out, const json_t *answer)
 {
 	const json_t *edges = json_object_get(answer, "edges"), *edge;
-	const char *before = "; not yet: ";
+	const char *before = "; not confirmed: ";
 	size_t i;
 
 	json_array_foreach(edges, i, edge)
@@ -125,14 +125,14 @@ static void print_outcome(struct ctl *ctl, const struct wish *wish, const json_t
 	const struct progress progress = progress_of(answer);
 	size_t n = progress.n;
 
-	buf_printf(&ctl->out, "%s: %s", ctl->door.admin, outcome(wish, answer));
+	buf_printf(&ctl->out, "%s: %s", ask_address(&ctl->door), outcome(wish, answer));
 	if (n > 0 && wish->wait) {
 		buf_printf(&ctl->out, "; confirmed %zu/%zu", progress.n_confirmed, n);
 		print_laggards(&ctl->out, answer);
 	} else if (n != json_array_size(json_object_get(answer, "edges"))) {
-		buf_add_str(&ctl->out, "; it goes to the edges of all regions");
+		buf_add_str(&ctl->out, "; sent to the edges of all regions");
 	} else if (n > 1) {
-		buf_printf(&ctl->out, "; told to %zu other edge%s", n - 1, n > 2 ? "s" : "");
+		buf_printf(&ctl->out, "; sent to %zu other edge%s", n - 1, n > 2 ? "s" : "");
 	}
 	buf_add_byte(&ctl->out, '\n');
 }
@@ -203,15 +203,31 @@ static int run(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_purge = {
 	.name = "purge",
-	.summary = "has all edges forget what they have stored",
+	.summary = "invalidate cached responses on all edges",
 	.forms = COMMAND_FORMS(
 		{ "URL | --prefix URL | --tag TAG | --all [--soft] [--wait | --here | --source NAME --number N]",
-		  "Told to one edge, makes all forget a URL, all that begins with one, all that came with a tag "
-		  "(Surrogate-Key, Cache-Tag), or everything. With --soft it is stale instead, and its origin is "
-		  "asked. A URL is written with its scheme, or as //host/path for both; one that ends in * is a prefix. With --wait it waits 10 "
-		  "seconds for all edges, and names those that have not done it. With --here it means the edge that"
-		  " is asked alone. So does a purge with --source and --number, which is done once however often it"
-		  " is sent, and refused if the number before it has not come." }),
+		  "Removes cached responses on all edges. Connect to an edge, which tells the others. "
+		  "Write a URL with its scheme, or as //host/path for both http and https. A URL that "
+		  "ends in * is a prefix." }),
+	.options = COMMAND_FORMS(
+		{ "--prefix URL",
+		  "Purges every URL that begins with this one." },
+		{ "--tag TAG",
+		  "Purges responses that have this tag in a Surrogate-Key or Cache-Tag header." },
+		{ "--all",
+		  "Purges everything." },
+		{ "--soft",
+		  "Marks the responses as stale, so that they are revalidated, instead of removing "
+		  "them." },
+		{ "--wait",
+		  "Waits up to 10 seconds for all edges to confirm. If some do not, names them and "
+		  "exits with 1." },
+		{ "--here",
+		  "Purges only the connected edge." },
+		{ "--source NAME --number N",
+		  "Purges only the connected edge, as purge number N of this sender. A repeated number "
+		  "is ignored. A number is refused until the one before it has arrived." }),
+	.local = LOCAL_EDGE,
 	.run = run,
 };
 /* clang-format on */

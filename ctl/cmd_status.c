@@ -1,36 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl status: one member's view of the cluster, as tables: members, services,
- * what a GTM makes of them, and regions. The gist comes last, where it stays on the screen.
+ * meridianctl status: whether anything is wrong, then a table of regions. With --all, also the
+ * tables of members, services and steering.
  */
 #include "core/error.h"
 #include "core/obj.h"
 #include "ctl/glance.h"
+#include "ctl/problems.h"
 #include "ctl/watch.h"
 
 static bool is_alive(const json_t *member)
 {
-	const char *state = string_at(member, "state");
-
-	return strcmp(state, "alive") == 0 || strcmp(state, "suspect") == 0;
-}
-
-static bool is_draining(const json_t *member)
-{
-	return json_is_true(json_object_get(member, "draining"));
-}
-
-static bool has_role(const json_t *member, const char *role)
-{
-	const json_t *word;
-	size_t i;
-
-	json_array_foreach(json_object_get(member, "roles"), i, word)
-	{
-		if (json_string_value(word) && strcmp(json_string_value(word), role) == 0)
-			return true;
-	}
-	return false;
+	return has_text(member, "state", "alive") || has_text(member, "state", "suspect");
 }
 
 static const char *role_text(const json_t *member)
@@ -38,7 +19,7 @@ static const char *role_text(const json_t *member)
 	bool edge = has_role(member, "edge"), gtm = has_role(member, "gtm");
 
 	if (json_object_get(member, "post"))
-		return string_at(member, "post");
+		return has_text(member, "post", "ward") ? "edge (local)" : "edge (gateway)";
 	if (edge && gtm)
 		return "edge,gtm";
 	return edge ? "edge" : gtm ? "gtm" : "";
@@ -57,8 +38,9 @@ static void count_cell(struct grid *table, const json_t *member, long long n)
 
 static int print_members(struct buf *out, const json_t *members, const char *self)
 {
-	static const char *const headings[] = { "MEMBER", "REGION", "ROLE",   "STATE",  "GOSSIP",
-						">REQ/S", ">LOAD",  ">CONNS", "VERSION" };
+	static const char *const headings[] = { "MEMBER",       "REGION",         "ROLE",
+						"STATE",        "GOSSIP ADDRESS", ">REQ/S",
+						">UTILIZATION", ">CONNECTIONS",   "VERSION" };
 	struct grid *table;
 	const json_t *member;
 	size_t i;
@@ -75,8 +57,8 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 		grid_cell(table, "%s", role_text(member));
 		grid_cell(table, "%s%s%s%s", string_at(member, "state"),
 			  json_is_true(json_object_get(member, "stale")) ? ", stale" : "",
-			  is_draining(member) ? ", draining" : "",
-			  json_is_true(json_object_get(member, "remembered")) ? ", remembered"
+			  is_true_at(member, "draining") ? ", draining" : "",
+			  json_is_true(json_object_get(member, "remembered")) ? ", unconfirmed"
 									      : "");
 		grid_cell(table, "%s", string_at(member, "gossip"));
 		count_cell(table, member, number_at(member, "load_rps"));
@@ -117,7 +99,7 @@ static void service_row(struct grid *table, const json_t *member, const json_t *
 	grid_cell(table, "%.40s", string_at(service, "name"));
 	grid_cell(table, "%.24s", string_at(member, "region"));
 	grid_cell(table, "%.40s", string_at(member, "name"));
-	grid_cell(table, "%s", is_alive(member) ? string_at(service, "health") : "gone");
+	grid_cell(table, "%s", is_alive(member) ? string_at(service, "health") : "offline");
 	if (is_alive(member) && json_object_get(service, "origins")) {
 		grid_cell(table, "%lld/%lld", number_at(service, "origins_up"),
 			  number_at(service, "origins"));
@@ -131,8 +113,8 @@ static void service_row(struct grid *table, const json_t *member, const json_t *
 
 static int print_services(struct buf *out, const json_t *members)
 {
-	static const char *const headings[] = { "SERVICE",  "REGION", "MEMBER", "HEALTH",
-						">ORIGINS", ">SHARE", ">REQ/S" };
+	static const char *const headings[] = { "SERVICE",     "REGION",          "EDGE",  "HEALTH",
+						">ORIGINS UP", ">HEALTHY WEIGHT", ">REQ/S" };
 
 	return print_items(out, headings, ARRAY_LEN(headings), members, "services", service_row);
 }
@@ -156,8 +138,13 @@ static void steering_row(struct grid *table, const json_t *name, const json_t *s
 /* Of a GTM. */
 static int print_steering(struct buf *out, const json_t *names)
 {
-	static const char *const headings[] = { "NAME", "REGION",  "VERDICT", ">FULL",
-						">OWN", ">GUESTS", "WHY" };
+	static const char *const headings[] = { "NAME",
+						"REGION",
+						"STATE",
+						">UTILIZATION",
+						">OWN CLIENTS KEPT",
+						">SPILLOVER ACCEPTED",
+						"REASON" };
 
 	buf_add_byte(out, '\n');
 	return print_items(out, headings, ARRAY_LEN(headings), names, "regions", steering_row);
@@ -168,9 +155,10 @@ static void print_rescue(struct buf *out, const json_t *requests)
 {
 	if (requests)
 		buf_printf(out,
-			   "\nrescued elsewhere: %lld without an origin, %lld drained, %lld over "
-			   "capacity, %lld for errors; %lld missed\n"
-			   "rescued here: %lld; %lld declined\n",
+			   "\nRequests forwarded to other regions (rescue): %lld with no origin "
+			   "up, %lld while drained, %lld over capacity, %lld after errors; %lld "
+			   "could not be forwarded\n"
+			   "Requests received from other regions: %lld accepted, %lld declined\n",
 			   number_at(requests, "no_origin"), number_at(requests, "drained"),
 			   number_at(requests, "excess"), number_at(requests, "errors"),
 			   number_at(requests, "missed"), number_at(requests, "taken"),
@@ -186,76 +174,159 @@ static int compare_members(const void *a, const void *b)
 	return by_region != 0 ? by_region : strcmp(string_at(*x, "name"), string_at(*y, "name"));
 }
 
-static void print_source(struct buf *out, const json_t *root)
-{
-	buf_add_str(out, "\n* as seen by ");
-	text_add_plain(out, string_at(root, "node"));
-	buf_add_str(out, " (");
-	text_add_plain(out, string_at(root, "program"));
-	buf_add_byte(out, ' ');
-	text_add_plain(out, string_at(root, "version"));
-	buf_add_str(out, ")\n");
-	if (json_is_true(json_object_get(json_object_get(root, "view"), "regional")))
-		buf_add_str(out, "  a ward, which of members knows its own region alone: --at @gtm "
-				 "lists all\n");
-}
-
-static int print_overview(struct buf *out, const json_t *overview)
-{
-	int r = glance_answers(out, overview);
-
-	buf_add_byte(out, '\n');
-	if (r == 0)
-		r = glance_regions(out, overview);
-	glance_notices(out, overview);
-	return err_pass(r);
-}
-
-static int print_status(struct buf *out, const json_t *root)
+static void print_source(struct buf *out, const json_t *root, bool shows_all)
 {
 	const json_t *view = json_object_get(root, "view");
-	CLEANUP(json_drop)
-	json_t *members = list_sorted(json_object_get(view, "members"), compare_members);
-	int r = print_members(out, members, string_at(view, "self"));
+	char text[256];
+
+	snprintf(text, sizeof(text), "%s by %s (%s %s%s).",
+		 view && shows_all ? "* Reported" : "Reported", string_at(root, "node"),
+		 string_at(root, "program"), string_at(root, "version"),
+		 view ? "" : ", standalone");
+	buf_add_byte(out, '\n');
+	text_add_plain(out, text);
+	if (!view && json_object_get(root, "pools"))
+		buf_add_str(out, " For origins, run: meridianctl pool list");
+	else if (!shows_all)
+		buf_add_str(out, " For details, add --all.");
+	buf_add_byte(out, '\n');
+	if (is_true_at(view, "regional"))
+		buf_add_str(out, "This edge knows only the members of its own region. For all "
+				 "members, add --at @gtm.\n");
+}
+
+static void standalone_row(struct grid *table, const json_t *edge, const json_t *service)
+{
+	(void)edge;
+	grid_cell(table, "%.40s", string_at(service, "name"));
+	grid_cell(table, "%s", string_at(service, "health"));
+	grid_cell(table, "%lld/%lld", number_at(service, "origins_up"),
+		  number_at(service, "origins"));
+	grid_cell(table, "%lld%%", number_at(service, "share_pct"));
+}
+
+/* A standalone edge knows no regions, so its services take their place. */
+static int print_main_table(struct buf *out, json_t *root)
+{
+	static const char *const headings[] = { "SERVICE", "HEALTH", ">ORIGINS UP",
+						">HEALTHY WEIGHT" };
 
 	buf_add_byte(out, '\n');
-	if (r == 0)
-		r = print_services(out, members);
+	if (json_object_get(root, "view") || !json_object_get(root, "services"))
+		return glance_regions(out, json_object_get(root, "overview"));
+	CLEANUP(json_drop) json_t *edges = json_pack("[O]", root);
+	return print_items(out, headings, ARRAY_LEN(headings), edges, "services", standalone_row);
+}
+
+static int print_view(struct buf *out, const json_t *view)
+{
+	CLEANUP(json_drop)
+	json_t *members = list_sorted(json_object_get(view, "members"), compare_members);
+
+	buf_add_byte(out, '\n');
+	int r = print_members(out, members, string_at(view, "self"));
+	buf_add_byte(out, '\n');
+	return r < 0 ? err_pass(r) : print_services(out, members);
+}
+
+static int print_details(struct buf *out, const json_t *root)
+{
+	const json_t *view = json_object_get(root, "view");
+	int r = view ? print_view(out, view) : 0;
+
 	if (r == 0 && json_array_size(json_object_get(root, "steering")))
 		r = print_steering(out, json_object_get(root, "steering"));
+	if (r == 0)
+		r = glance_answers(out, json_object_get(root, "overview"));
 	print_rescue(out, json_object_get(json_object_get(root, "rescue"), "requests"));
-	if (r == 0 && json_object_get(root, "overview"))
-		r = print_overview(out, json_object_get(root, "overview"));
-	print_source(out, root);
 	return err_pass(r);
 }
 
-/* Without an overview that is said, and the rest is still shown. */
+static void print_unchecked(struct buf *out, const json_t *pools)
+{
+	const json_t *pool, *origin;
+	size_t i, k, n = 0;
+
+	json_array_foreach(pools, i, pool)
+	{
+		json_array_foreach(json_object_get(pool, "origins"), k, origin) n +=
+			has_text(origin, "health", "unknown") &&
+			!json_is_object(json_object_get(origin, "check")) &&
+			!has_text(origin, "reason", "not checked yet");
+	}
+	if (n > 0)
+		buf_printf(out,
+			   "Note: %zu origin%s not health-checked, and may be shown as up while "
+			   "down. See pools[].health_check.\n",
+			   n, n == 1 ? " is" : "s are");
+}
+
+static int print_status(struct buf *out, json_t *root, bool shows_all)
+{
+	problems_print(out, root, json_object_get(root, "overview"), shows_all);
+	int r = print_main_table(out, root);
+	if (r == 0 && shows_all)
+		r = print_details(out, root);
+	print_source(out, root, shows_all);
+	print_unchecked(out, json_object_get(root, "pools"));
+	return err_pass(r);
+}
+
+/* The overview lists some edges for the dashboard. The status already has all members. */
+static void remove_edge_lists(json_t *overview)
+{
+	const char *name;
+	json_t *region;
+
+	json_object_foreach(json_object_get(overview, "regions"), name, region)
+	{
+		json_object_del(region, "edge_list");
+		json_object_del(region, "edges_left_out");
+	}
+}
+
+/* For the text output only. Only an edge, which has pools, reloads listener certificates. */
+static void add_reload_state(struct ctl *ctl, json_t *root)
+{
+	json_object_set_new(
+		root, "metrics",
+		command_look_up(ctl, (struct ask){ .path = "/metrics", .wants_text = true }));
+	if (json_object_get(root, "pools"))
+		json_object_set_new(root, "timeline",
+				    command_look_up(ctl, (struct ask){ .path = "/events" }));
+}
+
+/* If the overview is unavailable, the error is printed and the rest is still shown. */
 static int show(struct ctl *ctl, void *arg)
 {
+	const bool *shows_all = arg;
 	CLEANUP(json_drop) json_t *root = NULL, *overview = NULL;
 	int status = command_ask(ctl, &(struct ask){ .path = "/status" }, &root);
 
-	(void)arg;
 	if (status != COMMAND_OK)
 		return status;
+	if (!ctl->as_json)
+		add_reload_state(ctl, root);
 	status = command_ask(ctl, &(struct ask){ .path = "/overview" }, &overview);
+	remove_edge_lists(overview);
 	json_object_set(root, "overview", overview);
 	if (ctl->as_json)
 		command_print_json(ctl, root);
-	else if (!json_object_get(root, "view"))
-		return command_fail(ctl, COMMAND_FAILED, "%s: its answer has no view of a cluster",
-				    ctl->door.admin);
-	else if (print_status(&ctl->out, root) < 0)
+	else if (!json_object_get(root, "view") && !json_object_get(root, "program"))
+		return command_fail(ctl, COMMAND_FAILED,
+				    "%s: the response is not the status of a Meridian member",
+				    ask_address(&ctl->door));
+	else if (print_status(&ctl->out, root, *shows_all) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "out of memory");
 	return status;
 }
 
 static int run(struct ctl *ctl, int argc, char **argv)
 {
-	struct watch watch = { .redraws = true, .round = show };
-	bool watches = false;
+	bool watches = false, shows_all = false;
+	struct watch watch = { .redraws = true, .round = show, .arg = &shows_all };
 	const struct command_option options[] = {
+		{ "all", NULL, &shows_all },
 		{ "watch", NULL, &watches },
 		{ "every", &watch.every, NULL },
 		{ "count", &watch.count, NULL },
@@ -266,18 +337,33 @@ static int run(struct ctl *ctl, int argc, char **argv)
 		return COMMAND_USAGE;
 	if (argc != 1)
 		return command_usage(ctl);
-	return watches || watch.every || watch.count ? watch_run(ctl, &watch) : show(ctl, NULL);
+	return watches || watch.every || watch.count ? watch_run(ctl, &watch)
+						     : show(ctl, &shows_all);
 }
 
 /* clang-format off */
 const struct command command_status = {
 	.name = "status",
-	.summary = "members, regions, services, health, load, who answers what",
+	.summary = "show problems and the state of each region",
 	.forms = COMMAND_FORMS(
-		{ "[--watch] [--every DURATION] [--count N]",
-		  "Shows members and services as the member with the asterisk sees them, then where "
-		  "clients are sent and how regions are, as a GTM does. With --watch again each "
-		  "second, or as often as is said, until it is interrupted or has done so N times." }),
+		{ "[--all] [--watch] [--every DURATION] [--count N]",
+		  "Shows whether anything is wrong, one line for each problem, and a table of regions. "
+		  "The member that answers also reports its failed reloads and keys that need a restart, "
+		  "and an edge its origins and certificates. A standalone edge lists its services in "
+		  "place of regions. Problems do not change the exit status." }),
+	.options = COMMAND_FORMS(
+		{ "--all",
+		  "Lists every problem, and adds the tables of members, services and steering. HEALTHY "
+		  "WEIGHT is the share of the origins' weight that is up. OWN CLIENTS KEPT and "
+		  "SPILLOVER ACCEPTED are the shares of a region's own clients and of other regions' "
+		  "clients that DNS sends to it. A ~ marks an estimate from the region's total." },
+		{ "--watch",
+		  "Refreshes the output until interrupted. --every and --count imply it." },
+		{ "--every DURATION",
+		  "The refresh interval, from 100ms to 1h. The default is 1s." },
+		{ "--count N",
+		  "Exits after N refreshes." }),
+	.local = LOCAL_EITHER,
 	.run = run,
 };
 /* clang-format on */

@@ -4,20 +4,40 @@
  */
 #include "core/error.h"
 #include "ctl/glance.h"
+#include "ctl/problems.h"
 #include "ctl/watch.h"
+
+static bool is_standalone(const json_t *overview)
+{
+	const json_t *warning;
+	size_t i;
+
+	json_array_foreach(json_object_get(overview, "warnings"), i, warning)
+	{
+		if (json_is_string(warning) &&
+		    strstr(json_string_value(warning), "is in no cluster"))
+			return true;
+	}
+	return false;
+}
 
 static int print_top(struct buf *out, const json_t *overview)
 {
 	if (!json_is_object(json_object_get(overview, "regions")))
 		return err_new(-ENOENT);
-	int r = glance_traffic(out, overview);
-	glance_notices(out, overview);
+	int r = json_object_size(json_object_get(overview, "regions")) || !is_standalone(overview)
+			? glance_traffic(out, overview)
+			: 0;
+	if (is_standalone(overview))
+		buf_add_str(out, "This member is standalone, and top shows traffic only in a "
+				 "cluster. Use its /metrics or its logs.\n");
+	problems_print_notices(out, overview);
 	return err_pass(r);
 }
 
 static int show(struct ctl *ctl, void *arg)
 {
-	static const struct command_view view = { print_top, "its answer has no regions" };
+	static const struct command_view view = { print_top, "the response lists no regions" };
 
 	(void)arg;
 	return command_show(ctl, &(struct ask){ .path = "/overview" }, &view);
@@ -40,12 +60,18 @@ static int run(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_top = {
 	.name = "top",
-	.summary = "requests, hit ratio and latency by region, live",
+	.summary = "show live traffic, cache hits and latency by region",
 	.forms = COMMAND_FORMS(
 		{ "[--every DURATION] [--count N]",
-		  "Shows how requests have fared in the last five seconds, each second or as often as "
-		  "is said, until it is interrupted or has done so N times. P50, P90 and P99 are of "
-		  "the time that requests take at the edges; RTT is the median round trip of clients." }),
+		  "Shows each region's traffic over the last 5 seconds, and refreshes until "
+		  "interrupted. P50, P90 and P99 are percentiles of the request duration at the edges. "
+		  "CLIENT RTT is the median round-trip time of clients." }),
+	.options = COMMAND_FORMS(
+		{ "--every DURATION",
+		  "The refresh interval, from 100ms to 1h. The default is 1s." },
+		{ "--count N",
+		  "Exits after N refreshes." }),
+	.local = LOCAL_EITHER,
 	.run = run,
 };
 /* clang-format on */

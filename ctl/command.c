@@ -5,15 +5,17 @@
  */
 #include "ctl/command.h"
 
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "core/error.h"
 #include "core/obj.h"
+#include "ctl/suggest.h"
 #include "ctl/table.h"
 
-static const char default_admin[] = "127.0.0.1:9101";
+enum { LOOKUP_TIMEOUT_MS = 2000 };
 
 const struct command *const commands[] = {
 #define X(name) &command_##name,
@@ -39,8 +41,25 @@ int command_fail(struct ctl *ctl, int status, const char *fmt, ...)
 	return status;
 }
 
+void command_warn(struct ctl *ctl, const char *fmt, ...)
+{
+	char text[1024];
+	va_list args;
+
+	va_start(args, fmt);
+	(void)vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	size_t start = ctl->err.len;
+	buf_add_str(&ctl->err, "meridianctl: ");
+	text_add_plain(&ctl->err, text);
+	buf_add_byte(&ctl->err, '\n');
+	if (start && memmem(ctl->err.at, start, ctl->err.at + start, ctl->err.len - start))
+		ctl->err.len = start;
+}
+
 int command_usage(struct ctl *ctl)
 {
+	suggest_subcommand(ctl);
 	for (const struct command_form *form = ctl->command->forms; form->usage; form++)
 		buf_printf(&ctl->err, "%6s meridianctl %s %s\n",
 			   form == ctl->command->forms ? "usage:" : "", ctl->command->name,
@@ -122,9 +141,10 @@ int command_options(struct ctl *ctl, const struct command_option *options, int *
 		return COMMAND_USAGE;
 	for (int i = 1; i < *argc; i++) {
 		if (strncmp(argv[i], "--", 2) == 0 && argv[i][2])
-			return command_fail(ctl, COMMAND_USAGE, "%s: no option %s", argv[0],
-					    argv[i]);
+			return suggest_option(ctl, argv[i], options);
 	}
+	if (ctl->words) /* argv ends where they do */
+		ctl->n_words = (size_t)(argv + *argc - ctl->words);
 	return COMMAND_OK;
 }
 
@@ -144,12 +164,14 @@ static int door_complete(struct ctl *ctl)
 #define X(field, option, value, variable, help) door->field = or_variable(door->field, variable);
 #include "ctl/doors.def"
 #undef X
-	if (!door->admin)
-		door->admin = default_admin;
+	if (door->admin)
+		door->local = NULL;
+	else
+		door->admin = LOCAL_ADMIN_PORT;
 	const char *const files[] = { door->token_file, door->ca, door->certificate, door->key };
 	for (size_t i = 0; i < ARRAY_LEN(files); i++) {
 		if (files[i] && access(files[i], R_OK) < 0)
-			return command_fail(ctl, COMMAND_USAGE, "%s: cannot be read: %s", files[i],
+			return command_fail(ctl, COMMAND_USAGE, "cannot read %s: %s", files[i],
 					    err_text(-errno));
 	}
 	return COMMAND_OK;
@@ -162,6 +184,42 @@ const struct command *command_find(const char *name)
 	while (*command && strcmp((*command)->name, name) != 0)
 		command++;
 	return *command;
+}
+
+void command_prefer(struct ctl *ctl, enum local_choice choice)
+{
+	if (ctl->door.local)
+		ctl->door.local->choice = choice;
+}
+
+/* Whether the word is an option that some form shows with a value, as in "--reason TEXT". */
+static bool expects_value(const char *word)
+{
+	size_t len = strlen(word);
+
+	for (const struct command *const *command = commands; *command; command++) {
+		for (const struct command_form *form = (*command)->forms; form->usage; form++) {
+			for (const char *at = form->usage; (at = strstr(at, "--")); at++) {
+				if (strncmp(at, word, len) == 0 && at[len] == ' ' &&
+				    isalpha(at[len + 1]))
+					return true;
+			}
+		}
+	}
+	return false;
+}
+
+/* Removes -h, unless it is an option's value or follows "--". */
+static bool take_short_help(int *argc, char **argv)
+{
+	for (int i = 1; i < *argc && strcmp(argv[i], "--") != 0; i++) {
+		if (strcmp(argv[i], "-h") == 0) {
+			memmove(argv + i, argv + i + 1, (size_t)(--*argc - i) * sizeof(*argv));
+			return true;
+		}
+		i += expects_value(argv[i]);
+	}
+	return false;
 }
 
 int command_run(struct ctl *ctl, int argc, char **argv)
@@ -184,13 +242,16 @@ int command_run(struct ctl *ctl, int argc, char **argv)
 		buf_add_str(&ctl->out, "meridianctl " MERIDIAN_VERSION "\n");
 		return COMMAND_OK;
 	}
+	help |= take_short_help(&argc, argv);
 	if (help || argc == 1)
 		return command_help.run(ctl, argc, argv) == COMMAND_OK && help ? COMMAND_OK
 									       : COMMAND_USAGE;
 	ctl->command = command_find(argv[1]);
 	if (!ctl->command)
-		return command_fail(ctl, COMMAND_USAGE, "no command '%s'; try meridianctl --help",
-				    argv[1]);
+		return suggest_command(ctl, argv[1]);
+	ctl->words = argv + 2;
+	ctl->n_words = (size_t)argc - 2;
+	command_prefer(ctl, ctl->command->local);
 	return ctl->command->run(ctl, argc - 1, argv + 1);
 }
 
@@ -201,21 +262,42 @@ int command_ask(struct ctl *ctl, const struct ask *ask, json_t **ret_json)
 	struct ask_answer answer;
 
 	if (!ask->path)
-		return command_fail(ctl, COMMAND_USAGE, "that is too long");
+		return command_fail(ctl, COMMAND_USAGE,
+				    "the arguments are too long for one request");
 	ctl->ask(&ctl->door, ask, &answer);
 	if (answer.r == 0) {
 		*ret_json = answer.json;
 		return COMMAND_OK;
 	}
 	json_decref(answer.json);
-	return command_refused(ctl, &answer);
+	return command_refused(ctl, ask, &answer);
 }
 
-int command_refused(struct ctl *ctl, const struct ask_answer *answer)
+json_t *command_look_up(struct ctl *ctl, struct ask ask)
 {
-	buf_add_str(&ctl->err, "meridianctl: ");
-	text_add_plain(&ctl->err, answer->error);
-	buf_add_byte(&ctl->err, '\n');
+	struct ask_answer answer;
+
+	ask.timeout_ms = LOOKUP_TIMEOUT_MS;
+	ctl->ask(&ctl->door, &ask, &answer);
+	if (answer.r < 0)
+		json_decref(TAKE(answer.json));
+	return answer.json;
+}
+
+bool is_standalone_error(const struct ask_answer *answer)
+{
+	return answer->r < 0 && strstr(answer->error, "this member is in no cluster");
+}
+
+int command_refused(struct ctl *ctl, const struct ask *ask, const struct ask_answer *answer)
+{
+	if (is_standalone_error(answer))
+		command_warn(ctl,
+			     "%s: this command needs a cluster, but the member is standalone (it "
+			     "has no `cluster` section)",
+			     ask_address(&ctl->door));
+	else if (!suggest_names(ctl, ask, answer))
+		command_warn(ctl, "%s", answer->error);
 	return answer->r == -EHOSTUNREACH ? COMMAND_UNREACHABLE
 	       : answer->r == -EACCES     ? COMMAND_FORBIDDEN
 					  : COMMAND_FAILED;
@@ -253,8 +335,24 @@ int command_show(struct ctl *ctl, const struct ask *ask, const struct command_vi
 	}
 	int r = view->print(&ctl->out, root);
 	if (r == -ENOENT)
-		return command_fail(ctl, COMMAND_FAILED, "%s: %s", ctl->door.admin, view->absent);
+		return command_fail(ctl, COMMAND_FAILED, "%s: %s", ask_address(&ctl->door),
+				    view->absent);
 	return r < 0 ? command_fail(ctl, COMMAND_FAILED, "out of memory") : COMMAND_OK;
+}
+
+int command_show_done(struct ctl *ctl, const struct ask *ask, const struct command_view *view,
+		      const char *done)
+{
+	size_t start = ctl->out.len;
+
+	if (done[0] && !ctl->as_json) {
+		text_add_plain(&ctl->out, done);
+		buf_add_byte(&ctl->out, '\n');
+	}
+	int status = command_show(ctl, ask, view);
+	if (status != COMMAND_OK)
+		ctl->out.len = start;
+	return status;
 }
 
 const char *string_at(const json_t *object, const char *key)
@@ -267,6 +365,27 @@ const char *string_at(const json_t *object, const char *key)
 long long number_at(const json_t *object, const char *key)
 {
 	return (long long)json_integer_value(json_object_get(object, key));
+}
+
+bool is_true_at(const json_t *object, const char *key)
+{
+	return json_is_true(json_object_get(object, key));
+}
+
+bool has_text(const json_t *object, const char *key, const char *text)
+{
+	return strcmp(string_at(object, key), text) == 0;
+}
+
+bool has_role(const json_t *member, const char *role)
+{
+	const json_t *roles = json_object_get(member, "roles");
+
+	for (size_t i = 0; i < json_array_size(roles); i++) {
+		if (span_eq(span_str(json_string_value(json_array_get(roles, i))), span_str(role)))
+			return true;
+	}
+	return false;
 }
 
 json_t *list_sorted(const json_t *items, int (*compare)(const void *a, const void *b))

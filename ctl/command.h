@@ -21,6 +21,8 @@ struct ctl {
 	struct buf out, err;
 	FILE *out_file, *err_file; /* where command_flush() takes them; NULL: they stay */
 	const struct command *command;
+	char *const *words; /* the arguments after the command's name */
+	size_t n_words;
 	struct ask_door door;
 	bool as_json;
 	ask_fn ask;
@@ -39,6 +41,8 @@ struct command {
 	const char *name;
 	const char *summary; /* half a line */
 	const struct command_form *forms;
+	const struct command_form *options; /* "--name VALUE" and its help; may be NULL */
+	enum local_choice local;
 	/* argv[0] is the command's own name. Returns enum command_exit. */
 	int (*run)(struct ctl *ctl, int argc, char **argv);
 };
@@ -53,6 +57,11 @@ int command_run(struct ctl *ctl, int argc, char **argv);
 /* "meridianctl: …" on standard error. Returns `status`. */
 __attribute__((format(printf, 3, 4))) int command_fail(struct ctl *ctl, int status, const char *fmt,
 						       ...);
+/* The same for what does not fail the command. Bytes that are not printable become '?'. A line is
+ * not repeated before the next flush. */
+__attribute__((format(printf, 2, 3))) void command_warn(struct ctl *ctl, const char *fmt, ...);
+/* Replaces the command's `local`. To be called before the first request. */
+void command_prefer(struct ctl *ctl, enum local_choice choice);
 int command_usage(struct ctl *ctl);  /* the command's forms there; COMMAND_USAGE */
 bool command_flush(struct ctl *ctl); /* false: the output cannot be written */
 void command_print_json(struct ctl *ctl, const json_t *json); /* a line */
@@ -70,7 +79,12 @@ int command_options(struct ctl *ctl, const struct command_option *options, int *
 /* Asks a member; what fails is said, as is a path that is NULL for its length. The JSON is the
  * caller's. Returns enum command_exit. */
 int command_ask(struct ctl *ctl, const struct ask *ask, json_t **ret_json);
-int command_refused(struct ctl *ctl, const struct ask_answer *answer); /* its second half */
+/* For optional details: a GET with a short timeout. NULL on failure, which is not reported. */
+json_t *command_look_up(struct ctl *ctl, struct ask ask);
+/* Whether the request failed because it needs a cluster and the member is standalone. */
+bool is_standalone_error(const struct ask_answer *answer);
+/* The second half of command_ask(). */
+int command_refused(struct ctl *ctl, const struct ask *ask, const struct ask_answer *answer);
 /* Asks, and says that it is done: by this line, or by the answer's JSON. */
 __attribute__((format(printf, 3, 4))) int command_do(struct ctl *ctl, const struct ask *ask,
 						     const char *fmt, ...);
@@ -83,9 +97,15 @@ struct command_view {
 /* Asks a member, and shows its answer: by the view, or as the JSON that it is. Returns enum
  * command_exit. */
 int command_show(struct ctl *ctl, const struct ask *ask, const struct command_view *view);
+/* The same for a change: if it succeeds, the line `done`, unless empty, precedes the view. */
+int command_show_done(struct ctl *ctl, const struct ask *ask, const struct command_view *view,
+		      const char *done);
 
 /* Of what a member has answered; "-" and 0 where it has no such thing. */
 const char *string_at(const json_t *object, const char *key);
 long long number_at(const json_t *object, const char *key);
+bool is_true_at(const json_t *object, const char *key);
+bool has_text(const json_t *object, const char *key, const char *text);
+bool has_role(const json_t *member, const char *role);
 /* Another list with the same items, by qsort(). Owned by the caller. */
 json_t *list_sorted(const json_t *items, int (*compare)(const void *a, const void *b));

@@ -4,12 +4,8 @@
  */
 #include "ctl/glance.h"
 
-#include <stdarg.h>
-
 #include "core/error.h"
-#include "ctl/command.h"
-
-enum { LINE_BYTES = 1024 };
+#include "ctl/cmd_override.h"
 
 typedef void (*rows_fn)(struct grid *table, const char *name, const json_t *item);
 
@@ -38,30 +34,54 @@ void load_cell(struct grid *table, long long load, long long capacity)
 		grid_cell(table, "-");
 }
 
+/* A copy of the regions, in which the state of a region that still serves names its drain. */
+static json_t *regions_with_drains(const json_t *overview)
+{
+	json_t *regions = json_deep_copy(json_object_get(overview, "regions"));
+	const json_t *override;
+	size_t i;
+
+	json_array_foreach(json_object_get(overview, "overrides"), i, override)
+	{
+		json_t *region = json_object_get(regions, string_at(override, "region"));
+
+		if (!json_is_string(json_object_get(override, "service")) &&
+		    !has_text(override, "kind", "up") &&
+		    (has_text(region, "state", "up") || has_text(region, "state", "degraded")))
+			json_object_set_new(region, "state", json_string(override_state(override)));
+	}
+	return regions;
+}
+
 static void region_begin(struct grid *table, const char *name, const json_t *region)
 {
 	grid_cell(table, "%.40s", name);
 	grid_cell(table, "%s", string_at(region, "state"));
 	grid_cell(table, "%lld/%lld", number_at(region, "edges_live"), number_at(region, "edges"));
-	grid_cell(table, "%lld", number_at(region, "load_rps"));
-	load_cell(table, number_at(region, "load_rps"), number_at(region, "capacity_rps"));
 }
 
 static void region_row(struct grid *table, const char *name, const json_t *region)
 {
+	long long capacity_rps = number_at(region, "capacity_rps");
+
 	region_begin(table, name, region);
-	grid_cell(table, "%lld", number_at(region, "capacity_rps"));
 	grid_cell(table, "%lld", number_at(region, "edges_draining"));
-	grid_cell(table, "%s", string_at(region, "why"));
+	grid_cell(table, "%lld", number_at(region, "load_rps"));
+	if (capacity_rps > 0)
+		grid_cell(table, "%lld", capacity_rps);
+	else
+		grid_cell(table, "-");
+	load_cell(table, number_at(region, "load_rps"), capacity_rps);
 }
 
 int glance_regions(struct buf *out, const json_t *overview)
 {
-	static const char *const headings[] = { "REGION", "STATE",     ">EDGES",    ">REQ/S",
-						">LOAD",  ">CAPACITY", ">DRAINING", "WHY" };
+	static const char *const headings[] = { "REGION",          "STATE",  ">EDGES UP",
+						">EDGES DRAINING", ">REQ/S", ">CAPACITY",
+						">UTILIZATION" };
+	CLEANUP(json_drop) json_t *rows = regions_with_drains(overview);
 
-	return print_named(out, headings, ARRAY_LEN(headings), json_object_get(overview, "regions"),
-			   region_row);
+	return print_named(out, headings, ARRAY_LEN(headings), rows, region_row);
 }
 
 /* What was not measured is not zero. */
@@ -78,6 +98,8 @@ static void traffic_row(struct grid *table, const char *name, const json_t *regi
 	const json_t *latency = json_object_get(region, "latency_us");
 
 	region_begin(table, name, region);
+	grid_cell(table, "%lld", number_at(region, "load_rps"));
+	load_cell(table, number_at(region, "load_rps"), number_at(region, "capacity_rps"));
 	grid_cell(table, "%lld", number_at(region, "connections"));
 	measure_cell(table, json_object_get(region, "hit_ratio"), 100, "%");
 	measure_cell(table, json_object_get(region, "error_ratio"), 100, "%");
@@ -89,10 +111,11 @@ static void traffic_row(struct grid *table, const char *name, const json_t *regi
 
 int glance_traffic(struct buf *out, const json_t *overview)
 {
-	static const char *const headings[] = { "REGION", "STATE",  ">EDGES", ">REQ/S",
-						">LOAD",  ">CONNS", ">HITS",  ">5XX",
-						">P50",   ">P90",   ">P99",   ">RTT" };
-	CLEANUP(json_drop) json_t *rows = json_copy(json_object_get(overview, "regions"));
+	static const char *const headings[] = { "REGION",      "STATE",        ">EDGES UP",
+						">REQ/S",      ">UTILIZATION", ">CONNECTIONS",
+						">CACHE HITS", ">5XX",         ">P50",
+						">P90",        ">P99",         ">CLIENT RTT" };
+	CLEANUP(json_drop) json_t *rows = regions_with_drains(overview);
 
 	json_object_set(rows, "(all)", json_object_get(overview, "total"));
 	return print_named(out, headings, ARRAY_LEN(headings), rows, traffic_row);
@@ -117,7 +140,7 @@ static void answer_rows(struct grid *table, const char *name, const json_t *serv
 
 int glance_answers(struct buf *out, const json_t *overview)
 {
-	static const char *const headings[] = { "NAME", "SERVICE", "CLIENTS OF", "ARE SENT TO",
+	static const char *const headings[] = { "NAME", "SERVICE", "CLIENTS FROM", "SENT TO",
 						">SHARE" };
 
 	if (!json_object_get(overview, "steered_by"))
@@ -126,53 +149,7 @@ int glance_answers(struct buf *out, const json_t *overview)
 	int r = print_named(out, headings, ARRAY_LEN(headings),
 			    json_object_get(overview, "services"), answer_rows);
 	if (number_at(overview, "services_left_out") > 0)
-		buf_printf(out, "and %lld services more\n",
+		buf_printf(out, "... and %lld more services\n",
 			   number_at(overview, "services_left_out"));
 	return err_pass(r);
-}
-
-__attribute__((format(printf, 2, 3))) static void notice(struct buf *out, const char *fmt, ...)
-{
-	char text[LINE_BYTES];
-	va_list args;
-
-	va_start(args, fmt);
-	vsnprintf(text, sizeof(text), fmt, args);
-	va_end(args);
-	buf_add_str(out, "! ");
-	text_add_plain(out, text);
-	buf_add_byte(out, '\n');
-}
-
-void glance_notices(struct buf *out, const json_t *overview)
-{
-	const json_t *drills = json_object_get(overview, "drills"), *item;
-	const json_t *drill = json_object_get(drills, "drill"),
-		     *incident = json_object_get(drills, "incident");
-	const char *name;
-	size_t i;
-
-	json_array_foreach(json_object_get(overview, "overrides"), i, item)
-	{
-		name = json_string_value(json_object_get(item, "service"));
-		notice(out, "Override: %s %s, for %s; it keeps %lld%%. %s", string_at(item, "kind"),
-		       string_at(item, "region"), name ? name : "all services",
-		       number_at(item, "keeps_pct"), string_at(item, "reason"));
-	}
-	json_object_foreach(json_object_get(overview, "services"), name, item)
-	{
-		if (json_is_true(json_object_get(item, "fail_open")))
-			notice(out, "No region is up for %s: DNS answers as if all were.", name);
-	}
-	if (json_is_object(drill))
-		notice(out, "A drill runs: %s, by %s: %s of %s.", string_at(drill, "name"),
-		       string_at(drill, "owner"), string_at(drill, "fault"),
-		       string_at(drill, "target"));
-	if (json_is_object(incident))
-		notice(out, "An incident is open: %s", string_at(incident, "reason"));
-	json_array_foreach(json_object_get(overview, "warnings"), i, item)
-	{
-		if (json_is_string(item))
-			notice(out, "%s", json_string_value(item));
-	}
 }

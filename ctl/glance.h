@@ -7,12 +7,10 @@
 #include "core/json.h"
 #include "ctl/table.h"
 
-int glance_regions(struct buf *out, const json_t *overview); /* how each is, and why */
+int glance_regions(struct buf *out, const json_t *overview); /* state and utilization */
 int glance_traffic(struct buf *out, const json_t *overview); /* how its requests fare */
 /* Which regions answer whose clients, behind an empty line; nothing, without a GTM. */
 int glance_answers(struct buf *out, const json_t *overview);
-/* Overrides, a drill, an incident, warnings: a line each. */
-void glance_notices(struct buf *out, const json_t *overview);
 
 /* "37%", or "-" where there is no capacity to compare with. */
 void load_cell(struct grid *table, long long load, long long capacity);

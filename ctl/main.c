@@ -8,9 +8,12 @@
 
 int main(int argc, char **argv)
 {
-	struct ctl ctl = {
-		.out_file = stdout, .err_file = stderr, .ask = ask_admin, .patience_ms = 10000
-	};
+	struct local_admin local = { .address = NULL };
+	struct ctl ctl = { .out_file = stdout,
+			   .err_file = stderr,
+			   .door.local = &local,
+			   .ask = ask_admin,
+			   .patience_ms = 10000 };
 
 	buf_init(&ctl.out, COMMAND_MAX_OUTPUT_BYTES);
 	buf_init(&ctl.err, COMMAND_MAX_OUTPUT_BYTES);

@@ -20,5 +20,9 @@ __attribute__((format(printf, 2, 3))) void grid_cell(struct grid *table, const c
 /* Headings and rows, two spaces between columns, none at the end of a line. Errors: -ENOMEM. */
 int grid_print(const struct grid *table, struct buf *out);
 
+enum { DURATION_TEXT_MAX = 48 };
+/* In the two largest units: "45s", "1h 30m". Returns `text`. */
+const char *duration_text(long long seconds, char text[DURATION_TEXT_MAX]);
+
 /* Appends text with what is not printable ASCII as '?'. */
 void text_add_plain(struct buf *out, const char *text);

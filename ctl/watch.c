@@ -18,10 +18,12 @@ int watch_run(struct ctl *ctl, const struct watch *watch)
 
 	if (watch->every && (!conf_parse_duration_ms(span_str(watch->every), &every_ms) ||
 			     every_ms < LEAST_MS || every_ms > MOST_MS))
-		return command_fail(ctl, COMMAND_USAGE,
-				    "--every: expected a duration from 100ms to 1h");
+		return command_fail(
+			ctl, COMMAND_USAGE,
+			"--every: expected a duration with a unit, such as 5s, from 100ms to 1h");
 	if (watch->count && (!span_to_u64(span_str(watch->count), UINT32_MAX, &n) || n == 0))
-		return command_fail(ctl, COMMAND_USAGE, "--count: expected a number from 1");
+		return command_fail(ctl, COMMAND_USAGE,
+				    "--count: expected an integer of 1 or more");
 	for (uint64_t i = 1;; i++) {
 		if (watch->redraws && !ctl->as_json && n > 1)
 			buf_add_str(&ctl->out, is_terminal ? "\033[H\033[J" : i > 1 ? "\n" : "");

@@ -32,14 +32,17 @@ static bool visits_fail(const struct sample *sample, char *ret_reason)
 	const double pct = tally_pct(&sample->tally, sample->tally.n_failed);
 	const double max_pct = sample->record->drill->abort.errors;
 
-	return pct > max_pct && because(ret_reason, "%s of visits fail (abort.errors: %g)",
-					words_pct(pct).text, max_pct);
+	return pct > max_pct &&
+	       because(ret_reason, "%s of the synthetic requests failed (abort.errors: %g)",
+		       words_pct(pct).text, max_pct);
 }
 
 static bool visits_are_slow(const struct sample *sample, char *ret_reason)
 {
 	return sample->tally.p99_ms > sample->max_p99_ms &&
-	       because(ret_reason, "the p99 of visits is %s, over %s (abort.p99_factor, p99_floor)",
+	       because(ret_reason,
+		       "the p99 latency is %s, above the limit of %s (abort.p99_factor, "
+		       "abort.p99_floor)",
 		       words_ms(sample->tally.p99_ms).text, words_ms(sample->max_p99_ms).text);
 }
 
@@ -59,8 +62,9 @@ static bool region_is_full(const struct sample *sample, char *ret_reason)
 			number_at(sights_region(record->sights, gtm, name), "full_pct");
 
 		if (!is_the_target(record, name) && pct > record->drill->abort.full)
-			return because(ret_reason, "%s is %lld%% full (abort.full: %u)", name, pct,
-				       record->drill->abort.full);
+			return because(ret_reason,
+				       "%s is at %lld%% utilization (abort.utilization: %u)", name,
+				       pct, record->drill->abort.full);
 	}
 	return false;
 }
@@ -83,7 +87,7 @@ static bool region_is_down(const struct sample *sample, char *ret_reason)
 			    number_at(sights_region(record->sights_before, gtm, name),
 				      "names_down"))
 				return because(ret_reason,
-					       "%s is down, says %s, and was not meant to be", name,
+					       "%s went down unexpectedly, according to %s", name,
 					       gtm);
 		}
 	}
@@ -100,8 +104,8 @@ static bool is_blind(const struct record *record, int64_t now_ms, char *ret_reas
 		if (record->heard_ms[i] <= since_ms)
 			who = drill->observers[i].name;
 	}
-	return who && because(ret_reason, "nothing is heard of %s (abort.blind: %s)", who,
-			      words_ms((double)drill->abort.blind_ms).text);
+	return who && because(ret_reason, "no data received from %s (abort.observer_timeout: %s)",
+			      who, words_ms((double)drill->abort.blind_ms).text);
 }
 
 struct aborts aborts_begin(const struct record *record)

@@ -152,7 +152,7 @@ static void explain_distance(struct buf *out, const struct record *record, const
 
 	if (!has_number_at(measures, measure))
 		buf_printf(out, "not reached %s %s",
-			   is_recovery ? "after waiting for" : "during the fault's",
+			   is_recovery ? "after waiting for" : "during a fault of",
 			   words_ms((double)(is_recovery ? record->end_ms - at_ms[STAMP_RESTORED]
 							 : at_ms[STAMP_RESTORED] -
 								   at_ms[STAMP_INJECTED]))

@@ -60,8 +60,8 @@ static void on_begun(struct talk *talk, const struct ask_answer *answer)
 	if (answer->r == 0)
 		on_visits(talk, answer);
 	else
-		conductor_abort(talk->conductor, "%s runs no clients: %s", talk->ask.at,
-				refusal_of(answer));
+		conductor_abort(talk->conductor, "cannot start synthetic clients on %s: %s",
+				talk->ask.at, refusal_of(answer));
 }
 
 static void eye_open(struct eye *eye, int64_t for_ms)
@@ -79,7 +79,10 @@ static void eye_open(struct eye *eye, int64_t for_ms)
 	}
 	int r = clients_new(conductor->loop, &observer->script, on_visit, eye, &eye->clients);
 	if (r < 0)
-		conductor_abort(conductor, "no clients for %s: %s", observer->name, err_text(r));
+		conductor_abort(conductor,
+				"cannot start the synthetic clients of observer %s: %s; check its "
+				"resolvers and CA file",
+				observer->name, err_text(r));
 }
 
 static void on_sight(struct talk *talk, const struct ask_answer *answer)

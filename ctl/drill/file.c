@@ -21,7 +21,7 @@ static void check_name(struct conf *conf, const char *const *name)
 	while (isalnum((unsigned char)(*name)[len]) || (*name)[len] == '-' || (*name)[len] == '_')
 		len++;
 	if (len == 0 || len > NAME_MAX_BYTES || (*name)[len])
-		conf_fault(conf, name, "a name is 1 to %d letters, digits, '-' and '_'",
+		conf_fault(conf, name, "expected a name of 1 to %d letters, digits, '-' and '_'",
 			   NAME_MAX_BYTES);
 }
 
@@ -57,7 +57,7 @@ static void check_target(struct conf *conf, const struct drill *drill)
 	const struct drill_target *target = &drill->target;
 
 	if (target->region && target->n_members)
-		conf_fault(conf, &target->members, "a target is a `region` or `members`, not both");
+		conf_fault(conf, &target->members, "set either `region` or `members`, not both");
 	if (target->pick && (target->region || target->n_members))
 		conf_fault(conf, &target->pick,
 			   "`pick` replaces `region` and `members`: remove one");
@@ -65,10 +65,12 @@ static void check_target(struct conf *conf, const struct drill *drill)
 		conf_fault(conf, target,
 			   "the target needs a `region`, `members`, a `service` or `pick`");
 	if (target->service && !drill_is_gradual(drill))
-		conf_fault(conf, &target->service, "`%s` hits whole members, never one service",
+		conf_fault(conf, &target->service,
+			   "the fault `%s` affects whole members and cannot be limited to a "
+			   "service; remove `service`",
 			   drill_kind_word(drill));
 	if (!target->service && !target->pick && drill_hits_origins(drill))
-		conf_fault(conf, target, "whose origins? Name a `service`");
+		conf_fault(conf, target, "an origin fault needs a `service`");
 }
 
 static void check_fault(struct conf *conf, const struct drill *drill)
@@ -91,11 +93,13 @@ static void check_fault(struct conf *conf, const struct drill *drill)
 
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
 		if (keys[i].is_given && keys[i].kind != fault->kind)
-			conf_fault(conf, keys[i].value, "this means nothing to the fault `%s`",
+			conf_fault(conf, keys[i].value,
+				   "this key does not apply to the fault `%s`; remove it",
 				   drill_kind_word(drill));
 	}
 	if (fault->kind == DRILL_PARTITION && fault->n_from == 0 && !drill->target.pick)
-		conf_fault(conf, fault, "a partition needs the regions that it is `from`");
+		conf_fault(conf, fault,
+			   "a partition needs `from`, the regions to isolate the target from");
 	if (fault->kind == DRILL_BROWNOUT && !fault->latency_ms && !fault->errors &&
 	    !fault->capacity_cut)
 		conf_fault(conf, fault, "a brownout needs `latency`, `errors` or `capacity_cut`");
@@ -171,11 +175,13 @@ static void check_times(struct conf *conf, const struct drill *drill)
 	for (size_t i = 0; drill->duration_ms && i < ARRAY_LEN(limits); i++) {
 		if (limits[i].ms >= drill_fault_ms(drill))
 			conf_fault(conf, limits[i].place,
-				   "the fault is over by then: it needs a longer `duration`");
+				   "the fault ends before this objective is due; set a longer "
+				   "`duration`");
 	}
 	if (drill->clients.timeout_ms + MS_PER_S > drill->abort.blind_ms)
 		conf_fault(conf, &drill->clients.timeout_ms,
-			   "`abort.blind` must be at least 1s longer than the clients' `timeout`");
+			   "`abort.observer_timeout` must be at least 1s longer than "
+			   "`clients.timeout`");
 }
 
 static void check_schedule(struct conf *conf, struct drill_schedule *schedule)
@@ -205,9 +211,12 @@ static const char *read_authorities(struct conf *conf, const char *const *path)
 		r = small_file_read(*path, &pem);
 	const char *text = buf_text(&pem);
 	if (r < 0 || !text)
-		conf_fault(conf, path, "%s: %s", *path, err_text(r < 0 ? r : -EFBIG));
+		conf_fault(conf, path,
+			   "cannot read the CA file %s: %s; expected a readable regular file of at "
+			   "most 64 KiB",
+			   *path, err_text(r < 0 ? r : -EFBIG));
 	else if (!strstr(text, "BEGIN CERTIFICATE") || strstr(text, "PRIVATE KEY"))
-		conf_fault(conf, path, "%s: expected certificates in PEM, and no key", *path);
+		conf_fault(conf, path, "%s: expected PEM certificates and no private key", *path);
 	else
 		return keep(conf, path, buf_span(&pem));
 	return NULL;
@@ -233,7 +242,8 @@ static struct script check_clients(struct conf *conf, struct drill_clients *clie
 	struct script_place place;
 
 	if (clients->url && !script_place_parse(clients->url, &place))
-		conf_fault(conf, &clients->url, "expected https://NAME[:PORT][/PATH], or http://");
+		conf_fault(conf, &clients->url,
+			   "expected a URL such as https://NAME[:PORT][/PATH] or http://NAME");
 	else if (clients->url && !clients->steered_name)
 		clients->steered_name = keep(conf, &clients->url, span_str(place.host));
 	return (struct script){

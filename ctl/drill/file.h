@@ -100,7 +100,7 @@ const char *drill_direction_word(const struct drill *drill);
  * cluster stays empty; call it again when that has been filled in (discover.h). */
 void drill_check(struct conf *conf, struct drill *drill);
 
-/* As the members' pages want them (docs/mechanism/drills.md): "fault=…&…", and "&region=…". */
+/* As the members' pages want them (docs/internals/drills.md): "fault=…&…", and "&region=…". */
 void drill_add_fault_query(const struct drill *drill, struct buf *out);
 void drill_add_target_query(const struct drill *drill, struct buf *out);
 bool drill_hits_origins(const struct drill *drill);

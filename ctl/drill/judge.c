@@ -34,8 +34,8 @@ bool judge_baseline(struct record *record)
 		    tally_pct(&tally, tally.n_failed) <= BASELINE_MAX_FAILED_PCT)
 			continue;
 		snprintf(record->inconclusive, sizeof(record->inconclusive),
-			 "before any fault, %u of %u visits from %s were served%s%s; check the URL "
-			 "%s, or give another with --url",
+			 "only %u of %u baseline requests from %s succeeded%s%s; check the URL %s, "
+			 "or give another with --url",
 			 tally.by_fate[FATE_SERVED], tally.n_visits, window.observer->name,
 			 error ? "; the first error: " : "", error ? error : "",
 			 record->drill->clients.url);
@@ -44,8 +44,8 @@ bool judge_baseline(struct record *record)
 	if (n_at_target > 0 || !plan_targets_edges(record->plan))
 		return true;
 	snprintf(record->inconclusive, sizeof(record->inconclusive),
-		 "no client goes to the target, so none would see the fault: add an observer near "
-		 "it");
+		 "no synthetic client uses the target, so the fault cannot be measured; add an "
+		 "observer near the target");
 	return false;
 }
 
@@ -53,10 +53,11 @@ bool judge_baseline(struct record *record)
 static const char *why_spared(const struct drill *drill, const char *id, const json_t *last)
 {
 	if (strcmp(string_at(last, "id"), id) != 0)
-		return drill->fault.real ? NULL : "it was restarted or upgraded";
+		return drill->fault.real ? NULL : "the member was restarted or upgraded";
 	if (!flag_at(last, "began"))
-		return "it never began; can that member call the conductor's GTM?";
-	return drill->fault.real ? "it has not died"
+		return "the fault never started; check that the member can connect to the "
+		       "coordinating GTM";
+	return drill->fault.real ? "the process did not exit"
 				 : json_string_value(json_object_get(last, "cut_short"));
 }
 
@@ -66,7 +67,8 @@ void judge_target(struct record *record, const char *id, const json_t *said)
 
 	if (why && !record->inconclusive[0])
 		snprintf(record->inconclusive, sizeof(record->inconclusive),
-			 "%s has not had the whole fault: %s", string_at(said, "member"), why);
+			 "the fault did not run to completion on %s: %s", string_at(said, "member"),
+			 why);
 }
 
 static size_t client_of(const struct entry *entry)

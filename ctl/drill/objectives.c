@@ -132,7 +132,7 @@ static void add_return(json_t *parts, const struct drill *drill, const json_t *p
 	if (kind ==
 	    DRILL_PORT_BLACKHOLE) /* addresses have a penalty of their own, of the same size */
 		add_setting(parts, "flap penalty of the addresses", region, "flap_penalty_ms");
-	add_setting(parts, "return_after", region, "return_after_ms");
+	add_setting(parts, "failback_delay", region, "return_after_ms");
 	add_setting(parts, "flap penalty", region, "flap_penalty_ms");
 	add_setting(parts, "slow_start", region, "slow_start_ms");
 }
@@ -243,8 +243,8 @@ json_t *objectives_list(const struct drill *drill, const json_t *plan)
 		{ "availability_pct", "availability is at least", limits->availability_text,
 		  limits->availability },
 		{ "p99_ms", "p99 latency is at most", NULL, (double)limits->p99_ms },
-		{ "recovered_ms", "all is as before within", limits->recovered_within,
-		  (double)limits->recovered_ms },
+		{ "recovered_ms", "traffic returns to the baseline within",
+		  limits->recovered_within, (double)limits->recovered_ms },
 	};
 	json_t *objectives = json_array();
 

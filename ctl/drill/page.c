@@ -12,12 +12,12 @@ extern const struct span drill_page_css;
 static const struct {
 	const char *key, *name, *note;
 } measures[] = {
-	{ "decided_ms", "Decided", "by all GTMs" },
-	{ "moved_ms", "Traffic moved", "95% of the target's" },
-	{ "errors_end_ms", "Errors for", "until the last one" },
+	{ "decided_ms", "DNS changed", "on all GTMs" },
+	{ "moved_ms", "Traffic moved", "95% of the target's clients" },
+	{ "errors_end_ms", "Errors ended", "after the fault started" },
 	{ "availability_pct", "Availability", "during the fault" },
 	{ "p99_ms", "p99 latency", "during the fault" },
-	{ "recovered_ms", "Recovered", "after the fault's end" },
+	{ "recovered_ms", "Recovered", "after the fault ended" },
 };
 
 static void section(struct buf *out, const char *id, const char *title, const char *note)
@@ -48,8 +48,8 @@ static void write_head(struct buf *out, const json_t *report)
 	if (number_at(report, "ramp_ms") > 0)
 		markup(out, " after a ramp of %s", words_at(report, "ramp_ms").text);
 	markup(out,
-	       "</div><div><dt>Target<dd>%s</div><div><dt>Owner<dd>%s</div>"
-	       "<div><dt>Began<dd>%s</div><div><dt>Clients fetched<dd>%s</div></dl></header>\n",
+	       "</div><div><dt>Target<dd>%s</div><div><dt>Owner<dd>%s</div><div><dt>Started<dd>%s</"
+	       "div><div><dt>Test URL<dd>%s</div></dl></header>\n",
 	       string_at(report, "target"), string_at(report, "owner"),
 	       words_date(number_at(report, "began_at_ms")).text, string_at(report, "url"));
 }
@@ -75,7 +75,7 @@ static void write_tick(struct buf *out, const json_t *row)
 static void write_objectives(struct buf *out, const json_t *report)
 {
 	section(out, "objectives", "Objectives",
-		"As they were stated or derived before the drill.");
+		"The limits were set or derived before the drill started.");
 	buf_add_str(out, "<table>");
 	JSON_EACH (objective, json_object_get(report, "objectives")) {
 		write_tick(out, objective);
@@ -96,12 +96,14 @@ static void write_budget(struct buf *out, const json_t *budget)
 {
 	const double pct = real_at(budget, "spent_pct");
 
-	section(out, "budget", "Error budget", "If all users fared as the probing clients did.");
+	section(out, "budget", "Error budget",
+		"This estimate assumes that all users saw the same errors as the synthetic "
+		"clients.");
 	markup(out, "<p class=spent><b>%s</b> spent</p>", words_pct(pct).text);
 	buf_printf(out, "<div class=meter><i style='width:%.1f%%'></i></div>",
 		   pct > 0 ? MAX(MIN(pct, 100), 0.8) : 0);
 	markup(out,
-	       "<p>As much as <b>%s</b> of a full outage. A promise of %s allows %s in "
+	       "<p>The errors equal a full outage of <b>%s</b>. An SLO of %s allows %s in "
 	       "%s.</p></section>\n",
 	       words_at(budget, "spent_ms").text, words_at(budget, "availability_pct").text,
 	       words_at(budget, "allowed_ms").text, words_at(budget, "period_ms").text);
@@ -119,7 +121,8 @@ static void write_chart(struct buf *out, const json_t *report, const char *key,
 static void write_traffic(struct buf *out, const json_t *report)
 {
 	write_chart(out, report, "traffic", CHART_BARS, "Traffic by region",
-		    "Visits a second, by where DNS sent them; below, for each vantage point.");
+		    "Synthetic requests per second, by the region that DNS selected. The strips "
+		    "below show each observer.");
 	JSON_EACH (observer, json_object_get(report, "observers")) {
 		const json_t *fault = json_object_get(json_object_get(observer, "visits"), "fault");
 
@@ -141,10 +144,10 @@ static void write_errors(struct buf *out, const json_t *report)
 	const char *text;
 
 	if (json_object_size(errors) == 0)
-		section(out, "errors", "Errors at the clients", "None: no visit has failed.");
+		section(out, "errors", "Client errors", "No synthetic request failed.");
 	else
-		write_chart(out, report, "errors", CHART_BARS, "Errors at the clients",
-			    "Visits a second that failed. No client tries again.");
+		write_chart(out, report, "errors", CHART_BARS, "Client errors",
+			    "Failed synthetic requests per second. The clients do not retry.");
 	buf_add_str(out, "<table>");
 	json_object_foreach(errors, text, count)
 		markup(out, "<tr><td>%s<td class=n>%s &times;", text, words_at(errors, text).text);
@@ -156,10 +159,11 @@ static void write_latency(struct buf *out, const json_t *report)
 	const char *name;
 	json_t *period;
 
-	write_chart(out, report, "latency_ms", CHART_LINES, "Latency at the clients",
-		    "Milliseconds of the visits that were served: DNS, handshake and response.");
-	buf_add_str(out, "<table><tr><th><th class=n>Visits<th class=n>Failed<th class=n>p50"
-			 "<th class=n>p99");
+	write_chart(out, report, "latency_ms", CHART_LINES, "Client latency",
+		    "Latency of successful synthetic requests in milliseconds, including DNS and "
+		    "the handshake.");
+	buf_add_str(out, "<table><tr><th><th class=n>Requests<th class=n>Failed<th class=n>p50<th "
+			 "class=n>p99");
 	json_object_foreach(json_object_get(report, "visits"), name, period)
 		markup(out, "<tr><td>%s<td class=n>%s<td class=n>%s<td class=n>%s<td class=n>%s",
 		       name, words_at(period, "visits").text, words_at(period, "failed").text,
@@ -207,13 +211,13 @@ static void write_steering(struct buf *out, const json_t *steering)
 	const char *gtm;
 
 	if (json_array_size(events) == 0) {
-		section(out, "steering", "Steering decisions", "None: no GTM has seen a change.");
+		section(out, "steering", "Steering decisions", "No GTM saw a change.");
 		buf_add_str(out, "</section>\n");
 		return;
 	}
 	section(out, "steering", "Steering decisions",
-		"What the GTMs saw, what they did, and why.");
-	buf_add_str(out, "<div class=wide><table><tr><th class=n>When<th>What<th>Why<th>At");
+		"The changes that the GTMs saw, and their decisions.");
+	buf_add_str(out, "<div class=wide><table><tr><th class=n>Time<th>Event<th>Reason<th>GTM");
 	write_events(out, events);
 	buf_add_str(out, "</table></div><p class=note>");
 	json_object_foreach(json_object_get(steering, "answer_changed_ms"), gtm, at_ms)
@@ -236,12 +240,13 @@ static void write_earlier(struct buf *out, const json_t *report)
 	const json_t *earlier = json_object_get(report, "earlier");
 
 	section(out, "earlier", "Compared with earlier drills",
-		json_array_size(earlier) ? "Runs of the same name, the newest first."
-					 : "This is the first run of its name in this folder.");
+		json_array_size(earlier)
+			? "Runs of the same drill, newest first."
+			: "The report directory has no earlier run of this drill.");
 	buf_add_str(out, "<div class=wide><table><tr><th>Run<th>Outcome");
 	for (size_t i = 0; i < ARRAY_LEN(measures); i++)
 		markup(out, "<th class=n>%s", measures[i].name);
-	write_run(out, report, "This one");
+	write_run(out, report, "This run");
 	JSON_EACH (run, earlier)
 		write_run(out, run, words_date(number_at(run, "began_at_ms")).text);
 	buf_add_str(out, "</table></div></section>\n");
@@ -249,13 +254,14 @@ static void write_earlier(struct buf *out, const json_t *report)
 
 static void write_plan(struct buf *out, const json_t *plan)
 {
-	section(out, "checks", "Pre-checks", "What held when the drill began.");
+	section(out, "checks", "Pre-checks", "The results of the checks before the drill started.");
 	buf_add_str(out, "<table>");
 	JSON_EACH (check, json_object_get(plan, "checks"))
 		write_tick(out, check);
 	buf_add_str(out, "</table></section>\n");
-	section(out, "plan", "The dry run", "What the steering model expected.");
-	buf_add_str(out, "<table><tr><th>Region<th>Then<th class=n>Requests/s<th class=n>Full");
+	section(out, "plan", "Dry run", "The effect that was predicted before the drill.");
+	buf_add_str(out, "<table><tr><th>Region<th>Predicted state<th class=n>Requests/s<th "
+			 "class=n>Utilization");
 	JSON_EACH (region, json_object_get(plan, "regions"))
 		markup(out, "<tr><td>%s<td>%s<td class=n>%s &rarr; %s<td class=n>%s &rarr; %s",
 		       string_at(region, "region"), flag_at(region, "up_after") ? "up" : "down",
@@ -263,7 +269,8 @@ static void write_plan(struct buf *out, const json_t *plan)
 		       words_at(region, "full_pct").text, words_at(region, "full_after_pct").text);
 	buf_add_str(out, "</table>");
 	JSON_EACH (move, json_object_get(plan, "moves"))
-		markup(out, "<p>%s: %s of the clients near %s go from <b>%s</b> to <b>%s</b>.</p>",
+		markup(out,
+		       "<p>%s: %s of the clients near %s move from <b>%s</b> to <b>%s</b>.</p>",
 		       string_at(move, "service"), words_at(move, "share_pct").text,
 		       string_at(move, "clients_of"), string_at(move, "from"),
 		       string_at(move, "to"));
@@ -281,22 +288,23 @@ void page_write(struct buf *out, const json_t *report)
 		write_objectives(out, report);
 		write_budget(out, json_object_get(report, "budget"));
 		buf_add_str(out, "</div>");
-		section(out, "timeline", "Timeline", "Counted from the fault's beginning.");
+		section(out, "timeline", "Timeline",
+			"Times are measured from the start of the fault.");
 		chart_timeline(out, report);
 		buf_add_str(out, "</section>\n");
 	}
 	write_traffic(out, report);
 	write_errors(out, report);
 	write_latency(out, report);
-	write_chart(out, report, "load_rps", CHART_LINES, "Load at the edges",
-		    "Requests a second of all users, as far as the conductor's GTM heard of them.");
+	write_chart(out, report, "load_rps", CHART_LINES, "Edge load",
+		    "Requests per second from all users, as reported to the coordinating GTM.");
 	buf_add_str(out, "</section>\n");
 	write_steering(out, json_object_get(report, "steering"));
 	write_earlier(out, report);
 	buf_add_str(out, "<div class=pair>");
 	write_plan(out, plan);
 	markup(out,
-	       "</div><footer>Drill %s, conducted through %s &middot; "
+	       "</div><footer>Drill %s, coordinated through %s &middot; "
 	       "<code>%s</code></footer></main></html>\n",
 	       string_at(report, "id"), string_at(plan, "gtm"), string_at(report, "order"));
 }

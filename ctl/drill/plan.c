@@ -56,11 +56,13 @@ static void check_calm(json_t *plan)
 	const json_t *incident = json_object_get(lease, "incident");
 
 	if (!flag_at(lease, "allowed"))
-		say(plan, "allowed", false, "%s does not allow drills: see `drills.allow`",
+		say(plan, "allowed", false,
+		    "%s does not allow drills; set `drills.allow: true` there and reload",
 		    string_at(plan, "gtm"));
 	if (json_is_object(other))
-		say(plan, "alone", false, "the drill %s of %s is running", string_at(other, "name"),
-		    string_at(other, "owner"));
+		say(plan, "alone", false,
+		    "the drill %s (owner: %s) is running; wait for it or abort it",
+		    string_at(other, "name"), string_at(other, "owner"));
 	else
 		say(plan, "alone", true, "no other drill is running");
 	if (json_is_object(incident))
@@ -101,22 +103,24 @@ static void check_nobody(json_t *plan, const char *check, const char *key, const
 static void check_fresh(json_t *plan)
 {
 	if (flag_at(plan, "cut_off")) {
-		say(plan, "fresh", false, "%s does not hear most regions", string_at(plan, "gtm"));
+		say(plan, "fresh", false, "%s has lost contact with most regions",
+		    string_at(plan, "gtm"));
 		return;
 	}
 	JSON_EACH (region, json_object_get(plan, "regions")) {
 		if (flag_at(region, "targeted") && !flag_at(region, "up")) {
-			say(plan, "fresh", false, "%s is down already",
+			say(plan, "fresh", false, "%s is already down",
 			    string_at(region, "region"));
 			return;
 		}
 		if (flag_at(region, "up") && !flag_at(region, "fresh")) {
-			say(plan, "fresh", false, "not all edges of %s are heard",
+			say(plan, "fresh", false,
+			    "some edges of %s are suspect or have not reported",
 			    string_at(region, "region"));
 			return;
 		}
 	}
-	say(plan, "fresh", true, "all regions that are up are heard");
+	say(plan, "fresh", true, "all regions that are up have current health data");
 }
 
 /* The dry run has each region as it is now, and would count on one that is on its way out. */
@@ -125,7 +129,8 @@ static void check_drains(json_t *plan)
 	JSON_EACH (order, json_object_get(plan, "overrides")) {
 		if (number_at(order, "will_keep_pct") < number_at(order, "keeps_pct")) {
 			say(plan, "drains", false,
-			    "%s is being drained, from %lld%% to %lld%%: wait for the ramp's end",
+			    "%s is being drained, from %lld%% to %lld%%; wait until the drain's "
+			    "ramp ends",
 			    string_at(order, "region"), number_at(order, "keeps_pct"),
 			    number_at(order, "will_keep_pct"));
 			return;
@@ -178,10 +183,12 @@ static void check_headroom(json_t *plan, const struct drill *drill)
 	}
 	if (fullest)
 		say(plan, "headroom", full_pct <= drill->limits.full,
-		    "the fullest region, %s, would be %lld%% full (limits.full: %u)", fullest,
-		    full_pct, drill->limits.full);
+		    "the busiest region, %s, would be at %lld%% utilization (limits.utilization: "
+		    "%u)",
+		    fullest, full_pct, drill->limits.full);
 	else
-		say(plan, "headroom", true, "not known: no edge says its capacity");
+		say(plan, "headroom", true,
+		    "utilization is unknown because no edge reports a capacity");
 }
 
 static void check_limits(json_t *plan, const struct drill_limits *limits)
@@ -194,22 +201,23 @@ static void check_limits(json_t *plan, const struct drill_limits *limits)
 	JSON_EACH (region, json_object_get(plan, "regions"))
 		n_regions += flag_at(region, "targeted");
 	say(plan, "regions", n_regions <= limits->regions,
-	    "regions with the fault: %u (limits.regions: %u)", n_regions, limits->regions);
+	    "regions affected: %u (limits.regions: %u)", n_regions, limits->regions);
 	say(plan, "regions_up", n_up >= limits->regions_up,
 	    "regions that stay up: %lld (limits.regions_up: %u)", n_up, limits->regions_up);
 	say(plan, "capacity", capacity_pct <= limits->capacity,
 	    "capacity affected: %lld%% (limits.capacity: %u)", capacity_pct, limits->capacity);
-	say(plan, "gtms", n_gtms > 0, "GTMs that stay: %lld", n_gtms);
+	say(plan, "gtms", n_gtms > 0, "GTMs that stay up: %lld", n_gtms);
 }
 
 static void check_observer(json_t *plan, const struct drill_observer *observer)
 {
 	if (observer->member && plan_targets(plan, observer->member))
-		say(plan, "observers", false, "%s cannot observe: its member %s has the fault",
+		say(plan, "observers", false,
+		    "observer %s runs on %s, which is a target; choose another member",
 		    observer->name, observer->member);
 	for (size_t i = 0; i < observer->n_regions; i++) {
 		if (!rows_have(json_object_get(plan, "regions"), "region", observer->regions[i]))
-			say(plan, "observers", false, "%s names a region that is none: %s",
+			say(plan, "observers", false, "observer %s lists an unknown region: %s",
 			    observer->name, observer->regions[i]);
 	}
 }
@@ -233,8 +241,8 @@ bool plan_check(json_t *plan, const struct drill *drill, int64_t wall_s)
 	check_drains(plan);
 	check_recovering(plan);
 	check_duration(plan, drill);
-	check_nobody(plan, "agreed", "dissent", "all GTMs see the regions alike");
-	check_nobody(plan, "willing", "refusals", "all targets and observers take part");
+	check_nobody(plan, "agreed", "dissent", "all GTMs agree on which regions are up");
+	check_nobody(plan, "willing", "refusals", "all targets and observers accept the drill");
 	check_limits(plan, &drill->limits);
 	check_headroom(plan, drill);
 	for (size_t i = 0; i < drill->n_observers; i++)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * plan: what is known before a drill, and whether it may begin. A plan is the answer of a GTM's
- * /drill/plan (docs/mechanism/drills.md), to which survey.c has added:
+ * /drill/plan (docs/internals/drills.md), to which survey.c has added:
  *
  *     "lease"     the answer of /drill
  *     "ttl_s"     of the name that the clients ask for

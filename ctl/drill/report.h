@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * report: a record as JSON (docs/drills.md has its keys). Page and terminal are made of that alone.
- * Its times count from the fault. Pure.
+ * report: a record as JSON (docs/internals/drills.md has its keys). Page and terminal are
+ * made of that alone. Its times count from the fault. Pure.
  */
 #pragma once
 

@@ -190,7 +190,7 @@ static bool baseline(struct run *run)
 	struct record *record = run->record;
 	const int64_t for_ms = plan_baseline_ms(record->plan, record->drill);
 
-	enter(run, "baseline", "clients run for", words_ms((double)for_ms).text);
+	enter(run, "baseline", "measuring normal traffic for", words_ms((double)for_ms).text);
 	while (!record->aborted[0] && !all_are_heard(record) &&
 	       now_ms(run) < record->drill->abort.blind_ms)
 		turn(run);
@@ -207,7 +207,7 @@ static void on_planned_anew(struct talk *talk, const struct ask_answer *answer)
 	if (!why)
 		return;
 	snprintf(record->inconclusive, sizeof(record->inconclusive),
-		 "after the baseline a pre-check no longer holds: %s", why);
+		 "a pre-check failed after the baseline: %s", why);
 	talk_later(talk, MS_PER_S);
 }
 
@@ -231,7 +231,7 @@ static bool is_still_clear(struct run *run)
 static void on_ordered(struct talk *talk, const struct ask_answer *answer)
 {
 	if (answer->r < 0)
-		conductor_abort(talk->conductor, "%s has not taken the fault: %s", talk->ask.at,
+		conductor_abort(talk->conductor, "cannot inject the fault on %s: %s", talk->ask.at,
 				refusal_of(answer));
 }
 
@@ -280,7 +280,7 @@ static void observe(struct run *run)
 		if (aborts_sample(&aborts, record, now_ms(run), reason))
 			conductor_abort(&run->conductor, "%s", reason);
 		if (is_injecting && !busy_target(run)) {
-			enter(run, "observe", "Ctrl-C restores; else that is done in",
+			enter(run, "observe", "press Ctrl-C to abort; the fault ends in",
 			      words_ms((double)(until_ms - due_ms)).text);
 			is_injecting = false;
 		}
@@ -288,7 +288,7 @@ static void observe(struct run *run)
 	const char *late = busy_target(run);
 	if (late)
 		snprintf(record->inconclusive, sizeof(record->inconclusive),
-			 "the time was up before %s had taken the fault", late);
+			 "the fault's duration ended before %s accepted the fault", late);
 }
 
 static void on_asked_back(struct talk *talk, const struct ask_answer *answer)
@@ -306,22 +306,22 @@ static bool restore(struct run *run)
 	const int64_t began_ms = now_ms(run);
 	const int64_t patience_ms = MAX(record->drill->objectives.recovered_ms, BACK_WAIT_MS);
 
-	enter(run, "restore", record->aborted[0] ? "ABORTED:" : "as planned:",
-	      record->aborted[0] ? record->aborted : "the time is up");
+	enter(run, "restore", record->aborted[0] ? "ABORTED:" : "removing the fault:",
+	      record->aborted[0] ? record->aborted : "its duration has ended");
 	record_stamp(record, STAMP_RESTORED, began_ms);
 	for (size_t i = 0; i < run->n_targets; i++)
 		talk_ask(&run->targets[i], on_asked_back, "GET", "/drill/fault");
 	for (const char *member; (member = busy_target(run)); turn(run)) {
 		if (now_ms(run) - began_ms > (run->is_cut_short ? BACK_WAIT_MS : patience_ms)) {
 			tell(run, "WARNING",
-			     "%s has not said that its fault has ended, as it does by itself "
-			     "without a lease: see `meridianctl status`",
+			     "%s has not confirmed that its fault was removed; a fault ends "
+			     "automatically when the lease expires; check `meridianctl status`",
 			     member);
 			return false;
 		}
 	}
 	record_stamp(record, STAMP_BACK, now_ms(run));
-	tell(run, "", "all targets say that the fault has ended");
+	tell(run, "", "all targets confirmed that the fault was removed");
 	return true;
 }
 
@@ -330,7 +330,8 @@ static void verify(struct run *run)
 	struct record *record = run->record;
 	const int64_t for_ms = record->drill->objectives.recovered_ms;
 
-	enter(run, "verify", "until all is as before, at most", words_ms((double)for_ms).text);
+	enter(run, "verify", "waiting for traffic to return to the baseline, for at most",
+	      words_ms((double)for_ms).text);
 	for (int64_t due_ms = now_ms(run);
 	     !run->is_cut_short && due_ms <= record->stamps_ms[STAMP_RESTORED] + for_ms;
 	     turn(run)) {
@@ -398,5 +399,6 @@ int drill_run(struct ctl *ctl, const struct drill *drill, const struct survey *s
 	run.conductor.id = string_at(json_object_get(lease, "drill"), "id");
 	*ret_report = conduct(&run);
 	return *ret_report ? COMMAND_OK
-			   : command_fail(ctl, COMMAND_FAILED, "no memory for the report");
+			   : command_fail(ctl, COMMAND_FAILED,
+					  "cannot create the report: out of memory");
 }

@@ -68,7 +68,7 @@ static void compare_members(const struct step *step, json_t *old, json_t *now)
 	json_object_foreach(old, member, state)
 	{
 		if (!json_object_get(now, member))
-			add_event(step, member, json_string("is well again"), NULL);
+			add_event(step, member, json_string("is healthy again"), NULL);
 	}
 }
 
@@ -93,7 +93,7 @@ static void tell_region(const struct step *step, const char *name, const json_t 
 				  string_at(now, "why"));
 	} else if (is_new || differs(old, now, "admits_pct") || differs(old, now, "edges")) {
 		add_event(step, name,
-			  json_sprintf("gets %lld%% of its clients, at %lld edge%s",
+			  json_sprintf("gets %lld%% of its clients, on %lld edge%s",
 				       number_at(now, "admits_pct"), number_at(now, "edges"),
 				       number_at(now, "edges") == 1 ? "" : "s"),
 			  string_at(now, "why"));

@@ -34,9 +34,10 @@ static json_t *find_dissent(struct ctl *ctl, const json_t *plan, const char *pat
 		CLEANUP(json_drop) json_t *theirs = ask_member(ctl, &ask, dissent);
 
 		if (theirs && strcmp(string_at(theirs, "digest"), string_at(plan, "digest")) != 0)
-			json_object_set_new(dissent, ask.at,
-					    json_sprintf("it has other regions up than %s",
-							 string_at(plan, "gtm")));
+			json_object_set_new(
+				dissent, ask.at,
+				json_sprintf("it disagrees with %s about which regions are up",
+					     string_at(plan, "gtm")));
 	}
 	return dissent;
 }
@@ -52,10 +53,9 @@ static json_t *find_refusals(struct ctl *ctl, const struct drill *drill, const j
 					 .at = string_at(member, "name") };
 
 		if (strcmp(ask.at, string_at(plan, "gtm")) == 0)
-			json_object_set_new(
-				refusals, ask.at,
-				json_string("it cannot conduct its own fault: name another "
-					    "GTM with --admin"));
+			json_object_set_new(refusals, ask.at,
+					    json_string("the coordinating GTM cannot be a target; "
+							"select another GTM with --admin"));
 		else
 			json_decref(ask_member(ctl, &ask, refusals));
 	}
@@ -81,8 +81,8 @@ static int ask_lease(struct ctl *ctl, json_t **ret_lease)
 		return status;
 	if (ctl->door.at || strcmp(string_at(door, "member"), string_at(*ret_lease, "gtm")) != 0)
 		return command_fail(ctl, COMMAND_USAGE,
-				    "a drill is conducted at a GTM's own admin port: name one with "
-				    "--admin, and none with --at");
+				    "a drill needs a direct connection to a GTM's admin endpoint; "
+				    "select a GTM with --admin, and do not use --at");
 	json_object_del(*ret_lease, "history");
 	return COMMAND_OK;
 }

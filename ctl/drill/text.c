@@ -24,7 +24,7 @@ void drill_line(struct buf *out, const char *fmt, ...)
 
 static int print_regions(struct buf *out, const json_t *regions)
 {
-	static const char *const headings[] = { "REGION", "STATE", ">REQUESTS/S", ">FULL" };
+	static const char *const headings[] = { "REGION", "STATE", ">REQUESTS/S", ">UTILIZATION" };
 	struct grid *table;
 	int r = grid_new(headings, ARRAY_LEN(headings), &table);
 
@@ -47,7 +47,7 @@ static int print_regions(struct buf *out, const json_t *regions)
 static void print_clients(struct buf *out, const json_t *clients)
 {
 	drill_line(
-		out, "Clients fetch %s%s", string_at(clients, "url"),
+		out, "Synthetic clients request %s%s", string_at(clients, "url"),
 		flag_at(clients, "skip_verify")
 			? " (the certificate is not verified: give --url-ca or --url to verify it)"
 			: "");
@@ -78,17 +78,18 @@ int drill_print_plan(struct buf *out, const json_t *plan)
 {
 	const json_t *moves = json_object_get(plan, "moves");
 
-	buf_add_str(out, "Members with the fault:");
+	buf_add_str(out, "Target members:");
 	JSON_EACH (member, json_object_get(plan, "members")) {
 		buf_add_byte(out, ' ');
 		text_add_plain(out, string_at(member, "name"));
 	}
 	buf_add_str(out, "\n\n");
 	int r = print_regions(out, json_object_get(plan, "regions"));
-	buf_add_str(out, json_array_size(moves) ? "\n" : "\nNo client would change its region.\n");
+	buf_add_str(out,
+		    json_array_size(moves) ? "\n" : "\nNo client would move to another region.\n");
 	JSON_EACH (move, moves)
 		drill_line(out,
-			   "%s: %lld%% of the clients near %s would go from %s to %s (%lld "
+			   "%s: %lld%% of the clients near %s would move from %s to %s (%lld "
 			   "requests/s)",
 			   string_at(move, "service"), number_at(move, "share_pct"),
 			   string_at(move, "clients_of"), string_at(move, "from"),
@@ -97,9 +98,9 @@ int drill_print_plan(struct buf *out, const json_t *plan)
 	print_clients(out, json_object_get(plan, "clients"));
 	buf_add_byte(out, '\n');
 	print_objectives(out, plan);
-	buf_add_byte(out, '\n');
+	buf_add_str(out, "\nPre-checks:\n");
 	JSON_EACH (check, json_object_get(plan, "checks"))
-		drill_line(out, "  %s  %s", flag_at(check, "ok") ? "ok" : "NO",
+		drill_line(out, "  %s  %s", flag_at(check, "ok") ? "ok  " : "FAIL",
 			   string_at(check, "text"));
 	return err_pass(r);
 }
@@ -111,9 +112,9 @@ static void print_findings(struct buf *out, const json_t *report)
 	JSON_EACH (stamp, json_object_get(report, "timeline"))
 		drill_line(out, "%+8.1f s  %s", real_at(stamp, "at_ms") / 1e3,
 			   string_at(stamp, "text"));
-	buf_add_byte(out, '\n');
+	buf_add_str(out, "\nObjectives:\n");
 	JSON_EACH (objective, json_object_get(report, "objectives")) {
-		drill_line(out, "  %s  %s: %s", flag_at(objective, "ok") ? "ok" : "NO",
+		drill_line(out, "  %s  %s: %s", flag_at(objective, "ok") ? "ok  " : "FAIL",
 			   string_at(objective, "text"),
 			   words_at(json_object_get(report, "measures"),
 				    string_at(objective, "measure"))
@@ -121,7 +122,9 @@ static void print_findings(struct buf *out, const json_t *report)
 		print_note(out, objective, "why");
 		print_note(out, objective, "derivation");
 	}
-	buf_printf(out, "\n%lld of %lld visits failed during the fault; error budget spent: %s\n",
+	buf_printf(out,
+		   "\n%lld of %lld synthetic requests failed during the fault; error budget spent: "
+		   "%s\n",
 		   number_at(fault, "failed"), number_at(fault, "visits"),
 		   words_at(json_object_get(report, "budget"), "spent_pct").text);
 }
@@ -135,7 +138,7 @@ int drill_print_report(struct buf *out, const json_t *report)
 	drill_line(out, "%s: %s (%s)", string_at(report, "name"), string_at(report, "outcome"),
 		   string_at(report, "reason"));
 	if (json_object_get(report, "page"))
-		drill_line(out, "The report: %s", string_at(report, "page"));
+		drill_line(out, "HTML report: %s", string_at(report, "page"));
 	return out->failed ? err_new(-ENOMEM) : 0;
 }
 
@@ -152,15 +155,15 @@ static void add_lease(struct grid *table, const json_t *lease, const char *outco
 
 int drill_print_leases(struct buf *out, const json_t *answer)
 {
-	static const char *const headings[] = { "BEGAN",  "ID",    "NAME",   "FAULT",
-						"TARGET", "OWNER", "OUTCOME" };
+	static const char *const headings[] = { "STARTED", "ID",    "NAME",   "FAULT",
+						"TARGET",  "OWNER", "OUTCOME" };
 	const json_t *running = json_object_get(answer, "drill");
 	const json_t *history = json_object_get(answer, "history");
 	const json_t *incident = json_object_get(answer, "incident");
 	struct grid *table;
 
 	if (json_is_object(incident))
-		drill_line(out, "An INCIDENT is open, and no drill may begin: %s (%s, %s)",
+		drill_line(out, "An INCIDENT is open, so drills are blocked: %s (%s, %s)",
 			   string_at(incident, "reason"), string_at(incident, "by"),
 			   words_date(number_at(incident, "at_ms")).text);
 	else if (!json_is_object(running))

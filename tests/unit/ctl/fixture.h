@@ -22,7 +22,9 @@ enum { FIXTURE_MAX_WORDS = 16 };
 static struct {
 	const char *answer; /* JSON; NULL: `error` */
 	const char *error;
-	char asked[2048];
+	long status;        /* not 0: all but a GET are refused with this status and `error` */
+	char asked[2048];   /* the last request */
+	char changed[2048]; /* the last one that was not a GET */
 } fixture;
 
 static inline void fixture_ask(const struct ask_door *door, const struct ask *ask,
@@ -32,8 +34,11 @@ static inline void fixture_ask(const struct ask_door *door, const struct ask *as
 
 	snprintf(fixture.asked, sizeof(fixture.asked), "%s %s %s",
 		 ask->method ? ask->method : "GET", door->admin, ask->path);
-	*ret_answer = (struct ask_answer){ .r = fixture.answer ? 0 : -EIO };
-	if (fixture.answer)
+	if (ask->method)
+		memcpy(fixture.changed, fixture.asked, sizeof(fixture.changed));
+	bool succeeds = fixture.answer && !(fixture.status && ask->method);
+	*ret_answer = (struct ask_answer){ .r = succeeds ? 0 : -EIO, .status = fixture.status };
+	if (succeeds)
 		ret_answer->json =
 			json_from(span_str(fixture.answer), ASK_MAX_BYTES, why, sizeof(why));
 	else
@@ -76,5 +81,15 @@ static inline void fixture_expect(const char *line, int status, const char *cons
 	}
 	free(output);
 }
+
+static inline void fixture_expect_exactly(const char *line, int status, const char *expected)
+{
+	char *output;
+
+	assert_int_equal(fixture_run(line, &output), status);
+	assert_string_equal(output, expected);
+	free(output);
+}
+
 #define EXPECT(line, status, ...)                                                                  \
 	fixture_expect(line, status, (const char *const[]){ __VA_ARGS__, NULL })

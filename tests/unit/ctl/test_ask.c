@@ -112,7 +112,7 @@ static void refusal_is_told_in_its_own_words(void **state)
 	assert_non_null(strstr(reterr, "not by TCP"));
 	server_start(&server, "127.0.0.1:0", "HTTP/1.1 500 No\r\nContent-Length: 2\r\n\r\nxx");
 	assert_int_equal(ask_server(&server, false, &json, reterr), -EIO);
-	assert_non_null(strstr(reterr, "it answered 500"));
+	assert_non_null(strstr(reterr, "HTTP status 500"));
 	server_start(&server, "127.0.0.1:0", "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nxx");
 	assert_int_equal(ask_server(&server, false, &json, reterr), -EIO);
 	assert_non_null(strstr(reterr, "not JSON"));

@@ -62,7 +62,7 @@ static void wrong_words_are_named(void **state)
 	EXPECT("cluster init", COMMAND_USAGE, "usage");
 	EXPECT("cluster admit /nonexistent --name a", COMMAND_USAGE, "usage");
 	EXPECT("cluster admit /nonexistent --name a --region r --role x --out /y", COMMAND_USAGE,
-	       "no role 'x'");
+	       "unknown role 'x'");
 	EXPECT("cluster admit /nonexistent --name a --region r --role gtm --out /y --days 0",
 	       COMMAND_USAGE, "--days");
 	EXPECT("cluster admit /nonexistent --name a --region r --role gtm --out /nonexistent/y",

@@ -15,8 +15,8 @@ static void keys_and_the_parents_records_are_shown(void **state)
 {
 	(void)state;
 	fixture.answer = answer;
-	EXPECT("dnssec --admin g:1", COMMAND_OK, "example.com.  3613  ED25519    keys",
-	       "example.com.     7  ED25519    data   retired 2027-01-01T00:00:00Z",
+	EXPECT("dnssec --admin g:1", COMMAND_OK, "example.com.     3613  ED25519    keys",
+	       "example.com.        7  ED25519    data   retired 2027-01-01T00:00:00Z",
 	       "\nexample.com. IN DS 3613 15 2 3aa5\n",
 	       "meridianctl dnssec ds-seen example.com. 3613\n");
 	assert_string_equal(fixture.asked, "GET g:1 /dnssec");
@@ -27,7 +27,7 @@ static void who_has_seen_the_ds_says_so(void **state)
 {
 	(void)state;
 	fixture.answer = "{}";
-	EXPECT("dnssec ds-seen a&b.example 7 --admin g:1", COMMAND_OK, "noted");
+	EXPECT("dnssec ds-seen a&b.example 7 --admin g:1", COMMAND_OK, "confirmed");
 	assert_string_equal(fixture.asked, "POST g:1 /dnssec/ds-seen?zone=a%26b.example&key=7");
 	EXPECT("dnssec ds-seen example.com", COMMAND_USAGE, "usage");
 	fixture.answer = NULL;
@@ -39,7 +39,7 @@ static void what_is_no_answer_is_said(void **state)
 {
 	(void)state;
 	fixture.answer = "{}";
-	EXPECT("dnssec", COMMAND_FAILED, "is this a GTM?");
+	EXPECT("dnssec", COMMAND_FAILED, "check that this member is a GTM");
 	fixture.answer = "{\"signed_zones\":[7,{\"keys\":[1]}]}";
 	EXPECT("dnssec", COMMAND_OK, "ZONE");
 	fixture.answer = NULL;

@@ -12,12 +12,13 @@ static void list_shows_who_has_what(void **state)
 			 "\"without\":[]},"
 			 "{\"id\":2,\"mark\":\"ffffffff\",\"in_use\":false,\"members\":2,"
 			 "\"without\":[{\"name\":\"eu-1\",\"state\":\"dead\"}]}]}";
-	EXPECT("keyring list --admin a", COMMAND_OK, "     1  0a1b2c3d  yes           3 of 3  -\n",
-	       "     2  ffffffff  -             2 of 3  eu-1 (dead)\n");
+	EXPECT("keyring list --admin a", COMMAND_OK,
+	       "     1  0a1b2c3d     yes           3 of 3  -\n",
+	       "     2  ffffffff     -             2 of 3  eu-1 (dead)\n");
 	assert_string_equal(fixture.asked, "GET a /keyring");
 	EXPECT("keyring --json", COMMAND_OK, "\"revision\":2");
 	fixture.answer = "{}";
-	EXPECT("keyring list", COMMAND_FAILED, "it has no keyring");
+	EXPECT("keyring list", COMMAND_FAILED, "the member has no keyring");
 }
 
 static void changes_are_asked_for(void **state)
@@ -26,9 +27,9 @@ static void changes_are_asked_for(void **state)
 	fixture.answer = "{\"id\":2}";
 	EXPECT("keyring install --admin a", COMMAND_OK, "meridianctl keyring use 2");
 	assert_string_equal(fixture.asked, "POST a /keyring?install=1");
-	EXPECT("keyring use 2 --admin a", COMMAND_OK, "secret 2 is used");
+	EXPECT("keyring use 2 --admin a", COMMAND_OK, "secret 2 is now in use");
 	assert_string_equal(fixture.asked, "POST a /keyring?use=2");
-	EXPECT("keyring remove 2 --force --admin a", COMMAND_OK, "secret 2 opens nothing");
+	EXPECT("keyring remove 2 --force --admin a", COMMAND_OK, "secret 2 is removed");
 	assert_string_equal(fixture.asked, "POST a /keyring?remove=2&force=1");
 	fixture.answer = NULL;
 	fixture.error = "2 of 3 live members";

@@ -13,13 +13,13 @@ static void each_change_is_one_request(void **state)
 		  "POST unix:/s "
 		  "/pools?pool=app&server=a.b%3A80&weight=3&max_connections=9&zone=z%261&"
 		  "backup=true",
-		  "app: a.b:80 is one of its servers" },
+		  "app: a.b:80 was added" },
 		{ "pool set app a.b:80 --weight 0",
 		  "PUT unix:/s /pools?pool=app&server=a.b%3A80&weight=0", "changed" },
 		{ "pool reset app a.b:80", "PUT unix:/s /pools?pool=app&server=a.b%3A80&reset=1",
-		  "as its list says" },
+		  "was reset" },
 		{ "pool remove app a.b:80", "DELETE unix:/s /pools?pool=app&server=a.b%3A80",
-		  "no server any more" },
+		  "was removed" },
 		{ "pool save", "POST unix:/s /pools/save", "saved" },
 	};
 
@@ -46,9 +46,18 @@ static void servers_are_listed_with_who_lists_them(void **state)
 		"\"origins\": "
 		"[{\"server\": \"b:1\"}]}]";
 	EXPECT("pool list app", COMMAND_OK,
-	       "app   a:1     10.0.0.1:1  srv  near  draining       7        5\n"
-	       "app   gone:1  -           -    -     removed        -        -\n");
-	EXPECT("pool", COMMAND_OK, "app may be out of date: timed out");
+	       "app   a:1     10.0.0.1:1  srv     primary  draining       7          5  -\n"
+	       "app   gone:1  -           -       -        removed        -          -  -\n");
+	EXPECT("pool", COMMAND_OK,
+	       "app may be out of date, because service discovery fails: timed out");
+}
+
+static void an_ejected_origin_is_not_shown_as_up(void **state)
+{
+	(void)state;
+	fixture.answer = "[{\"name\": \"app\", \"origins\": [{\"health\": \"up\", "
+			 "\"ejected\": {\"reason\": \"five errors\"}}]}]";
+	EXPECT("pool list", COMMAND_OK, "  ejected  ", "  five errors\n");
 }
 
 static void odd_words_are_usage_and_refusals_are_shown(void **state)
@@ -66,6 +75,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_change_is_one_request),
 		cmocka_unit_test(servers_are_listed_with_who_lists_them),
+		cmocka_unit_test(an_ejected_origin_is_not_shown_as_up),
 		cmocka_unit_test(odd_words_are_usage_and_refusals_are_shown),
 	};
 

@@ -13,7 +13,7 @@ static void each_kind_of_wish_is_posted(void **state)
 			    "POST unix:/s /purge?url=https%3A%2F%2Fa.example%2Fb%3Fc%3Dd");
 	EXPECT("purge --prefix //a.example/b --admin unix:/s", COMMAND_OK, "purged");
 	assert_string_equal(fixture.asked, "POST unix:/s /purge?prefix=%2F%2Fa.example%2Fb");
-	EXPECT("purge --tag p-17 --soft --admin unix:/s", COMMAND_OK, "stale from now on");
+	EXPECT("purge --tag p-17 --soft --admin unix:/s", COMMAND_OK, "marked stale");
 	assert_string_equal(fixture.asked, "POST unix:/s /purge?tag=p-17&soft=1");
 	EXPECT("purge --all --admin unix:/s", COMMAND_OK, "purged");
 	assert_string_equal(fixture.asked, "POST unix:/s /purge?all=1");
@@ -23,7 +23,7 @@ static void what_could_mean_nothing_is_told(void **state)
 {
 	(void)state;
 	fixture.answer = "{\"records\": 0}";
-	EXPECT("purge //a.example/", COMMAND_OK, "nothing that it could mean is ever stored");
+	EXPECT("purge //a.example/", COMMAND_OK, "nothing to purge");
 }
 
 static void purges_may_be_numbered(void **state)
@@ -33,7 +33,7 @@ static void purges_may_be_numbered(void **state)
 	EXPECT("purge --all --source c&s --number 7 --admin unix:/s", COMMAND_OK, "purged");
 	assert_string_equal(fixture.asked, "POST unix:/s /purge?all=1&source=c%26s&number=7");
 	fixture.answer = "{\"records\": 0, \"known\": true}";
-	EXPECT("purge --all --source cms --number 7", COMMAND_OK, "done before");
+	EXPECT("purge --all --source cms --number 7", COMMAND_OK, "already applied");
 	EXPECT("purge --all --source cms", COMMAND_USAGE, "usage");
 	EXPECT("purge --all --number 7", COMMAND_USAGE, "usage");
 }
@@ -59,9 +59,9 @@ static void who_has_not_confirmed_is_named(void **state)
 		"{\"records\": 1, \"number\": 7, \"edges\": ["
 		"{\"name\": \"a\", \"region\": \"r\", \"state\": \"alive\", \"confirmed\": true},"
 		"{\"name\": \"b\", \"region\": \"s\", \"state\": \"dead\", \"confirmed\": false}]}";
-	EXPECT("purge --all --admin unix:/s", COMMAND_OK, "purged; told to 1 other edge\n");
+	EXPECT("purge --all --admin unix:/s", COMMAND_OK, "purged; sent to 1 other edge\n");
 	EXPECT("purge --all --wait --admin unix:/s", COMMAND_FAILED,
-	       "purged; confirmed 1/2; not yet: b (s, dead)\n");
+	       "purged; confirmed 1/2; not confirmed: b (s, dead)\n");
 	assert_string_equal(fixture.asked, "GET unix:/s /purge?number=7");
 	EXPECT("purge --all --wait --here", COMMAND_USAGE, "usage");
 }

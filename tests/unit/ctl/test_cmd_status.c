@@ -26,10 +26,29 @@ static void members_regions_and_services_are_shown(void **state)
 {
 	(void)state;
 	fixture.answer = answer;
-	EXPECT("status --admin g:1", COMMAND_OK, "MEMBER", "gtm-1 *", "alive, draining", "37%",
-	       "us-east  drained    1/2", "web      us-east  us-1    up", "2/2", "gone",
-	       "as seen by gtm-1 (meridian-gtm 0.1.0)");
+	EXPECT("status --all --admin g:1", COMMAND_OK, "MEMBER", "gtm-1 *", "alive, draining",
+	       "37%", "us-east  drained       1/2", "web      us-east  us-1  up", "2/2", "offline",
+	       "Reported by gtm-1 (meridian-gtm 0.1.0)");
 	assert_string_equal(fixture.asked, "GET g:1 /overview");
+}
+
+static void problems_come_first_and_then_one_table(void **state)
+{
+	char *output;
+
+	(void)state;
+	fixture.answer = answer;
+	assert_int_equal(fixture_run("status", &output), COMMAND_OK);
+	assert_string_equal(
+		output,
+		"ATTENTION: 3 problems\n"
+		"! Region us-east is drained: -\n"
+		"! Edge us-1 in us-east is draining\n"
+		"! Edge us-2 in us-east is dead\n\n"
+		"REGION   STATE    EDGES UP  EDGES DRAINING  REQ/S  CAPACITY  UTILIZATION\n"
+		"us-east  drained       1/2               0      0         -            -\n\n"
+		"Reported by gtm-1 (meridian-gtm 0.1.0). For details, add --all.\n");
+	free(output);
 }
 
 static void json_is_passed_on(void **state)
@@ -45,7 +64,7 @@ static void lines_fit_a_terminal(void **state)
 
 	(void)state;
 	fixture.answer = answer;
-	assert_int_equal(fixture_run("status", &output), COMMAND_OK);
+	assert_int_equal(fixture_run("status --all", &output), COMMAND_OK);
 	rest = output;
 	while ((line = strsep(&rest, "\n")))
 		assert_true(strlen(line) <= 140);
@@ -56,23 +75,38 @@ static void odd_answers_are_survived(void **state)
 {
 	(void)state;
 	fixture.answer = "{}";
-	EXPECT("status", COMMAND_FAILED, "no view of a cluster");
+	EXPECT("status", COMMAND_FAILED, "not the status of a Meridian member");
 	fixture.answer = "{\"view\":{\"members\":[]}}";
-	EXPECT("status", COMMAND_OK, "MEMBER");
+	EXPECT("status --all", COMMAND_OK, "MEMBER");
 	fixture.answer = "{\"view\":{\"members\":[1,{\"name\":7,\"services\":[[]]},null]}}";
-	EXPECT("status", COMMAND_OK, "MEMBER");
+	EXPECT("status --all", COMMAND_OK, "MEMBER");
 	fixture.answer = NULL;
 	fixture.error = "g:1: refused";
 	EXPECT("status", COMMAND_FAILED, "g:1: refused");
+}
+
+static void a_drain_is_named_once_and_unchecked_origins_are_a_note(void **state)
+{
+	(void)state;
+	fixture.answer = "{\"view\":{},\"regions\":{\"eu\":{\"state\":\"degraded\",\"why\":"
+			 "\"limited by an operator "
+			 "override\"}},\"overrides\":[{\"kind\":\"clear\",\"region\":\"eu\","
+			 "\"keeps_pct\":90,\"will_keep_pct\":100}],\"pools\":[{\"origins\":[{"
+			 "\"health\":\"unknown\"},{\"health\":\"up\"}]}]}";
+	EXPECT("status", COMMAND_OK,
+	       "1 problem\n! Region eu is returning from a drain or override: it keeps 90%",
+	       "\neu      returning  ", "Note: 1 origin is not health-checked");
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(members_regions_and_services_are_shown),
+		cmocka_unit_test(problems_come_first_and_then_one_table),
 		cmocka_unit_test(json_is_passed_on),
 		cmocka_unit_test(lines_fit_a_terminal),
 		cmocka_unit_test(odd_answers_are_survived),
+		cmocka_unit_test(a_drain_is_named_once_and_unchecked_origins_are_a_note),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

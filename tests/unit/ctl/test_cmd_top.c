@@ -20,7 +20,14 @@ static void what_is_wrong_from_the_start_ends_it(void **state)
 	fixture.answer = "[]";
 	EXPECT("top", COMMAND_FAILED, "no regions");
 	EXPECT("top --every 1ms", COMMAND_USAGE, "from 100ms");
-	EXPECT("top --count 0", COMMAND_USAGE, "from 1");
+	EXPECT("top --count 0", COMMAND_USAGE, "1 or more");
+}
+
+static void a_standalone_edge_says_why_it_has_no_table(void **state)
+{
+	(void)state;
+	fixture.answer = "{\"regions\":{},\"warnings\":[\"This member is in no cluster.\"]}";
+	EXPECT("top --count 1", COMMAND_OK, "top shows traffic only in a cluster");
 }
 
 int main(void)
@@ -28,6 +35,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(figures_have_their_units_and_foreign_text_steers_no_terminal),
 		cmocka_unit_test(what_is_wrong_from_the_start_ends_it),
+		cmocka_unit_test(a_standalone_edge_says_why_it_has_no_table),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,7 +12,25 @@ static void help_names_every_command(void **state)
 	EXPECT("help", COMMAND_OK, "usage");
 	EXPECT("", COMMAND_USAGE, "usage");
 	EXPECT("--version", COMMAND_OK, MERIDIAN_VERSION);
-	EXPECT("dance", COMMAND_USAGE, "no command 'dance'");
+	EXPECT("dance", COMMAND_USAGE, "unknown command 'dance'");
+}
+
+static void short_help_works_everywhere_but_as_a_value(void **state)
+{
+	char line[64];
+
+	(void)state;
+	EXPECT("-h", COMMAND_OK, "Commands:");
+	for (const struct command *const *command = commands; *command; command++) {
+		snprintf(line, sizeof(line), "%s -h", (*command)->name);
+		EXPECT(line, COMMAND_OK, (*command)->summary);
+	}
+	EXPECT("-h drain", COMMAND_OK, "--ramp DURATION\n");
+	EXPECT("cluster init -h", COMMAND_OK, "cluster init DIRECTORY");
+	EXPECT("purge --all -h", COMMAND_OK, "Options:");
+	fixture.answer = "{\"drains\":[]}";
+	EXPECT("drain edge --reason -h --admin a", COMMAND_OK, "no edge or origin drains");
+	assert_string_equal(fixture.asked, "POST a /drain?on=1&reason=-h");
 }
 
 static void options_stand_anywhere(void **state)
@@ -37,7 +55,7 @@ static void options_stand_anywhere(void **state)
 static void wrong_options_are_named(void **state)
 {
 	(void)state;
-	EXPECT("status --jsno", COMMAND_USAGE, "status: no option --jsno");
+	EXPECT("status --jsno", COMMAND_USAGE, "unknown option --jsno");
 	EXPECT("status --admin", COMMAND_USAGE, "--admin needs a value");
 	EXPECT("status more", COMMAND_USAGE, "usage: meridianctl status");
 }
@@ -53,13 +71,24 @@ static void admin_is_taken_from_option_environment_or_default(void **state)
 	EXPECT("dnssec", COMMAND_FAILED, "127.0.0.1:9101");
 }
 
+static void events_use_standard_terms_and_omit_hashes(void **state)
+{
+	(void)state;
+	fixture.answer = "{\"events\":[{\"event\":\"x\",\"fields\":{\"eyes\":2,\"hash\":\"ab\","
+			 "\"full_pct\":7}}]}";
+	EXPECT("events --at g", COMMAND_OK, "x vantage_points=2 utilization_pct=7\n");
+	EXPECT("events --at g --json", COMMAND_OK, "\"eyes\":2,\"hash\":");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(help_names_every_command),
+		cmocka_unit_test(short_help_works_everywhere_but_as_a_value),
 		cmocka_unit_test(options_stand_anywhere),
 		cmocka_unit_test(wrong_options_are_named),
 		cmocka_unit_test(admin_is_taken_from_option_environment_or_default),
+		cmocka_unit_test(events_use_standard_terms_and_omit_hashes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

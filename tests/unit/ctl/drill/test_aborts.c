@@ -29,7 +29,7 @@ static void errors_over_the_limit(void **state)
 	assert_int_equal(play(*state, "111111", "{}"), 0);
 	assert_int_equal(play(*state, "990009900099", "{}"), 0);
 	assert_int_equal(play(*state, "2020200", "{}"), 5);
-	assert_says(reason, "10% of visits fail");
+	assert_says(reason, "10% of the synthetic requests failed");
 }
 
 static void latency_over_twice_the_baseline_and_the_floor(void **state)
@@ -51,9 +51,9 @@ static void another_region_full_or_down(void **state)
 	assert_int_equal(
 		play(*state, "0000", "{'regions': {'eu': {'full_pct': 200, 'names_down': 1}}}"), 0);
 	assert_int_equal(play(*state, "0000", "{'regions': {'us': {'full_pct': 96}}}"), 3);
-	assert_says(reason, "us is 96% full");
+	assert_says(reason, "us is at 96% utilization");
 	assert_int_equal(play(*state, "9999", "{'regions': {'us': {'names_down': 1}}}"), 3);
-	assert_says(reason, "us is down");
+	assert_says(reason, "us went down");
 }
 
 static void five_blind_seconds(void **state)
@@ -62,13 +62,13 @@ static void five_blind_seconds(void **state)
 
 	stage_inject(stage);
 	assert_int_equal(play(stage, "000000", NULL), 5);
-	assert_says(reason, "nothing is heard of g1");
+	assert_says(reason, "no data received from g1");
 	struct aborts aborts = aborts_begin(&stage->record);
 	stage->now_ms += 5000;
 	stage_sight(stage, "g1", "{}");
 	stage_visit(stage, NEAR, 0, US, FATE_SERVED);
 	assert_true(aborts_sample(&aborts, &stage->record, stage->now_ms, reason));
-	assert_says(reason, "nothing is heard of far");
+	assert_says(reason, "no data received from far");
 }
 
 int main(void)

@@ -10,17 +10,17 @@ static void mistakes_are_told(void **state)
 		{ "target: {}\nfault: {kind: kill}", "needs a `region`" },
 		{ "target: {region: a, members: [b]}\nfault: {kind: kill}", "not both" },
 		{ "target: {service: web}\nfault: {kind: kill}", "whole members" },
-		{ "target: {region: a, share: 10}\nfault: {kind: kill}", "means nothing" },
-		{ "target: {region: a}\nfault: {kind: origins}", "Name a `service`" },
-		{ "fault: {kind: kill, errors: 5}\ntarget: {region: a}", "means nothing" },
+		{ "target: {region: a, share: 10}\nfault: {kind: kill}", "does not apply" },
+		{ "target: {region: a}\nfault: {kind: origins}", "needs a `service`" },
+		{ "fault: {kind: kill, errors: 5}\ntarget: {region: a}", "does not apply" },
 		{ "fault: {kind: partition}\ntarget: {region: a}", "`from`" },
 		{ "fault: {kind: brownout}\ntarget: {region: a}", "needs `latency`" },
-		{ "objectives: {moved_within: 2m}\n" STAGE_KILL, "over by then" },
+		{ "objectives: {moved_within: 2m}\n" STAGE_KILL, "ends before this objective" },
 		{ "objectives: {moved_within: soon}\n" STAGE_KILL, "1ms to 3h, or auto" },
 		{ "objectives: {recovered_within: 2h}\n" STAGE_KILL, "1s to 1h, or auto" },
 		{ "objectives: {availability: nan}\n" STAGE_KILL, "0 to 100, or auto" },
 		{ "target: {pick: region, region: a}\nfault: {kind: kill}", "`pick` replaces" },
-		{ "target: {region: a}\nfault: {kind: origin-hang}", "Name a `service`" },
+		{ "target: {region: a}\nfault: {kind: origin-hang}", "needs a `service`" },
 		{ "schedule: {days: [monday]}\n" STAGE_KILL, "expected mon" },
 	};
 	struct stage *stage = *state;
@@ -50,11 +50,25 @@ static void no_name_adds_to_an_order(void **state)
 			    "fault=partition&regions=x,y%26real%3D1&direction=in&members=a,b");
 }
 
+static void standard_key_names_are_accepted(void **state)
+{
+	struct stage *stage = *state;
+
+	stage_read(stage, STAGE_HEAD STAGE_CLIENTS
+		   "limits: {utilization: 70}\n"
+		   "abort: {utilization: 80, observer_timeout: 9s}\n" STAGE_KILL);
+	assert_int_equal(conf_n_errors(stage->conf), 0);
+	assert_int_equal(stage->drill->limits.full, 70);
+	assert_int_equal(stage->drill->abort.full, 80);
+	assert_int_equal(stage->drill->abort.blind_ms, 9000);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		STAGED(mistakes_are_told),
 		STAGED(no_name_adds_to_an_order),
+		STAGED(standard_key_names_are_accepted),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

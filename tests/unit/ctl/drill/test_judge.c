@@ -57,7 +57,7 @@ static void each_objective_counts(void **state)
 	struct drill_objectives *stated = &stage->drill->objectives;
 
 	fail_over(stage);
-	assert_verdict(stage, "fail", "as before");
+	assert_verdict(stage, "fail", "returns to the baseline");
 	stage_stamp(stage, STAMP_STEADY);
 	*stated = (struct drill_objectives){
 		.moved_ms = 5100, .errors_end_ms = 4100, .availability = 85, .p99_ms = 80
@@ -122,10 +122,10 @@ static void a_baseline_that_could_show_nothing_is_inconclusive(void **state)
 	assert_false(judge_baseline(&stage->record));
 	stage_seconds(stage, 1, 0, FATE_SERVED);
 	assert_false(judge_baseline(&stage->record));
-	assert_verdict(stage, "inconclusive", "no client goes to the target");
+	assert_verdict(stage, "inconclusive", "no synthetic client uses the target");
 	stage_seconds(stage, 1, 3, FATE_TIMEOUT);
 	assert_false(judge_baseline(&stage->record));
-	assert_verdict(stage, "inconclusive", "17 of 20 visits from near");
+	assert_verdict(stage, "inconclusive", "17 of 20 baseline requests from near");
 	stage_seconds(stage, 1, 10, FATE_SERVED);
 	assert_true(judge_baseline(&stage->record));
 }
@@ -139,10 +139,10 @@ static void a_fault_that_has_not_held_proves_nothing(void **state)
 		{ false, "{'last': {'id': 'a', 'began': true, 'cut_short': null}}", "pass", "" },
 		{ false, "{'last': {'id': 'a', 'began': true, 'cut_short': '!'}}", "inconclusive",
 		  "!" },
-		{ false, "{'last': {'id': 'a', 'began': false}}", "inconclusive", "never began" },
+		{ false, "{'last': {'id': 'a', 'began': false}}", "inconclusive", "never started" },
 		{ false, "{'last': null}", "inconclusive", "restarted" },
 		{ true, "{'last': null}", "pass", "" },
-		{ true, "{'last': {'id': 'a', 'began': true}}", "inconclusive", "not died" },
+		{ true, "{'last': {'id': 'a', 'began': true}}", "inconclusive", "did not exit" },
 	};
 	struct stage *stage = *state;
 

@@ -32,7 +32,7 @@ static void a_long_drill_makes_a_small_page(void **state)
 	stage_seconds(stage, 648, 10,
 		      FATE_TIMEOUT); /* half of all clients, for a quarter of 43.2 min */
 	stage_stamp(stage, STAMP_RESTORED);
-	assert_shown(stage, "<b>12.5%</b> spent", "+648.0 s  Fault taken back");
+	assert_shown(stage, "<b>12.5%</b> spent", "+648.0 s  Fault removed");
 }
 
 static void what_gtms_agree_on_is_one_row_and_no_markup(void **state)
