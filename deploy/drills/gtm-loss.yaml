@@ -1,9 +1,9 @@
-# The name server that clients query first falls silent.
-# The target, the URL and the clients come from the cluster, and `auto` from its TTL and steering settings.
-# `meridianctl drill plan` shows them. --target, --url and --url-ca replace them; see docs/drills.md.
+# The GTM that clients query first stops answering.
+# The target, URL and clients are discovered from the cluster. `auto` values are derived from its TTL and steering settings.
+# `meridianctl drill plan` shows them. Override them with --target, --url and --url-ca; see docs/guides/operations/drills.md.
 name: gtm-loss
 owner: on-call
-hypothesis: Without one GTM, some requests wait for a second name server, and none fails.
+hypothesis: Without one GTM, some requests wait for a second name server, and no request fails.
 
 target: {pick: gtm}
 fault: {kind: kill}

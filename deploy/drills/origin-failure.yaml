@@ -1,6 +1,6 @@
 # All origins of a region refuse connections, and fail their health checks.
-# The target, the URL and the clients come from the cluster, and `auto` from its TTL and steering settings.
-# `meridianctl drill plan` shows them. --target, --url and --url-ca replace them; see docs/drills.md.
+# The target, URL and clients are discovered from the cluster. `auto` values are derived from its TTL and steering settings.
+# `meridianctl drill plan` shows them. Override them with --target, --url and --url-ca; see docs/guides/operations/drills.md.
 name: origin-failure
 owner: on-call
 hypothesis: When a region's origins fail, its edges forward requests to another region until DNS has moved the users.
@@ -9,10 +9,10 @@ target: {pick: region}
 fault: {kind: origins}
 duration: auto
 
-limits: {capacity: 34}    # one of three equal regions is more than the default of 30%
+limits: {capacity: 34}    # one of three equal regions exceeds the default limit of 30%
 abort: {p99_floor: 2s}
 objectives:
   decided_within: auto
   moved_within: auto
-  availability: 99    # needs rescue listeners: docs/rescue.md
+  availability: 99    # needs rescue listeners: docs/guides/dns/rescue.md
   recovered_within: auto

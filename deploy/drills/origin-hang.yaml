@@ -1,6 +1,6 @@
 # A region's origins pass their health checks, but never answer a request.
-# The target, the URL and the clients come from the cluster, and `auto` from its TTL and steering settings.
-# `meridianctl drill plan` shows them. --target, --url and --url-ca replace them; see docs/drills.md.
+# The target, URL and clients are discovered from the cluster. `auto` values are derived from its TTL and steering settings.
+# `meridianctl drill plan` shows them. Override them with --target, --url and --url-ca; see docs/guides/operations/drills.md.
 name: origin-hang
 owner: on-call
 hypothesis: The edges report the stalled requests, and steering moves the region's users to a region that works.
@@ -9,8 +9,8 @@ target: {pick: region}
 fault: {kind: origin-hang}
 duration: auto
 
-limits: {capacity: 34}    # one of three equal regions is more than the default of 30%
-abort: {errors: auto, p99_floor: 10s, blind: 15s}    # the region's clients fail until their DNS answers expire
+limits: {capacity: 34}    # one of three equal regions exceeds the default limit of 30%
+abort: {errors: auto, p99_floor: 10s, observer_timeout: 15s}    # the region's clients fail until their DNS answers expire
 objectives:
   decided_within: auto
   moved_within: auto

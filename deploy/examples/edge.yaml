@@ -1,8 +1,9 @@
-# A regional edge. From here to a cluster: docs/multi-region.md. All keys: meridian-edge --print-config-help
+# Example configuration of an edge (reverse proxy) in a cluster. The manual is in /usr/share/doc/meridian:
+# tutorials/multi-region.md sets up the cluster, and reference/edge.md describes every key.
 node:
   name: eu-west-1
   region: eu-west
-  addresses: [203.0.113.10]   # what DNS answers with: IPv6, too, if you have it
+  addresses: [203.0.113.10]   # public IPv4 and IPv6 addresses, for DNS answers
   capacity: {requests_per_second: 20000}
 cluster:
   listen: 203.0.113.10:7946
@@ -13,16 +14,16 @@ admin:
   listen: 127.0.0.1:9101
   socket: /run/meridian-edge/admin.sock
   audit_log: /var/lib/meridian-edge/audit.log
-process: {takeover: /run/meridian-edge/takeover.sock}
-# drills: {allow: true}   # lets `meridianctl drill` inject faults here: docs/drills.md
-state_folder: /var/lib/meridian-edge
+process: {upgrade_socket: /run/meridian-edge/takeover.sock}
+# drills: {allow: true}   # allows fault injection by `meridianctl drill`: see guides/operations/drills.md
+state_directory: /var/lib/meridian-edge
 access_log: {file: /var/log/meridian-edge/access.log}
 listeners:
   - {name: http, address: "0.0.0.0:80"}
   - {name: http6, address: "[::]:80"}
   - {name: https, address: "0.0.0.0:443", tls: {certificates: [{certificate: api.crt, key: api.key}]}}
   - {name: https6, address: "[::]:443", tls: {certificates: [{certificate: api.crt, key: api.key}]}}
-  - {name: rescue, address: "203.0.113.10:7947", rescue: true}   # for other edges: docs/rescue.md
+  - {name: rescue, address: "203.0.113.10:7947", rescue: true}   # requests from other regions' edges
 stores:
   - {name: main, memory: 256MiB, disk: {path: /var/cache/meridian-edge, size: 1GiB}}
 pools:

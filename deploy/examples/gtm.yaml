@@ -1,4 +1,5 @@
-# A name server. From here to a cluster: docs/multi-region.md. All keys: meridian-gtm --print-config-help
+# Example configuration of a GTM (authoritative name server) in a cluster. The manual is in /usr/share/doc/meridian:
+# tutorials/multi-region.md sets up the cluster, and reference/gtm.md describes every key.
 node: {name: gtm-1, region: control}
 cluster:
   listen: 192.0.2.53:7946
@@ -9,9 +10,9 @@ admin:
   listen: 127.0.0.1:9101
   socket: /run/meridian-gtm/admin.sock
   audit_log: /var/lib/meridian-gtm/audit.log
-process: {takeover: /run/meridian-gtm/takeover.sock}
-# drills: {allow: true}   # lets `meridianctl drill` inject faults here: docs/drills.md
-state_folder: /var/lib/meridian-gtm
+process: {upgrade_socket: /run/meridian-gtm/takeover.sock}
+# drills: {allow: true}   # allows fault injection by `meridianctl drill`: see guides/operations/drills.md
+state_directory: /var/lib/meridian-gtm
 dns:
   listen: ["0.0.0.0:53", "[::]:53"]
   zones:
@@ -20,9 +21,9 @@ dns:
       # dnssec: {keys: keys}
       steer:
         - {name: api.example.com, service: api, policy: nearest, ttl: 30s, answers: 1}
-regions:
+regions:   # `addresses` limits which addresses a region's edges may publish
   - {name: eu-west, location: {latitude: 53.35, longitude: -6.26}, addresses: [203.0.113.0/26]}
   - {name: us-east, location: {latitude: 38.95, longitude: -77.45}, addresses: [203.0.113.64/26]}
   - {name: ap-southeast, location: {latitude: 1.35, longitude: 103.82}, addresses: [203.0.113.128/26]}
-fallback: {api.example.com: [203.0.113.10]}
+fallback: {api.example.com: [203.0.113.10]}   # the answer while no edge reports the service
 geography: {database: /usr/share/meridian/country.mmdb}

@@ -1,5 +1,5 @@
-# Alerts for Meridian. They expect the jobs of prometheus.yml; docs/runbooks.md says what to do about each.
-# critical: clients suffer, or will before morning. warning: look today. info: good to know.
+# Prometheus alerting rules for Meridian. They expect the job names of prometheus.yml. Each alert has a runbook in docs/runbooks.md.
+# Severities: critical (clients are affected, or soon will be: page), warning (investigate today), info (no action is urgent).
 groups:
   - name: meridian-services
     rules:
@@ -8,7 +8,8 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.service }} is up in no region"
+          summary: "Service {{ $labels.service }} is down or drained in every region"
+          description: "DNS still returns addresses, so clients probably receive errors."
           runbook: runbooks.md#meridianservicedown
 
       - alert: MeridianRegionDown
@@ -16,7 +17,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.service }} is down in {{ $labels.region }}, and nobody has drained it"
+          summary: "Service {{ $labels.service }} is down in region {{ $labels.region }}"
+          description: "At least one GTM has failed over to other regions. The region was not drained by an operator."
           runbook: runbooks.md#meridianregiondown
 
       - alert: MeridianRegionFull
@@ -24,7 +26,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.service }} in {{ $labels.region }} is at {{ $value | humanizePercentage }} of its capacity"
+          summary: "Service {{ $labels.service }} in region {{ $labels.region }} is at {{ $value | humanizePercentage }} of its capacity"
+          description: "Spillover has not brought utilization below 90%. Other regions may have no spare capacity."
           runbook: runbooks.md#meridianregionfull
 
       - alert: MeridianProbesFail
@@ -32,7 +35,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not reach regions that count as up"
+          summary: "Probes from {{ $labels.instance }} fail for regions that are up"
+          description: "Either this vantage point has a network problem, or the probe is misconfigured."
           runbook: runbooks.md#meridianprobesfail
 
       - alert: MeridianAddressDown
@@ -40,7 +44,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} addresses fail their probes and are left out of DNS"
+          summary: "{{ $value }} edge addresses fail their probes and were removed from DNS"
+          description: "Clients use the region's other addresses, or the next region."
           runbook: runbooks.md#meridianaddressdown
 
       - alert: MeridianClientsMovedForErrors
@@ -48,7 +53,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "requests for {{ $labels.service }} fail in {{ $labels.region }}, and its clients are sent elsewhere"
+          summary: "Clients of service {{ $labels.service }} are steered away from region {{ $labels.region }} because requests fail"
+          description: "The origins pass their health checks, but real requests fail or hang."
           runbook: runbooks.md#meridianclientsmovedforerrors
 
       - alert: MeridianReportsStale
@@ -56,7 +62,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "the control threads of {{ $value }} members have stalled"
+          summary: "The control thread has stalled on {{ $value }} members"
+          description: "These members run no health checks or purges, and their health reports are out of date."
           runbook: runbooks.md#meridianreportsstale
 
       - alert: MeridianErrors
@@ -67,7 +74,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the responses of {{ $labels.service }} in {{ $labels.region }} are 5xx"
+          summary: "Service {{ $labels.service }} in region {{ $labels.region }} has a 5xx error rate of {{ $value | humanizePercentage }}"
+          description: "Clients receive errors that retries and cross-region forwarding did not prevent."
           runbook: runbooks.md#meridianerrors
 
       - alert: MeridianSlow
@@ -77,14 +85,16 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "One request of 20 to {{ $labels.service }} in {{ $labels.region }} takes more than {{ $value | humanizeDuration }}"
+          summary: "Service {{ $labels.service }} in region {{ $labels.region }} has a p95 latency of {{ $value | humanizeDuration }}"
+          description: "Latency is measured to the last byte of the response, so downloads and streams raise it."
           runbook: runbooks.md#meridianslow
 
       - alert: MeridianDrillActive
         expr: meridian_drill_fault_active == 1
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }} carries out a fault of a drill"
+          summary: "A drill is injecting a fault on {{ $labels.instance }}"
+          description: "Other alerts for this member may be caused by the drill."
           runbook: runbooks.md#meridiandrillactive
 
   - name: meridian-edges
@@ -94,7 +104,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "At {{ $labels.instance }} no more than half of the pool {{ $labels.pool }} is up"
+          summary: "Half or more of the origins in pool {{ $labels.pool }} are down on {{ $labels.instance }}"
+          description: "The remaining origins carry at least twice their usual load."
           runbook: runbooks.md#meridianpoolshort
 
       - alert: MeridianDiscoveryStale
@@ -102,7 +113,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not learn of changes to its pools"
+          summary: "Service discovery is failing on {{ $labels.instance }}"
+          description: "The edge keeps its last known server lists, which may be out of date."
           runbook: runbooks.md#meridiandiscoverystale
 
       - alert: MeridianRescuing
@@ -110,7 +122,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.region }} keeps carrying requests to other regions"
+          summary: "Region {{ $labels.region }} keeps forwarding requests to other regions (rescue)"
+          description: "Forwarding should end once DNS has moved the clients. It adds a round trip between regions."
           runbook: runbooks.md#meridianrescuing
 
       - alert: MeridianEdgeOverloaded
@@ -120,7 +133,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} turns clients away for want of processors, memory or connections"
+          summary: "Edge {{ $labels.instance }} is overloaded and rejects requests or connections"
+          description: "The edge has run out of CPU, memory, file descriptors or connections."
           runbook: runbooks.md#meridianedgeoverloaded
 
       - alert: MeridianCacheDiskOff
@@ -128,7 +142,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of the store {{ $labels.store }} at {{ $labels.instance }} is not in use"
+          summary: "The disk cache of store {{ $labels.store }} is disabled on {{ $labels.instance }}"
+          description: "The store caches in memory only, so origins receive more requests."
           runbook: runbooks.md#meridiancachediskoff
 
       - alert: MeridianAccessLogLost
@@ -136,7 +151,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} loses lines of its access log"
+          summary: "Edge {{ $labels.instance }} is dropping access log lines"
+          description: "Requests are served, but the dropped lines cannot be recovered."
           runbook: runbooks.md#meridianaccessloglost
 
       - alert: MeridianSpansLost
@@ -144,7 +160,8 @@ groups:
         for: 15m
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }} drops spans ({{ $labels.cause }})"
+          summary: "Edge {{ $labels.instance }} is dropping trace spans (cause: {{ $labels.cause }})"
+          description: "Traces are incomplete. Clients are not affected."
           runbook: runbooks.md#meridianspanslost
 
   - name: meridian-dns
@@ -154,7 +171,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No GTM answers Prometheus"
+          summary: "Prometheus cannot scrape any GTM"
+          description: "If all GTMs are down, names stop resolving as their TTLs expire."
           runbook: runbooks.md#meridiannonameserver
 
       - alert: MeridianGtmCutOff
@@ -162,7 +180,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not hear most regions, and answers as they last were"
+          summary: "GTM {{ $labels.instance }} has lost contact with most regions"
+          description: "It answers from their last known state and cannot detect new failures there."
           runbook: runbooks.md#meridiangtmcutoff
 
       - alert: MeridianDnsErrors
@@ -172,7 +191,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the answers of {{ $labels.instance }} are SERVFAIL"
+          summary: "GTM {{ $labels.instance }} answers {{ $value | humanizePercentage }} of queries with SERVFAIL"
+          description: "Resolvers retry at another GTM. If all GTMs fail, names do not resolve."
           runbook: runbooks.md#meridiandnserrors
 
       - alert: MeridianFallback
@@ -180,7 +200,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} answers with fallback addresses"
+          summary: "GTM {{ $labels.instance }} is answering with fallback addresses"
+          description: "It knows no edge for a steered name, so clients of that name are not steered."
           runbook: runbooks.md#meridianfallback
 
       - alert: MeridianZoneDown
@@ -188,7 +209,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has no valid copy of {{ $labels.zone }}"
+          summary: "GTM {{ $labels.instance }} has no valid copy of zone {{ $labels.zone }}"
+          description: "The secondary zone was never transferred, or has expired."
           runbook: runbooks.md#meridianzonedown
 
       - alert: MeridianSignaturesExpiring
@@ -198,12 +220,13 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Signatures of {{ $labels.zone }} at {{ $labels.instance }} end in {{ $value | humanizeDuration }}"
+          summary: "DNSSEC signatures of zone {{ $labels.zone }} on {{ $labels.instance }} expire in {{ $value | humanizeDuration }}"
+          description: "Re-signing is overdue. Validating resolvers reject the zone when its signatures expire."
           runbook: runbooks.md#meridiansignaturesexpiring
 
   - name: meridian-certificates
     rules:
-      # The thresholds are capped at a part of the lifetime, or a 6-day certificate would always fire.
+      # The thresholds are capped at a fraction of the lifetime. Otherwise these alerts would always fire for a 6-day certificate.
       - alert: MeridianCertificateExpiring
         expr: >
           min by (name) (meridian_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -211,7 +234,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.name }} ends in {{ $value | humanizeDuration }}"
+          summary: "The TLS certificate for {{ $labels.name }} expires in {{ $value | humanizeDuration }}"
+          description: "At least one edge has not loaded a renewed certificate."
           runbook: runbooks.md#meridiancertificateexpiring
 
       - alert: MeridianCertificateEnding
@@ -221,7 +245,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The certificate of {{ $labels.name }} ends in {{ $value | humanizeDuration }}"
+          summary: "The TLS certificate for {{ $labels.name }} expires in {{ $value | humanizeDuration }}"
+          description: "Renew it now. Clients reject the certificate when it expires."
           runbook: runbooks.md#meridiancertificateending
 
       - alert: MeridianAcmeFailing
@@ -229,7 +254,8 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "No new certificate can be had for {{ $labels.name }}"
+          summary: "ACME cannot obtain a certificate for {{ $labels.name }}"
+          description: "The current certificate stays in use until it expires. The edges retry automatically."
           runbook: runbooks.md#meridianacmefailing
 
       - alert: MeridianAcmeOverdue
@@ -237,7 +263,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "An edge has no certificate for {{ $labels.name }}, or one in the last quarter of its life"
+          summary: "The ACME certificate for {{ $labels.name }} is missing or overdue for renewal"
+          description: "At least one edge has no certificate, or one with less than a quarter of its lifetime left."
           runbook: runbooks.md#meridianacmeoverdue
 
       - alert: MeridianMemberCertificateExpiring
@@ -245,7 +272,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The cluster stops listening to {{ $labels.instance }} in {{ $value | humanizeDuration }}"
+          summary: "The cluster certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "Member certificates are not renewed automatically. The cluster rejects a member whose certificate has expired."
           runbook: runbooks.md#meridianmembercertificateexpiring
 
   - name: meridian-members
@@ -255,14 +283,16 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer Prometheus"
+          summary: "Prometheus cannot scrape {{ $labels.instance }}"
+          description: "The process is down, or Prometheus cannot reach its admin endpoint."
           runbook: runbooks.md#meridianmemberdown
 
       - alert: MeridianMemberRestarting
         expr: changes(process_start_time_seconds{job=~"meridian-(edge|gtm)"}[30m]) > 3
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has started {{ $value }} times in half an hour"
+          summary: "Member {{ $labels.instance }} has restarted {{ $value }} times in 30 minutes"
+          description: "The process may be in a crash loop. Each crash interrupts the requests in flight."
           runbook: runbooks.md#meridianmemberrestarting
 
       - alert: MeridianMemberAlone
@@ -270,7 +300,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} hears no other member"
+          summary: "Member {{ $labels.instance }} has no contact with any other member"
+          description: "An isolated edge misses purges, and an isolated GTM misses failures."
           runbook: runbooks.md#meridianmemberalone
 
       - alert: MeridianClusterRejects
@@ -278,7 +309,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} keeps refusing somebody ({{ $labels.reason }})"
+          summary: "Member {{ $labels.instance }} keeps rejecting cluster traffic (reason: {{ $labels.reason }})"
+          description: "The sender has outdated credentials, an incompatible version or a cloned identity, or is not a member."
           runbook: runbooks.md#meridianclusterrejects
 
       - alert: MeridianDescriptorsShort
@@ -286,7 +318,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its descriptors"
+          summary: "Member {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptor limit"
+          description: "Near the limit, idle connections are closed and then new connections are refused."
           runbook: runbooks.md#meridiandescriptorsshort
 
       - alert: MeridianReloadFailed
@@ -294,7 +327,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has refused its configuration"
+          summary: "The configuration reload failed on {{ $labels.instance }}"
+          description: "The previous configuration stays in use. Do not restart the member until the file is fixed."
           runbook: runbooks.md#meridianreloadfailed
 
       - alert: MeridianRestartNeeded
@@ -302,19 +336,22 @@ groups:
         for: 1h
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }} has changes that wait for a restart"
+          summary: "Member {{ $labels.instance }} has configuration changes that need a restart"
+          description: "The changed keys take effect at the next restart or binary upgrade."
           runbook: runbooks.md#meridianrestartneeded
 
       - alert: MeridianAuditFailing
         expr: increase(meridian_audit_failures_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} could not write to its audit log"
+          summary: "Member {{ $labels.instance }} could not write to its audit log"
+          description: "At least one admin API change is missing from the audit log."
           runbook: runbooks.md#meridianauditfailing
 
       - alert: MeridianSandboxRefused
         expr: increase(meridian_process_refused_calls_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "The sandbox of {{ $labels.instance }} has refused a system call"
+          summary: "The seccomp sandbox on {{ $labels.instance }} blocked a system call"
+          description: "The cause may be a library update or a compromise. The log event process.refused names the call."
           runbook: runbooks.md#meridiansandboxrefused

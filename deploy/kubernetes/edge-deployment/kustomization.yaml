@@ -1,4 +1,4 @@
-# In the place of ../edge: a number of edges, on any of the nodes with the label, one a node at most.
+# An alternative to ../edge: a fixed number of edges on the labelled nodes, at most one on each.
 bases: [../edge]
 patchesJson6902:
   - target: {group: apps, version: v1, kind: DaemonSet, name: meridian-edge}

@@ -1,4 +1,4 @@
-# What stands between two @ is filled in for each pod, by ../common/prepare.
+# ../common/prepare replaces each placeholder between two @ signs when a pod starts.
 node:
   name: "@MEMBER@"
   region: "@REGION@"
@@ -11,10 +11,10 @@ cluster:
   keyring: /secrets/keyring/cluster.keys
   identity: /var/lib/meridian-edge/identity
 admin: {listen: "0.0.0.0:9101", allow: [@READERS@], socket: /run/meridian-edge/admin.sock}
-state_folder: /var/lib/meridian-edge
-workers: 2 # as many as the pod asks for processors
-limits: {buffers: 256MiB, connections: 30000} # with the store, within the pod's memory
-timeouts: {drain_notice: 15s} # until the load balancer has noticed
+state_directory: /var/lib/meridian-edge
+workers: 2 # equal to the pod's CPU request
+limits: {buffers: 256MiB, connections: 30000} # these and the cache store must fit the pod's memory limit
+timeouts: {drain_notice: 15s} # time for the load balancer to remove the pod
 listeners:
   - {name: http, address: "0.0.0.0:8080"}
   - name: https

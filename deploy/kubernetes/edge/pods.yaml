@@ -1,4 +1,4 @@
-# An edge on each node with the label; it has the node's name.
+# One edge on each labelled node. The edge's member name is the node's name.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: meridian-edge}
@@ -49,9 +49,9 @@ spec:
             - {name: admin, containerPort: 9101}
           startupProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 2, failureThreshold: 90}
           readinessProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 2, timeoutSeconds: 2}
-          # Not /healthz: who is out of service on purpose must not be killed for it.
+          # Not /healthz, which fails during a drain: a drained pod must not be restarted.
           livenessProbe: {httpGet: {path: /metrics, port: admin}, periodSeconds: 10, timeoutSeconds: 5}
-          resources: # no limit on processors: a member that is throttled looks dead
+          resources: # no CPU limit: other members would detect a throttled pod as failed
             requests: {cpu: "2", memory: 2Gi}
             limits: {memory: 2Gi}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

@@ -2,7 +2,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: meridian-edge}
 spec:
-  minAvailable: 1 # raise it to what carries your peak
+  minAvailable: 1 # raise it to the number of edges that your peak load needs
   selector:
     matchLabels: {app.kubernetes.io/name: meridian-edge}
 ---

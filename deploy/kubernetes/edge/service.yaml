@@ -3,7 +3,7 @@ kind: Service
 metadata: {name: meridian-edge}
 spec:
   type: LoadBalancer
-  externalTrafficPolicy: Local # keeps the address of who asks, which steering lives on
+  externalTrafficPolicy: Local # preserves client addresses, which steering needs
   selector: {app.kubernetes.io/name: meridian-edge}
   ports:
     - {name: http, port: 80, targetPort: http, protocol: TCP}

@@ -1,4 +1,4 @@
-# What stands between two @ is filled in for each pod, by ../common/prepare.
+# ../common/prepare replaces each placeholder between two @ signs when a pod starts.
 node: {name: "@MEMBER@", region: "@REGION@"}
 cluster:
   listen: 0.0.0.0:7948
@@ -11,10 +11,10 @@ admin:
   allow: [@READERS@]
   socket: /run/meridian-gtm/admin.sock
   audit_log: /var/lib/meridian-gtm/audit.log
-state_folder: /var/lib/meridian-gtm
+state_directory: /var/lib/meridian-gtm
 dns:
   listen: ["0.0.0.0:5353"]
-  workers: 2 # as many as the pod asks for processors
+  workers: 2 # equal to the pod's CPU request
   zones:
     - name: example.com
       file: example.com.zone

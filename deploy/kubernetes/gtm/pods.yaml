@@ -1,4 +1,4 @@
-# Two GTMs, named REGION-meridian-gtm-0 and -1. Their port on the node keeps them on different nodes.
+# Two GTMs, named REGION-meridian-gtm-0 and -1. Their host port keeps them on different nodes.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: meridian-gtm}
@@ -51,9 +51,9 @@ spec:
             - {name: admin, containerPort: 9101}
           startupProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 2, failureThreshold: 90}
           readinessProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 2, timeoutSeconds: 2}
-          # Not /healthz: who is out of service on purpose must not be killed for it.
+          # Not /healthz, which fails during a drain: a drained pod must not be restarted.
           livenessProbe: {httpGet: {path: /metrics, port: admin}, periodSeconds: 10, timeoutSeconds: 5}
-          resources: # no limit on processors: a member that is throttled looks dead
+          resources: # no CPU limit: other members would detect a throttled pod as failed
             requests: {cpu: "2", memory: 1Gi}
             limits: {memory: 1Gi}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

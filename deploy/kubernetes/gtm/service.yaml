@@ -3,7 +3,7 @@ kind: Service
 metadata: {name: meridian-gtm}
 spec:
   type: LoadBalancer
-  externalTrafficPolicy: Local # keeps the address of who asks, which steering lives on
+  externalTrafficPolicy: Local # preserves client addresses, which steering needs
   selector: {app.kubernetes.io/name: meridian-gtm}
   ports:
     - {name: dns-udp, port: 53, targetPort: dns-udp, protocol: UDP}

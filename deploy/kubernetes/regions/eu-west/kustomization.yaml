@@ -1,4 +1,4 @@
-# One region, which is one Kubernetes cluster: docs/kubernetes.md.
+# One region, which is one Kubernetes cluster: docs/guides/operations/kubernetes.md.
 namespace: meridian
 bases: [../../common, ../../edge, ../../gtm]
 patchesStrategicMerge: [addresses.yaml]
@@ -11,4 +11,4 @@ configMapGenerator:
       - REGION=eu-west
       - EDGE_ADDRESSES=203.0.113.10 # as in addresses.yaml
       - JOIN=10.1.0.53:7948, 10.2.0.53:7948 # nodes that have GTMs, of all regions
-      - READERS=10.0.0.0/8 # of the admin port: kubelets and Prometheus
+      - READERS=10.0.0.0/8 # may read the admin endpoint: kubelets and Prometheus
