@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Real edges on a bad network beside the simulator: writes the tables of docs/cluster-sockets.md. Needs root.
+"""Real edges on a bad network beside the simulator: prints the tables for docs/internals/cluster-simulation.md. Needs root.
 
     tests/bench/cluster_real.py                              all 24 cases, five to fifteen minutes each
     tests/bench/cluster_real.py --net 100 --loss 2 --jobs 3  three sizes, side by side
@@ -22,8 +22,6 @@ from cluster_group import GONE_ONE_OF, formed
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 KEPT = ROOT / "tests/bench/cluster_real.jsonl"
-PAGE = ROOT / "docs/cluster-sockets.md"
-MARK = "<!-- tests/bench/cluster_real.py writes all below -->\n"
 TOLERANCE = 0.15
 SIM_MEMBERS = 600  # in all runs of one scenario together
 
@@ -141,14 +139,14 @@ def table(title: str, cases: list[dict], row_of) -> str:
     return f"\n## {title}\n\n" + "".join("| " + " | ".join(map(str, line)) + " |\n" for line in lines)
 
 
-def write_page(build: pathlib.Path) -> None:
+def print_tables(build: pathlib.Path) -> None:
     cases = [json.loads(line) for line in KEPT.read_text().splitlines()]
     tables = (table("Until it is known: median ms, sockets / simulator", cases, lambda real: times(build, real)) +
               table("The two parts of a silence: median ms, sockets / simulator", list(filter(is_detailed, cases)),
                     lambda real: parts(build, real)) +
               table("At rest: a second from each member, sockets / simulator", cases, lambda real: at_rest(build, real)) +
               table("The runs on sockets: times in ms", cases, circumstances))
-    PAGE.write_text(PAGE.read_text().partition(MARK)[0] + MARK + tables)
+    print(tables)
 
 
 def main() -> None:
@@ -160,7 +158,7 @@ def main() -> None:
     parser.add_argument("--trials", type=int, default=20, help="of each scenario")
     parser.add_argument("--rest", type=int, default=120, help="seconds in which bytes are counted")
     parser.add_argument("--jobs", type=int, default=1, help="groups at a time; each needs two cores of its own")
-    parser.add_argument("--only", choices=["sockets", "sim"], help="sockets: the page is not written")
+    parser.add_argument("--only", choices=["sockets", "sim"], help="sockets: no tables are printed")
     options = parser.parse_args()
     if options.only != "sim":
         groups = itertools.product(options.net, options.members)
@@ -168,7 +166,7 @@ def main() -> None:
             for job in [pool.submit(run_cases, options, *group) for group in groups]:
                 job.result()
     if options.only != "sockets":
-        write_page(options.build)
+        print_tables(options.build)
 
 
 if __name__ == "__main__":

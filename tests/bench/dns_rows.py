@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Rows for results.md from what the referee's dns_bench.py has written with --json: ours beside the best peer and the floor.
+"""Rows for docs/reference/performance.md from what the referee's dns_bench.py has written with --json: ours beside the best peer and the floor.
 
     tests/bench/dns_rows.py FILE.json..."""
 import json
 import pathlib
 import sys
 
-# At most so much of the best peer, and of the floor (issue 7).
+# At most so much of the best peer, and of the floor.
 GOALS = {"static": (1.0, 1.10), "nxdomain": (1.0, 1.06), "geo-ecs": (1.0, 1.03), "tcp": (1.0, None), "reload": (1.0, None),
          "signed": (0.95, None), "signed-nx": (0.95, None), "signed-geo": (0.95, None)}
 OURS, FLOOR, COST = "meridian", "floor", 0

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * micro_latency: the numbers of docs/mechanism/latency.md: what sampling costs, with real system
+ * micro_latency: the numbers of docs/internals/steering.md: what sampling costs, with real system
  * calls; and, in virtual time, what 20 regions of 100,000 networks send a GTM, and how true that
  * is. No verdict. cmake --build --preset release --target micro_latency &&
  * build/release/tests/micro_latency

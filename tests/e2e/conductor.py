@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Conducts a drill through the admin pages, as docs/mechanism/drills.md says."""
+"""Conducts a drill through the admin pages, as docs/internals/drills.md says."""
 import contextlib
 import http.client
 import json

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A member of the cluster that is not ours: the envelope of docs/mechanism/envelope.md from its description, so
+"""A member of the cluster that is not ours: the envelope of docs/internals/cluster-security.md from its description, so
 that it says what no member of ours ever would. It speaks by TCP."""
 import hashlib
 import os

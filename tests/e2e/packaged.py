@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The cluster of docs/multi-region.md, from deploy/examples and with all default timings. Needs root.
+"""The cluster of docs/tutorials/multi-region.md, from deploy/examples and with all default timings. Needs root.
 
 Each member has its own network namespace on one bridge, so addresses, wildcard listeners and ports are those of the
 examples. Only the paths and the origin's host name change, and drills are allowed. Any number run side by side.

@@ -3,7 +3,7 @@
 
     sh          beside the quickstart's cluster, in the repository's root     test_docs.py
     sh build    where the programs were built                                 test_delivery.py
-    sh desk     at the operator's machine of docs/multi-region.md             test_delivery.py
+    sh desk     at the operator's machine of docs/tutorials/multi-region.md             test_delivery.py
     sh edge     as root on one of its edges; `sh gtm`, on one of its GTMs     test_delivery.py
     sh unrun    nowhere; tests/lint/unrun.txt says why
 

@@ -81,7 +81,7 @@ def test_the_old_one_serves_while_one_for_more_hosts_fails(cluster, edge):
 
 def test_what_clients_would_not_trust_is_not_served_nor_ordered_again_soon(cluster, edge):
     cluster.want(edge, WEB, roots=str(cluster.authority.ca)).start()
-    until(lambda: edge.says("does not verify by acme.roots"), "it is refused", 120)
+    until(lambda: edge.says("does not verify; check acme.roots"), "it is refused", 120)
     assert failure(cluster, edge)["next_order_at"] > time.time() + 120
     assert not (edge.folder / "acme/web.pem").exists()
 
@@ -151,19 +151,19 @@ def test_an_authority_gets_no_answer_for_a_host_that_was_not_ordered(cluster, ed
     grudging.script = [(201, here, {"status": "valid"}), (201, here, {"authorizations": [grudging.url]}),
                        (200, {}, {"identifier": {"value": WWW}, "challenges": [{"type": "http-01", "url": grudging.url, "token": "t"}]})]
     cluster.want(edge, WEB, directory=grudging.url, retry="1h").start()
-    assert "no http-01 that we can answer" in failure(cluster, edge)["problem"]
+    assert "no usable http-01 challenge" in failure(cluster, edge)["problem"]
 
 
 @pytest.mark.parametrize("wanted, acme, said", [
     ({"hosts": [f"*.{ZONE_NAME}"]}, {}, "a wildcard needs"),
-    ({"hosts": ["a,DNS:b"]}, {}, "is no host"),
+    ({"hosts": ["a,DNS:b"]}, {}, "is not a valid host name"),
     ({"hosts": []}, {}, "expected 1 to 50 hosts"),
     ({"name": "../web"}, {}, "expected a short name"),
     ({"challenge": "dns-01"}, {}, 'has no "cluster"'),
-    ({"regions": ["us-east"]}, {}, "own region"),
+    ({"regions": ["us-east"]}, {}, "does not include this edge's region"),
     ({}, {"agree_to_terms": False}, "terms of service"),
     ({}, {"directory": "http://localhost/"}, "https://"),
-    ({}, {"certificates": [{**WEB, "name": "other"}]}, "no listener serves it"),
+    ({}, {"certificates": [{**WEB, "name": "other"}]}, "no listener serves this certificate"),
     ({}, {"certificates": [{**WEB, "name": "other"}]}, 'no "web" in acme.certificates'),
 ])
 def test_what_cannot_work_is_said_at_once(cluster, edge, wanted, acme, said):
@@ -172,7 +172,7 @@ def test_what_cannot_work_is_said_at_once(cluster, edge, wanted, acme, said):
 
 
 @pytest.mark.parametrize("host, said", [(WWW, f'_acme-challenge.{WWW}. 1 IN TXT "acme"'), ("other.test", "not in this zone"),
-                                        (f"*.{ZONE_NAME}", "stands for its wildcard")])
+                                        (f"*.{ZONE_NAME}", "also covers its wildcard")])
 def test_a_gtm_says_what_its_zone_lacks(cluster, tmp_path, host, said):
     config = json.loads(json.dumps(cluster.gtms["gtm-1"].config))
     config["dns"]["zones"][0]["acme"] = [{"hosts": [host]}]

@@ -74,7 +74,7 @@ class TestTogether:
         serial = cluster.shared(edges, host_of(cluster.ward.name))
         until(lambda: cluster.ctl(far.name, "certificates", "renew", "each"), "an edge that the ward does not know orders")
         cluster.shared(edges, WWW, but=serial)
-        until(lambda: "a ward does not order" in cluster.ctl(cluster.ward.name, "certificates", "renew", "each", status=1), "a ward says no")
+        until(lambda: "only gateways order certificates" in cluster.ctl(cluster.ward.name, "certificates", "renew", "each", status=1), "a ward says no")
 
     def test_a_key_is_for_no_other_region_and_for_no_operator(self, cluster):
         shop = {"name": "shop", "hosts": [f"shop.{ZONE_NAME}"], "challenge": "dns-01"}

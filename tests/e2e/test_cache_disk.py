@@ -131,7 +131,7 @@ def test_a_purge_with_a_number_is_done_once_in_all_lives(edge):
     edge.written(1)
     edge.program.kill()
     edge.again()
-    assert "done before" in purge(1)
+    assert "already applied" in purge(1)
     assert "number 2 of cms is missing" in purge(3, status=1)
     assert edge.is_hit("/c/tag/1")
     assert "purged" in purge(2)

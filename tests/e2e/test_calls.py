@@ -38,7 +38,7 @@ def test_any_member_tells_of_any_other(cluster):
     assert "eu-west" in cluster.ctl("us-east-1", "explain", WWW, "--client", EU)
     pools = json.loads(cluster.ctl("gtm-1", "pool", "list", "--at", "us-east-1", "--json"))
     assert pools[0]["origins"][0]["server"] == cluster.origins["us-east-origin-1"].address
-    assert "no member that is known" in cluster.ctl("gtm-1", "pool", "list", "--at", "nobody", status=69)
+    assert "nobody is not a known member" in cluster.ctl("gtm-1", "pool", "list", "--at", "nobody", status=69)
 
 
 @pytest.mark.parametrize("member, words", [
@@ -76,7 +76,7 @@ def test_an_edges_drain_is_audited_outlasts_a_restart_and_ends_in_time(cluster):
     assert cluster.edges["eu-west-2"].stop() == 0
     undrain = [BIN / "meridianctl", "undrain", "origin", "app", cluster.origins["eu-west-origin-1"].address, "--region", "eu-west",
                "--admin", f"unix:{cluster.folder / 'gtm-1/admin.sock'}"]
-    until(lambda: b"eu-west-2 has left" in subprocess.run(undrain, capture_output=True).stderr, "who has not heard is named")
+    until(lambda: b"skipped eu-west-2, which has left" in subprocess.run(undrain, capture_output=True).stderr, "who has not heard is named")
     cluster.edges["eu-west-2"].start()
     cluster.settle()
     until(lambda: draining(cluster) == ["eu-west-2"], "it drains still")
@@ -102,9 +102,9 @@ def test_a_drain_that_would_not_outlast_a_restart_says_so(cluster):
     edge = cluster.edges["us-east-1"]
     in_the_way = edge.folder / edge.config["cluster"]["identity"] / "drains.json"
     in_the_way.mkdir()
-    assert "forgets it" in cluster.ctl("us-east-1", "drain", "edge")
+    assert "a restart will undo it" in cluster.ctl("us-east-1", "drain", "edge")
     in_the_way.rmdir()
-    assert "forgets it" not in cluster.ctl("us-east-1", "undrain", "edge")
+    assert "a restart will undo it" not in cluster.ctl("us-east-1", "undrain", "edge")
 
 
 def test_a_gtm_says_that_it_is_no_edge(cluster):
@@ -115,6 +115,6 @@ def test_a_gtm_says_that_it_is_no_edge(cluster):
 def test_who_does_not_answer_is_named(cluster):
     cluster.edges["us-east-1"].signal(signal.SIGSTOP)
     try:
-        assert "us-east-1 has not answered" in cluster.ctl("gtm-1", "pool", "list", "--at", "us-east-1", status=69)
+        assert "us-east-1 did not answer" in cluster.ctl("gtm-1", "pool", "list", "--at", "us-east-1", status=69)
     finally:
         cluster.edges["us-east-1"].signal(signal.SIGCONT)

@@ -82,17 +82,17 @@ def cluster(started):
 def test_a_gtm_knows_all_and_a_ward_its_region(cluster):
     ward = cluster.posted("eu-west", "ward")[0]
     until(lambda: {member["region"] for member in cluster.members(ward)} == {"eu-west"}, "it has left the others")
-    assert "knows its own region alone" in cluster.ctl(ward, "status")
+    assert "knows only the members of its own region" in cluster.ctl(ward, "status")
     until(lambda: re.search(r"ap-southeast +up", cluster.ctl(ward, "top", "--count", 1)), "a GTM tells it of the others")
-    assert re.search(rf"{ward} +eu-west +ward", cluster.ctl("gtm-1", "status"))
+    assert re.search(rf"{ward} +eu-west +edge \(local\)", cluster.ctl("gtm-1", "status", "--all"))
     assert [member.get("post") for member in cluster.members() if member["region"] == "ap-southeast"] == [None]
 
 
 def test_a_ward_is_reached_from_a_gtm_and_reads_through_his_speaker(cluster):
     ward = cluster.posted("eu-west", "ward")[0]
-    assert f"{ward}: nothing is drained" in cluster.ctl("gtm-1", "undrain", "edge", ward)
+    assert f"undrained {ward}\n{ward}: no edge or origin drains" in cluster.ctl("gtm-1", "undrain", "edge", ward)
     assert "eu-west" in cluster.ctl(ward, "explain", WWW, "--client", "193.1.0.0/24")
-    assert "ask a GTM" in cluster.ctl(ward, "drain", "region", "eu-west", status=69)
+    assert "connect to a GTM" in cluster.ctl(ward, "drain", "region", "eu-west", status=69)
 
 
 def test_a_wards_drain_and_load_reach_the_gtm(cluster):
@@ -128,12 +128,12 @@ def test_a_ward_hears_the_name_of_a_far_ward_that_has_not_purged(cluster):
     asked, away = cluster.posted("eu-west", "ward")[0], cluster.posted("us-east", "ward")[0]
     cluster.edges[away].kill()
     said = cluster.ctl(asked, "purge", "--tag", "any", "--wait", status=1)
-    assert f"confirmed {N_EDGES - 1}/{N_EDGES}; not yet: {away} (us-east, dead)" in said
+    assert f"confirmed {N_EDGES - 1}/{N_EDGES}; not confirmed: {away} (us-east, dead)" in said
     cluster.edges[away].start()
 
 
 def test_new_secrets_reach_the_wards(cluster):
-    assert "ask a GTM" in cluster.ctl(cluster.posted("eu-west", "ward")[0], "keyring", "install", status=1)
+    assert "on a GTM" in cluster.ctl(cluster.posted("eu-west", "ward")[0], "keyring", "install", status=1)
     cluster.ctl("gtm-1", "keyring", "install")
     until(lambda: cluster.ctl("gtm-1", "keyring", "list").count(f"{N_EDGES + 1} of {N_EDGES + 1}") == 2, "all have both")
 
@@ -143,7 +143,7 @@ def test_a_ward_plays_dead_for_a_gtm_that_it_does_not_know(cluster):
     with Conductor(cluster) as drill:
         drill.inject(ward, "kill")
         until(lambda: ward not in cluster.answered(), "it is not answered", 60)
-    assert cluster.edges[ward].says("its drill is over")
+    assert cluster.edges[ward].says("the drill has ended")
 
 
 def test_a_speaker_is_followed_and_takes_his_post_again(cluster):

@@ -89,7 +89,7 @@ def test_who_is_stopped_is_named_and_purges_when_he_goes_on(site):
     away = site.cluster.edges[AWAY]
     away.signal(signal.SIGSTOP)
     said = site.purge(f"//{WWW}/page", "--wait", status=1)
-    assert "confirmed 2/3; not yet: us-east-1 (us-east, " in said
+    assert "confirmed 2/3; not confirmed: us-east-1 (us-east, " in said
     assert [site.page(edge) for edge in EDGES if edge != AWAY] == [2, 2]
     away.signal(signal.SIGCONT)
     until(lambda: site.page(AWAY) == 2, "what was missed is made up for")
@@ -183,4 +183,4 @@ def test_what_cannot_be_meant_is_refused_before_anybody_hears_of_it(site):
     assert site.confirmed(1) == [False] * 3
     forged = curl(f"http://localhost/purge?all=1&source=member/{'0' * 16}&number=9", "-X", "POST", "--unix-socket",
                   f"{site.cluster.folder}/{HERE}/admin.sock")
-    assert forged.status == 400 and "no member's" in forged.body
+    assert forged.status == 400 and "must not be a member" in forged.body

@@ -29,7 +29,7 @@ def member(request, tmp_path):
 
 
 def test_a_file_is_checked_while_nothing_runs(member):
-    assert "is in order" in member.tool("check", member.program.path)
+    assert "is valid" in member.tool("check", member.program.path)
     draft = member.draft("nonsense: 1\n" + member.text())
     assert f"{draft}:1:1: unknown key" in member.tool("check", draft, status=78)
     assert not json.loads(member.tool("check", draft, "--json", status=78))["ok"]
@@ -42,7 +42,7 @@ def test_what_is_shown_is_what_runs_and_can_be_read_again(member):
     member.program.path.write_text(member.text(workers=3))
     assert member.tool("diff", member.draft(member.tool("show"))) == ""
     assert re.fullmatch(r"~ (\S*workers): 2 -> 3\n! needs a restart.*: \1\n", member.tool("diff", status=2))
-    assert "is in order" in member.tool("check")
+    assert "is valid" in member.tool("check")
     assert member.metric("reloads_total") == 0
     for verb in ("show", "check", "diff", "apply"):
         run_tool("meridianctl", "config", verb, "--admin", member.config["admin"]["listen"], status=77)
@@ -59,7 +59,7 @@ def test_no_secret_is_shown_or_logged(member):
     applied = member.tool("apply", member.draft(member.text().replace("plum", "plum2")))
     assert applied.count("~ ") == 4 and "~pools[app].sticky.secret" in member.program.log()
     assert "plum" not in applied + member.tool("show") + member.tool("show", "--json") + member.program.log()
-    assert "put the secret here" in member.tool("apply", member.draft(member.tool("show")), status=78)
+    assert "replace it with the secret" in member.tool("apply", member.draft(member.tool("show")), status=78)
 
 
 @pytest.mark.parametrize("member", ["gtm"], indirect=True)
@@ -75,7 +75,7 @@ def test_a_token_reads_no_file_by_way_of_a_diff(member, tmp_path):
     from_afar = ("meridianctl", "config", "diff", "--admin", member.config["admin"]["listen"], "--token-file", token)
     assert "plum" in member.tool("diff", member.draft(member.text()), status=78)
     said = run_tool(*from_afar, member.draft(member.text()), status=2)
-    assert "plum" not in said and "only its form" in said
+    assert "plum" not in said and "only the syntax was checked" in said
     assert "unknown key" in run_tool(*from_afar, member.draft("nonsense: 1\n" + member.text()), status=78)
 
 
@@ -83,7 +83,7 @@ def test_a_token_reads_no_file_by_way_of_a_diff(member, tmp_path):
 def test_rules_in_a_pipe_are_not_waited_for(member, tmp_path):
     os.mkfifo(tmp_path / "pipe")
     member.config["guards"] = [{"name": "waf", "waf": {"core_rules": False, "rules": [str(tmp_path / "pipe")]}}]
-    assert "plain files" in member.tool("check", member.draft(member.text()), status=78)
+    assert "expected a regular file" in member.tool("check", member.draft(member.text()), status=78)
 
 
 @pytest.mark.parametrize("member", ["edge"], indirect=True)
@@ -135,10 +135,15 @@ def test_gauges_tell_of_a_wrong_file_and_of_what_waits_for_a_restart(member):
     member.program.path.write_text("{")
     member.tool("apply", status=78)
     assert member.metric("last_reload_successful") == 0
+    status = ["meridianctl", "status", "--admin", "unix:" + member.config["admin"]["socket"]]
+    assert "! The last reload of" in run_tool(*status)
+    assert member.program.log().count("config.wrong") == 1
+    assert f'msg="invalid configuration: {member.program.path}:' in member.program.log()
     member.program.path.write_text(member.text(workers=3))
     with concurrent.futures.ThreadPoolExecutor() as pool:
         assert all("needs a restart" in said for said in pool.map(member.tool, ["apply"] * 4))
     assert member.metric("last_reload_successful") == member.metric("restart_needed") == 1
+    assert "needs a restart or a binary upgrade to apply 1 changed key" in run_tool(*status)
     member.tool("apply", member.draft(member.text().replace("level: info", "level: warn")))
     assert member.metric("restart_needed") == 0 and member.program.log().count("config.loaded") == 4
 

@@ -9,12 +9,19 @@ import pytest
 from browser import Page
 from clients import curl
 from cluster import CLIENTS
+from origin import plain
 from overview_site import TOKEN, Site
 from wait import until
 
 HOST = "us-east-1"
 CARD = "article[data-region=eu-west]"
 MARKUP = "<img src=x onerror=alert(1)> & <b>co"
+# Elements that reach beyond the window, or that clip or scroll their content sideways.
+CUT_OFF = """[...document.querySelectorAll("body, body *:not(svg *, option), svg text")].filter((element) => {
+    const { left, right, width } = element.getBoundingClientRect();
+    const clips = getComputedStyle(element).overflowX !== "visible" && !element.matches("select");
+    return width > 0 && (left < 0 || right > document.documentElement.clientWidth || (clips && element.scrollWidth > element.clientWidth));
+}).map((element) => element.outerHTML.slice(0, 120))"""
 at_the_gtm = pytest.mark.parametrize("page", ["gtm-1"], indirect=True)
 
 
@@ -43,6 +50,7 @@ def page(site, chromium, request):
     chromium.waitForSelector("h1[data-state=up]")
     yield chromium
     chromium.goto("about:blank")
+    excuse(chromium, "status of 504")  # a request for the origins of an edge that a test has killed
     assert not chromium.complaints
     assert chromium.urls and all(url.startswith(home) for url in chromium.urls)
 
@@ -101,10 +109,26 @@ def test_a_killed_region_turns_red_and_its_clients_move(site, page):
     red, green, blue = colour(page, ".pin[data-region=eu-west] .core", "fill")
     assert red > 2 * max(green, blue)
     page.waitForSelector(".move[data-from=eu-west][data-to=us-east]")
-    shows(page, "#events", "eu-west is out of DNSno live edge")
+    shows(page, "#events", "eu-west was removed from DNSno live edge")
     until(lambda: agrees(page, site), "the page agrees")
+    shows(page, f"{CARD} .edges", "eu-west-1dead")
+    shows(page, f"{CARD} .origins", "no edge of this region can report them")
     site.whole()
     page.waitForSelector("h1[data-state=up]")
+
+
+def test_each_region_lists_its_edges_and_origins(site, page):
+    for region in site.regions:
+        card, origin = f"article[data-region={region}]", site.origins[f"{region}-origin-1"]
+        shows(page, f"{card} .edges", rf"{region}-1\d+ req/sup")
+        shows(page, f"{card} .origins", f"as seen by {region}-1{origin.address}pool appup")
+    origin = site.origins["eu-west-origin-1"]
+    origin.answers["/health"] = plain("no", "503 Service Unavailable")
+    try:
+        shows(page, f"{CARD} .origins", f"{origin.address}pool app · .*503.*down")
+        shows(page, f"{CARD} .edges", "req/sdown")
+    finally:
+        origin.answers["/health"] = plain("ok\n")
 
 
 @at_the_gtm
@@ -138,7 +162,7 @@ def test_a_drill_is_announced_and_remembered(site, page):
     drill("do=open-incident&reason=INC-212")
     shows(page, "#notices", "^An incident is open: INC-212")
     shows(page, "#drills", "friday: aborted")
-    shows(page, "#events", "Drill friday has ended")
+    shows(page, "#events", "Drill friday ended")
     assert "! An incident is open: INC-212" in site.ctl(HOST, "status")
     drill("do=close-incident")
 
@@ -152,11 +176,40 @@ def test_light_and_dark_at_any_width(page, tmp_path, scheme, width):
     page.screenshot({"path": str(tmp_path / "dashboard.png"), "fullPage": True})
 
 
+@pytest.mark.parametrize("width", [320, 360, 414])
+def test_nothing_is_cut_off_on_a_phone(site, page, tmp_path, width):
+    """With the longest names and more rows than are shown. The page's own modules draw the altered overview."""
+    region, edge = "r" * 30, "e" * 63
+    overview = site.overview()
+    overview["regions"][region] = overview["regions"]["ap-southeast"] | {
+        "state": "degraded", "why": "w" * 80, "location": {"latitude": -37, "longitude": 175},
+        "edge_list": [{"name": edge, "state": "degraded", "load_rps": 12345}], "edges_left_out": 88}
+    overview["services"]["s" * 128] = {"names": ["n" * 253], "regions": {region: {"state": "down"}},
+                                       "flows": [{"from": region, "to": "ap-southeast", "share_pct": 100}]}
+    overview |= {"member": edge, "gtms": {"g" * 63: "dead"}, "warnings": ["x" * 200]}
+    pools = [{"name": MARKUP, "origins": [{"server": f"{'h' * 60}.example:{port}", "address": "[2001:db8::1]:80", "health": "up"}
+                                         for port in range(20)]}]
+    page.setViewportSize({"width": width, "height": 800})
+    shows(page, f"{CARD} .origins", "pool app")
+    assert page.evaluate(CUT_OFF) == []
+    page.screenshot({"path": str(tmp_path / "phone.png"), "fullPage": True})
+
+    page.addInitScript(f"""if (location.hash === "#{width}") window.fetch = async (url) => new Response(url.startsWith("pools")
+        ? {json.dumps(json.dumps(pools))}
+        : new ReadableStream({{ start: (to) => to.enqueue(new TextEncoder().encode({json.dumps(f"data: {json.dumps(overview)}")} + "\\n")) }}))""")
+    page.evaluate(f"location.hash = '{width}'")
+    page.reload()
+    shows(page, f"article[data-region={region}]", rf"88 more not shown.*{re.escape(MARKUP)}.*8 more not shown")
+    assert page.evaluate(CUT_OFF) == []
+    assert page.evaluate("document.querySelectorAll('main img, main b').length") == 0
+    page.screenshot({"path": str(tmp_path / "phone-long-names.png"), "fullPage": True})
+
+
 def test_it_says_when_it_knows_less_or_is_not_live_and_recovers(site, page):
     site.gtms["gtm-1"].kill()
     shows(page, "#notices", "No GTM answers")
     site.edges[HOST].kill()
-    shows(page, ".stale #notices", "No news from this member")
+    shows(page, ".stale #notices", "No data from this member")
     site.whole()
     shows(page, "#notices", "^$")
     excuse(page, "net::ERR_")

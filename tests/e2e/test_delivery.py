@@ -25,7 +25,7 @@ IRELAND, SINGAPORE = "193.1.0.0/24", "165.21.0.0/24"
 HOST_OF = {"desk": "desk", "edge": "eu-west-1", "gtm": "gtm-1"}
 ASK = {"edge": "curl -fsS --resolve api.example.com:443:203.0.113.10 https://api.example.com/",
        "gtm": "dig +short +tries=1 +time=30 @192.0.2.53 api.example.com | grep ^203"}
-BUILD_PAGES = ["docs/packages.md", "docs/containers.md", "docs/kubernetes.md"]
+BUILD_PAGES = ["docs/guides/operations/install.md", "docs/guides/operations/containers.md", "docs/guides/operations/kubernetes.md"]
 both = pytest.mark.parametrize("program", ["edge", "gtm"])
 
 
@@ -54,7 +54,7 @@ def workshop(folder):
     (folder / "storage.conf").write_text(
         f'[storage]\ndriver = "overlay"\ngraphroot = "{folder}/images"\nrunroot = "{folder}/running"\n')
     (folder / "containers.conf").write_text('[engine]\nimage_copy_tmp_dir = "storage"\n')
-    follow("docs/packages.md", folder)
+    follow("docs/guides/operations/install.md", folder)
     in_workshop(folder, f"""
         deploy/container/make-roots build/package/meridian_*.deb build/roots --include={TOOLS}
         chroot build/roots/debian sh -ec 'dpkg --purge meridian; userdel meridian-edge; userdel meridian-gtm'
@@ -74,7 +74,7 @@ def test_the_containerfiles_make_the_same_small_trees_as_the_script(workshop):
         base=$(buildah from scratch)
         tar -cC build/roots/debian --exclude=./usr/share/{locale,man} --exclude='libicu*.so*' . | tar -xC $(buildah mount $base)
         buildah commit --rm $base docker.io/library/debian:12-slim""")
-    follow("docs/containers.md", workshop)
+    follow("docs/guides/operations/containers.md", workshop)
     for program in ("edge", "gtm"):
         tree = workshop / "build/roots" / program
         listing = "find . -mindepth 1 -printf '%p %U %m\\n' | sort"
@@ -91,7 +91,7 @@ def test_the_containerfiles_make_the_same_small_trees_as_the_script(workshop):
 
 
 def test_pods_make_a_cluster(workshop):
-    follow("docs/kubernetes.md", workshop)
+    follow("docs/guides/operations/kubernetes.md", workshop)
     with Switch() as switch:
         def pod(program, address, node):
             return Pod(switch, render("eu-west"), program, address, workshop / node, workshop / "build/roots",
@@ -140,7 +140,7 @@ def test_pods_make_a_cluster(workshop):
 
 @pytest.fixture(scope="module")
 def hosts(workshop):
-    """What docs/multi-region.md begins with, and then that page."""
+    """What docs/tutorials/multi-region.md begins with, and then that page."""
     debian = workshop / "build/roots/debian"
     (debian / "etc/hosts").write_text(
         "127.0.0.1 localhost app.internal\n" + "".join(f"{address} {name}\n" for name, address in ADDRESSES.items()))
@@ -162,7 +162,7 @@ def hosts(workshop):
         for host in hosts.values():
             host.wait_until_booted()
         try:
-            hosts["desk"].run(pages.script("docs/multi-region.md", "sh desk"))
+            hosts["desk"].run(pages.script("docs/tutorials/multi-region.md", "sh desk"))
             yield hosts
         finally:
             for name in ("eu-west-1", "gtm-1"):
@@ -202,6 +202,11 @@ def test_the_package_has_what_an_operator_needs_and_starts_nothing(hosts):
     assert hosts["desk"].run("dpkg --verify meridian; systemctl list-units --quiet 'meridian-*'") == ""
 
 
+def test_the_links_of_the_packaged_manual_work(workshop, tmp_path):
+    in_workshop(workshop, f"dpkg --extract build/package/meridian_*.deb {tmp_path} && "
+                          f"{ROOT}/tests/lint/links.py {tmp_path}/usr/share/doc/meridian")
+
+
 @both
 def test_a_service_has_few_rights(hosts, program):
     host, name = hosts[HOST_OF[program]], f"meridian-{program}"
@@ -214,7 +219,7 @@ def test_a_service_has_few_rights(hosts, program):
 
 
 @pytest.mark.parametrize("place, page", [(place, page) for place in HOST_OF for page in pages.having(f"sh {place}")
-                                         if (place, page) != ("desk", "docs/multi-region.md")])
+                                         if (place, page) != ("desk", "docs/tutorials/multi-region.md")])
 def test_the_commands_of_a_page_work(hosts, place, page):
     print(hosts[HOST_OF[place]].run(pages.script(page, f"sh {place}")))
 
@@ -257,7 +262,7 @@ def test_an_upgrade_that_cannot_start_leaves_the_old_one_serving(hosts):
 
 @both
 def test_with_sockets_of_systemd_who_comes_meanwhile_is_served(hosts, program):
-    """docs/packages.md has switched them on."""
+    """docs/guides/operations/install.md has switched them on."""
     hosts[HOST_OF[program]].run(f"systemctl stop meridian-{program}.service")
     hosts["desk"].run(ASK[program])
 

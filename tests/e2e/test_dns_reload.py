@@ -89,7 +89,7 @@ def test_what_is_wrong_is_told_and_nothing_else_changes(site):
     site.gtm.signal(HUP)
     until(lambda: site.metric("meridian_config_reloads_failed_total") == 1, "it is refused")
     said = site.gtm.log()
-    assert "zone:9: A: " in said and 'reason="something in it is wrong"' in said and "Success" not in said, said
+    assert "zone:9: A: " in said and 'reason="the file has errors"' in said and "Success" not in said, said
     assert dig(site.server, f"www.{ZONE}").addresses == ["192.0.2.80"]
 
 

@@ -110,7 +110,7 @@ def _tag(key: pathlib.Path) -> int:
 
 
 def test_keys_are_changed_without_a_gap(tmp_path):
-    """RFC 6781 4.1: as docs/gtm.md has it, for a key that signs keys and one that signs data."""
+    """RFC 6781 4.1: as docs/guides/dns/dnssec.md has it, for a key that signs keys and one that signs data."""
     site = SignedSite(tmp_path, "nsec", [("ED25519", "-k"), ("ED25519",)], dnskey_ttl="1s", propagation_delay="0s")
     first, data = site.keys
     try:

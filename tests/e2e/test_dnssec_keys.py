@@ -189,7 +189,7 @@ def test_keys_that_are_lost_go_on_in_memory(tmp_path):
         first = tags(gtm.start())
         for file in family.keys.glob("K*"):
             file.rename(away / file.name)
-        until(lambda: "is the folder mounted?" in gtm.log(), "it is told")
+        until(lambda: "check that it is mounted" in gtm.log(), "it is told")
         gtm.signal(1)
         until(lambda: "expected a key that can sign" in gtm.log(), "a reload is refused")
         assert tags(gtm) == first and not list(family.keys.glob("K*"))
@@ -221,7 +221,7 @@ def test_who_has_seen_the_ds_waits_for_the_folder_and_is_told_what_to_do(tmp_pat
         with open(family.keys / ".lock", "rb") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             began_s = now_s()
-            assert "say it again" in run_tool(*words, status=1)
+            assert "try again" in run_tool(*words, status=1)
             assert now_s() - began_s >= 0.5
         run_tool(*words)
     finally:

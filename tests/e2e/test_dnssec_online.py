@@ -117,4 +117,4 @@ def test_secondaries_could_not_sign_them(tmp_path):
     site = _site(tmp_path, "minimal")
     site.gtm.config["dns"]["zones"][0]["secondaries"] = [{"address": "192.0.2.53:53"}]
     site.gtm.write_config()
-    assert "they have no key" in run_tool("meridian-gtm", "--check", site.gtm.path, status=78)
+    assert "secondaries have no private key" in run_tool("meridian-gtm", "--check", site.gtm.path, status=78)

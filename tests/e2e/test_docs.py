@@ -16,7 +16,7 @@ def start_etcd(demo: Demo) -> None:
     until(lambda: demo.run("etcdctl endpoint health 2>&1"), "etcd is up", 60)
 
 
-READER_HAS = {"docs/discovery.md": start_etcd}
+READER_HAS = {"docs/guides/proxy/service-discovery.md": start_etcd}
 
 
 @pytest.mark.parametrize("page", pages.having("sh"))

@@ -42,7 +42,7 @@ def test_a_shipped_drill_fits_the_cluster(site, name):
     if name in ("origin-errors", "origin-hang"):
         assert "errors.hold 60 s + return steps" in times["recovered_ms"]["derivation"]
     elif name not in ("brownout", "gtm-loss"):
-        assert "return_after 30 s + slow_start 90 s + TTL 30 s" in times["recovered_ms"]["derivation"]
+        assert "failback_delay 30 s + slow_start 90 s + TTL 30 s" in times["recovered_ms"]["derivation"]
 
 
 def test_options_replace_what_is_discovered(site):
@@ -80,6 +80,6 @@ def test_none_begins_while_a_region_is_returning(site):
     ask_at(edge, "POST", "/drain", on=1)
     until(lambda: re.search(r"us-east +DOWN", refusal()), "the region is down", 60, pause_s=0.5)
     ask_at(edge, "POST", "/drain", on=0)
-    returning = r"NO  us-east is (waiting to return|in slow start) \(service api\): it gets all of its clients in about [\d.]+ s"
+    returning = r"FAIL  us-east is (waiting to return|in slow start) \(service api\): it gets all of its clients in about [\d.]+ s"
     until(lambda: re.search(returning, refusal()), "the plan says why", 60, pause_s=0.5)
     assert re.search(returning, refusal("run"))

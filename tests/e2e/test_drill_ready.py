@@ -73,7 +73,7 @@ def on_members(plan: dict) -> list[dict]:
 def for_a_busy_machine(shipped: dict, plan: dict) -> dict:
     """A shorter baseline and longer time limits. Slowness of the machine must not abort a drill."""
     ours = shipped | {"baseline": "5s", "clients": shipped.get("clients", {}) | {"timeout": "10s"},
-                      "abort": shipped["abort"] | {"p99_floor": "30s", "blind": "30s"}}
+                      "abort": shipped["abort"] | {"p99_floor": "30s", "observer_timeout": "30s"}}
     fault_ms = plan["fault_ms"]
     if shipped["fault"]["kind"] == "partition":
         # Only timeouts detect it, and a member that had to wait for the CPU adds up to 8 s to each of its timeouts.
@@ -194,7 +194,7 @@ def test_partition(runs):
 
 def test_origin_failure(runs):
     report = report_of(runs, "origin-failure")
-    assert_clients_moved(report, "does not work")
+    assert_clients_moved(report, "as unhealthy")
     assert report["measures"]["availability_pct"] >= 99, "who still comes is rescued"
 
 

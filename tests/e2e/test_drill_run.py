@@ -69,14 +69,14 @@ def test_a_plan_says_what_would_move(demo):
 
 @pytest.mark.parametrize("changes, options, status, words", [
     ({"duratoin": "1s"}, "", 78, "did you mean"),
-    ({"clients": {**CLIENTS, "ca": "state/demo/ca.key"}}, "", 78, "no key"),
+    ({"clients": {**CLIENTS, "ca": "state/demo/ca.key"}}, "", 78, "no private key"),
     ({"clients": {**CLIENTS, "url": "https://other.example/"}}, "", 1, "not a steered name"),
-    ({"fault": {"kind": "kill"}, "limits": {}}, "", 2, "NO  capacity affected: 33%"),
-    ({"fault": {"kind": "origins"}, "target": {"members": ["gtm-2"], "service": "web"}}, "", 2, "NO  gtm-2: "),
-    ({"fault": {"kind": "kill"}, "target": {"members": ["gtm-1"]}}, "", 2, "name another GTM"),
-    ({"observers": [{**DUBLIN, "member": "nobody"}]}, "", 2, "NO  nobody"),
+    ({"fault": {"kind": "kill"}, "limits": {}}, "", 2, "FAIL  capacity affected: 33%"),
+    ({"fault": {"kind": "origins"}, "target": {"members": ["gtm-2"], "service": "web"}}, "", 2, "FAIL  gtm-2: "),
+    ({"fault": {"kind": "kill"}, "target": {"members": ["gtm-1"]}}, "", 2, "select another GTM"),
+    ({"observers": [{**DUBLIN, "member": "nobody"}]}, "", 2, "FAIL  nobody"),
     ({}, "--out /dev/null/x", 1, "--out"),
-    ({}, "--admin 127.1.0.1:9101", 64, "a GTM's own admin port"),
+    ({}, "--admin 127.1.0.1:9101", 64, "a GTM's admin endpoint"),
 ])
 def test_what_cannot_go_well_does_not_begin(demo, changes, options, status, words):
     before = demo.run("meridianctl drill list")
@@ -87,7 +87,7 @@ def test_what_cannot_go_well_does_not_begin(demo, changes, options, status, word
 def test_none_begins_while_an_operators_drain_is_on_its_way(demo):
     demo.run("meridianctl drain region us-east --ramp 1h")
     try:
-        assert "NO  us-east is being drained" in demo.run("meridianctl drill plan drill.yaml", 2)
+        assert "FAIL  us-east is being drained" in demo.run("meridianctl drill plan drill.yaml", 2)
     finally:
         demo.run("meridianctl undrain region us-east --ramp 0s")
 
@@ -126,12 +126,12 @@ def test_a_fault_that_was_taken_away_is_no_pass(demo):
     ask_at(demo.socket("eu-west-2"), "POST", "/drill/fault", do="end")
     report = json.loads(drill.communicate(timeout=120)[0])
     assert (drill.returncode, report["outcome"]) == (2, "inconclusive"), report["reason"]
-    assert "eu-west-2 has not had the whole fault" in report["reason"]
+    assert "did not run to completion on eu-west-2" in report["reason"]
 
 
 def test_errors_abort_it(demo):
     report = run(demo, fault={"kind": "brownout", "errors": 100})
-    assert report["outcome"] == "aborted" and "of visits fail" in report["reason"]
+    assert report["outcome"] == "aborted" and "of the synthetic requests failed" in report["reason"]
     assert report["timeline"][-1]["stamp"] == "steady" and not any(faults(demo))
 
 
@@ -143,7 +143,7 @@ def test_ctrl_c_restores(demo):
 
 def test_one_at_a_time_and_the_lever_at_another_gtm(demo):
     drill = begin(demo)
-    assert "trial of ana is running" in demo.run("meridianctl drill run drill.yaml", 2)
+    assert "trial (owner: ana) is running" in demo.run("meridianctl drill run drill.yaml", 2)
     until(lambda: "RUNNING" in demo.run("meridianctl drill list --at gtm-2"), "gtm-2 knows of it")
     demo.run(f"meridianctl drill abort --reason 'not now' --admin unix:{demo.socket('gtm-2')}")
     assert_aborted(demo, drill, "not now")
@@ -153,7 +153,7 @@ def test_an_incident_ends_it_and_lets_none_begin(demo):
     drill = begin(demo)
     demo.run("meridianctl drill incident open --reason INC-212")
     assert_aborted(demo, drill, "incident")
-    assert "NO  an incident is open: INC-212" in demo.run("meridianctl drill run drill.yaml", 2)
+    assert "FAIL  an incident is open: INC-212" in demo.run("meridianctl drill run drill.yaml", 2)
     demo.run("meridianctl drill incident close")
 
 
@@ -168,8 +168,8 @@ def test_fault_and_clients_end_without_the_operator(demo):
 def test_an_observer_that_may_no_longer_leaves_it_blind(demo):
     drill = begin(demo, abort={"p99_floor": "20s"}, clients={**CLIENTS, "timeout": "4s"}, objectives={"recovered_within": "1s"})
     demo.run(f"sed -i '/^drills:/d' state/demo/gtm-2/gtm.yaml && kill -HUP {demo.pid('gtm-2')}")
-    assert_aborted(demo, drill, "nothing is heard of dublin")
-    assert "NO  gtm-2: drills are not allowed" in demo.run("meridianctl drill plan drill.yaml", 2)
+    assert_aborted(demo, drill, "no data received from dublin")
+    assert "FAIL  gtm-2: this member does not allow drills" in demo.run("meridianctl drill plan drill.yaml", 2)
 
 
 def test_limits_hold_for_what_has_changed_during_the_baseline(shared):
@@ -180,5 +180,5 @@ def test_limits_hold_for_what_has_changed_during_the_baseline(shared):
     until(lambda: get(shared, "gtm-1", "/drill")["drill"], "it has begun", 60, pause_s=0.2)
     ask_at(shared.socket("us-east-1"), "POST", "/drain", on=1)
     report = json.loads(drill.communicate(timeout=120)[0])
-    assert (report["outcome"], report["timeline"]) == ("inconclusive", []) and "no longer holds" in report["reason"]
+    assert (report["outcome"], report["timeline"]) == ("inconclusive", []) and "pre-check failed after" in report["reason"]
     assert drill.returncode == 2

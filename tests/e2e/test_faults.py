@@ -100,7 +100,7 @@ def configure(cluster, **drills):
 def test_one_drill_at_a_time_and_the_lever_is_at_any_gtm(cluster, drill):
     drill.do("renew", phase="observe")
     until(lambda: (ask(cluster, "gtm-2", "GET", "/drill")["drill"] or {})["phase"] == "observe", "the other GTM knows")
-    assert "of Zoë" in ask(cluster, "gtm-2", "POST", "/drill", 409, do="take", name="second", for_ms=1000)["error"]
+    assert "owner: Zoë" in ask(cluster, "gtm-2", "POST", "/drill", 409, do="take", name="second", for_ms=1000)["error"]
     drill.inject(EDGE, "kill")
     began = now_s()
     ask(cluster, "gtm-2", "POST", "/drill", do="abort", reason="customers call")
@@ -140,8 +140,8 @@ def test_what_is_refused(cluster, drill):
     ask(cluster, EDGE, "POST", "/drill/fault", 403, **order)
     ask(cluster, EDGE, "POST", "/drill", 403, at="gtm-1", do="take", name="x", for_ms=1000)
     for member, fault, query, status, says in [
-            ("gtm-1", "kill", {}, 403, "itself has none"), (EDGE, "kill", {"real": 1}, 403, "drills.supervised"),
-            ("gtm-2", "drain", {}, 400, "of edges"), (EDGE, "flood", {}, 400, "expected drain"),
+            ("gtm-1", "kill", {}, 403, "cannot be a target"), (EDGE, "kill", {"real": 1}, 403, "drills.supervised"),
+            ("gtm-2", "drain", {}, 400, "only to edges"), (EDGE, "flood", {}, 400, "expected drain"),
             (EDGE, "kill", {"for_ms": 0}, 400, "for_ms"), (EDGE, "partition", {}, 400, "regions"),
             (EDGE, "brownout", {"error_pct": 101}, 400, "0 to 100"),
             (EDGE, "origins", {"service": "wbe", "share_pct": 50}, 400, "no such service")]:
@@ -303,7 +303,7 @@ def test_a_gtm_loses_queries(cluster, drill):
 
 def test_its_time_ends_it_and_so_does_a_reload_that_forbids_drills(cluster, drill):
     drill.order(EDGE, "drain", for_ms=300)
-    until(lambda: cluster.edges[EDGE].says("its time is up"), "it ends")
+    until(lambda: cluster.edges[EDGE].says("its duration has ended"), "it ends")
     drill.inject(EDGE, "drain")
     configure(cluster, allow=False, supervised=False)
     drill.await_end()

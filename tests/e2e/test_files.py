@@ -257,7 +257,7 @@ def test_check_says_what_is_wrong(edge, site, tmp_path):
 
     root = str(site.root)
     assert check(root=root).startswith("0 ")
-    assert "warning: /not/there: No such file or directory" in check(root="/not/there")
-    assert "the route has no \"prefix\"" in check(root=root, strip_prefix=True)
-    assert "there is one variable here" in check(root=root, **{"try": ["$uri"]})
+    assert "warning: cannot read the directory /not/there: No such file or directory" in check(root="/not/there")
+    assert "needs a route with \"path.prefix\"" in check(root=root, strip_prefix=True)
+    assert "the only variable allowed here" in check(root=root, **{"try": ["$uri"]})
     assert "expected br, gzip or zstd" in check(root=root, precompressed=["deflate"])

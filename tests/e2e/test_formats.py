@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Stored files from a later release (docs/formats.md): unknown keys are skipped, newer formats left untouched."""
+"""Stored files from a later release (docs/reference/formats.md): unknown keys are skipped, newer formats left untouched."""
 import json
 import pathlib
 import shutil

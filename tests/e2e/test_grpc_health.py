@@ -52,7 +52,7 @@ def test_whole_server_is_asked_for(site):
 @pytest.mark.parametrize("pool,server", [("named", "plain"), ("tls", "tls")])
 def test_service_is_asked_for_by_its_name(site, pool, server):
     site.is_now(pool, "down")
-    assert reason(site, pool) == "grpc-status 5: it does not know the service"
+    assert reason(site, pool) == "grpc-status 5: unknown service"
     getattr(site, server).tell("my.Service SERVING")
     site.is_now(pool, "up")
 
@@ -60,7 +60,7 @@ def test_service_is_asked_for_by_its_name(site, pool, server):
 def test_who_speaks_no_grpc_is_down(site):
     site.is_now("http1", "down")
     site.is_now("odd", "down")
-    assert reason(site, "odd") == "an answer without a status of gRPC"
+    assert reason(site, "odd") == "the response has no grpc-status"
     head = site.odd.heads[-1]
     assert (head[":method"], head[":path"]) == ("POST", "/grpc.health.v1.Health/Check")
     assert (head["content-type"], head["te"]) == ("application/grpc", "trailers")
@@ -75,10 +75,10 @@ def test_message_and_status_must_both_be_right(site):
         site.odd.answers["/grpc.health.v1.Health/Check"] = answer
     play("0", SERVING)
     site.is_now("odd", "up")
-    for status, message, why in (("12", SERVING, "grpc-status 12: it has no health checks of gRPC"),
-                                 ("0", SERVING + SERVING, "another message than expected"),
-                                 ("0", b"", "another message than expected"),
-                                 ("-1", SERVING, "an answer without a status of gRPC")):
+    for status, message, why in (("12", SERVING, "grpc-status 12: the gRPC health service is not implemented"),
+                                 ("0", SERVING + SERVING, "invalid gRPC health response"),
+                                 ("0", b"", "invalid gRPC health response"),
+                                 ("-1", SERVING, "the response has no grpc-status")):
         play(status, message)
         site.is_now("odd", "down")
         assert reason(site, "odd") == why

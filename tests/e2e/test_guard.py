@@ -119,5 +119,5 @@ def test_what_guards_nothing_is_told_of(tmp_path):
     edge.program.config["services"][0]["guards"] = ["open"]
     edge.program.write_config()
     _valid, forgotten, harmless = run_tool("meridian-edge", "--check", edge.program.path).splitlines()
-    assert "warning: no listener, service or route names this guard" in forgotten
-    assert "warning: this rule changes nothing" in harmless
+    assert "warning: this guard has no effect" in forgotten
+    assert "warning: this `allow` rule has no effect" in harmless

@@ -101,7 +101,7 @@ def test_a_list_that_is_wrong_leaves_what_was_there(edge):
     until(lambda: "guard.file-kept" in edge.program.log() and "line 2:" in edge.program.log(), "the log names the line")
     assert edge.status("/list/", "192.0.2.9") == 403 and edge.status("/list/", "198.51.100.9") == 200
     said = run_tool("meridian-edge", "--check", edge.program.path, status=78)
-    assert 'banned.txt: line 2: "192.0.2.0/99" is no prefix' in said
+    assert 'banned.txt: line 2: "192.0.2.0/99" is not an IP address or CIDR prefix' in said
     edge.list.write_text("")
     until(lambda: edge.status("/list/", "192.0.2.9") == 200, "an empty list has nobody")
 
@@ -177,9 +177,9 @@ def test_a_listener_knows_no_request(edge):
     config["listeners"][-1]["guards"] = ["door", "header"]
     config["guards"][1]["access"][0]["countries"].append("Ireland")
     edge.program.write_config()
-    assert '"Ireland" is no country' in run_tool("meridian-edge", "--check", edge.program.path, status=78)
+    assert '"Ireland" is not a country code' in run_tool("meridian-edge", "--check", edge.program.path, status=78)
     config["guards"][1]["access"][0]["countries"].pop()
     edge.program.write_config()
     edge.list.write_text("")
     said = run_tool("meridian-edge", "--check", edge.program.path, status=78)
-    assert '"header" has rules ("access") that need a request' in said
+    assert '"header" has "access" rules that need an HTTP request' in said

@@ -176,8 +176,8 @@ def test_who_leaves_while_he_waits_leaves_nothing(edge):
     assert status(ask(edge, "/slow/known", login("slow", "right"))) == 200
 
 
-@pytest.mark.parametrize("line, text", [("a:plain", "expected a hash"), ("a:{SHA}x", "expected a hash"),
-                                        ("a", "expected NAME:SECRET"), (f"a:{HASHES['apr1']}\n" * 2, "a name that has")],
+@pytest.mark.parametrize("line, text", [("a:plain", "expected a bcrypt"), ("a:{SHA}x", "expected a bcrypt"),
+                                        ("a", "expected NAME:SECRET"), (f"a:{HASHES['apr1']}\n" * 2, "duplicate name")],
                          ids=["plain", "sha", "no-colon", "twice"])
 def test_a_bad_file_is_an_error_with_its_place(edge, line, text):
     folder = edge.program.folder

@@ -34,8 +34,8 @@ def limit(**rule) -> dict:
 # A guard, and the words of its warning; None: it has none.
 ROWS = [
     (access(**NET, action="tarpit", hold="1500ms"), None),
-    (access(**NET, hold="10s"), "`hold` has no effect without `action: tarpit`"),
-    (access(**NET, max_held=5), "`max_held` has no effect"),
+    (access(**NET, tarpit_delay="10s"), "`tarpit_delay` has no effect without `action: tarpit`"),
+    (access(**NET, tarpit_max_clients=5), "`tarpit_max_clients` has no effect"),
     (access(**NET, action="allow", dry_run=True), "really lets clients in"),
     (access(clients=[], action="allow"), "an empty `clients`"),
     (access(headers=[{"name": "User-Agent", "value": "*curl*"}]), "not a wildcard"),
@@ -48,7 +48,7 @@ ROWS = [
     (access(certificate={"issuers": ["CN=*,O=*"]}), "only the first *"),
     (limit(key="$client_address", rate="1/s", burst=5, delay_after=2, status=503), None),
     (limit(bandwidth="1MiB", status=503), "`status` has no effect"),
-    (limit(bandwidth="1MiB", announce="always"), "`announce` has no effect"),
+    (limit(bandwidth="1MiB", ratelimit_headers="always"), "`ratelimit_headers` has no effect"),
     (limit(bandwidth="1MiB", max_keys=5), "`max_keys` has no effect"),
     (limit(key="all", rate="1/s", delay_after=0), "no request is ever delayed"),
     (limit(key="all", rate="1/s", scope="region"), "needs a `cluster`"),

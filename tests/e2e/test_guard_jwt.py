@@ -137,8 +137,8 @@ def test_claims_count(edge):
     for claims, said in [
         ({"exp": now - 60}, "the token has expired"), ({"exp": "tomorrow"}, "the token has expired"),
         ({"nbf": now + 60}, "the token is not valid yet"),
-        ({"aud": "somebody"}, "from or for somebody else"), ({"aud": None}, "from or for somebody else"),
-        ({"iss": "https://evil.example/"}, "from or for somebody else"),
+        ({"aud": "somebody"}, "wrong issuer or audience"), ({"aud": None}, "wrong issuer or audience"),
+        ({"iss": "https://evil.example/"}, "wrong issuer or audience"),
     ]:
         answer = ask(edge, "/api/claims", token(**claims) if claims.get("exp") != "tomorrow" else odd_exp())
         assert status(answer) == 401 and said in challenge(answer), claims
@@ -252,11 +252,11 @@ def test_keys_are_fetched_and_followed(edge, issuer):
 
 
 @pytest.mark.parametrize("change, text", [
-    ({"keys": "rsa.pem", "algorithm": "HS256"}, "a public key is no secret"),
+    ({"keys": "rsa.pem", "algorithm": "HS256"}, "a public key cannot be an HMAC secret"),
     ({"keys": "secret"}, "set `algorithm: HS256`"), ({"keys": None}, "either `keys` or `keys_url`"),
-    ({"keys": "rsa.pem", "algorithm": "ES256"}, "does not fit its algorithm"),
-    ({"keys": None, "keys_url": "https://login.example.com/keys", "algorithm": "HS256"}, "the secret in a file"),
-    ({"keys": "keys.json", "algorithm": "HS256"}, "a public key is no secret"),
+    ({"keys": "rsa.pem", "algorithm": "ES256"}, "does not match its algorithm"),
+    ({"keys": None, "keys_url": "https://login.example.com/keys", "algorithm": "HS256"}, "needs its secret in a file"),
+    ({"keys": "keys.json", "algorithm": "HS256"}, "a public key cannot be an HMAC secret"),
 ], ids=["public-as-secret", "secret-as-keys", "no-keys", "wrong-algorithm", "secret-by-url", "set-as-secret"])
 def test_a_bad_configuration_is_an_error(edge, change, text):
     guard = edge.program.config["guards"][3]

@@ -167,9 +167,9 @@ def test_a_reload_forgets_nothing(edge):
 
 @pytest.mark.parametrize("limit, fault", [
     ({"rate": "1/s"}, "expected a \"key\""),
-    ({"rate": "1/s", "concurrent": 1, "key": "a"}, "expected one of"),
+    ({"rate": "1/s", "concurrent": 1, "key": "a"}, "expected exactly one of"),
     ({"rate": "1/s", "key": "$client_adress"}, "client_address"),
-    ({"concurrent": 1, "key": "a", "burst": 2}, "\"burst\" goes with a \"rate\""),
+    ({"concurrent": 1, "key": "a", "burst": 2}, "\"burst\" requires \"rate\""),
     ({"rate": "1/h", "key": "a", "burst": 1000}, "more than 31 days"),
 ])
 def test_what_is_no_limit_is_an_error(edge, tmp_path, limit, fault):

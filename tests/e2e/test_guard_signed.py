@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A guard takes signed URLs alone. They are signed as docs/guard.md says: by a shell and openssl."""
+"""A guard takes signed URLs alone. They are signed as docs/guides/proxy/authentication.md says: by a shell and openssl."""
 import subprocess
 import time
 
@@ -92,6 +92,6 @@ def test_a_key_that_is_taken_away_opens_nothing(edge):
 
 def test_keys_that_everybody_may_read_are_told_of(edge):
     (edge.program.folder / "keys").chmod(0o644)
-    assert "everybody may read the secret in" in run_tool("meridian-edge", "--check", edge.program.path)
+    assert "keys is world-readable" in run_tool("meridian-edge", "--check", edge.program.path)
     (edge.program.folder / "keys").chmod(0o640)
     assert run_tool("meridian-edge", "--check", edge.program.path).endswith("is valid\n")

@@ -40,8 +40,8 @@ def default(tmp_path_factory):
 @pytest.fixture(scope="module")
 def raised(tmp_path_factory):
     folder = tmp_path_factory.mktemp("raised")
-    edge = start(folder, limits={"request_line": "64KiB", "request_head": "64KiB", "request_fields": 2000,
-                                 "response_head": "64KiB", "response_fields": 2000},
+    edge = start(folder, limits={"request_line": "64KiB", "request_header_size": "64KiB", "request_header_count": 2000,
+                                 "response_header_size": "64KiB", "response_header_count": 2000},
                  forwarded={"trusted": ["127.0.0.0/8"]})
     edge.other, config = Origin("other"), edge.program.config
     both = [{"address": edge.other.address}, {"address": edge.origin.address}]
@@ -93,8 +93,8 @@ def test_the_defaults_take_32_kib_and_1000_fields(default, get):
 @CLIENTS
 @pytest.mark.parametrize("path, headers, status, key, limit", [
     ("/" + "a" * 8192, [], 414, "request_line", 8192),
-    ("/", filler(10, 33 * KIB), 431, "request_head", 32768),
-    ("/", filler(1001, 20 * KIB), 431, "request_fields", 1000)], ids=["line", "bytes", "fields"])
+    ("/", filler(10, 33 * KIB), 431, "request_header_size", 32768),
+    ("/", filler(1001, 20 * KIB), 431, "request_header_count", 1000)], ids=["line", "bytes", "fields"])
 def test_a_request_above_a_limit_is_logged_with_the_key(default, get, path, headers, status, key, limit):
     entry = f"key=limits.{key} limit={limit}"
     before = default.program.log().count(entry)
@@ -102,7 +102,7 @@ def test_a_request_above_a_limit_is_logged_with_the_key(default, get, path, head
     until(lambda: default.program.log().count(entry) > before, entry)
 
 
-@pytest.mark.parametrize("headers, key", [(filler(10, 33 * KIB), "response_head"), (filler(1001, 20 * KIB), "response_fields")],
+@pytest.mark.parametrize("headers, key", [(filler(10, 33 * KIB), "response_header_size"), (filler(1001, 20 * KIB), "response_header_count")],
                          ids=["bytes", "fields"])
 def test_a_response_above_a_limit_is_logged_with_the_key(default, headers, key):
     default.origin.answers[f"/{key}"] = response(headers)

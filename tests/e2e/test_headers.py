@@ -110,4 +110,4 @@ def test_what_opens_too_much_is_an_error(edge):
     config["services"][0] |= {"cors": cors, "cookies": {"same_site": "none"}}
     edge.program.write_config()
     said = run_tool("meridian-edge", "--check", edge.program.path, status=78)
-    assert 'with "credentials" every site could read' in said and "is no origin" in said and '"secure: true"' in said
+    assert 'with "credentials" would let any site read' in said and "is not a valid CORS origin" in said and '"secure: true"' in said

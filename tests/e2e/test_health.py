@@ -66,7 +66,7 @@ def test_http_check_asks_and_judges_as_configured(site):
     site.http.answers["/health"] = plain("all is ill\n")
     site.is_now("http", "down")
     assert site.get("http").status == 503
-    assert site.status("http")[0]["reason"] == "status 200, and the body is another"
+    assert site.status("http")[0]["reason"] == "status 200, but the body lacks the expected text"
     site.http.answers["/health"] = plain("still, it is well", "404 Not Found")
     site.is_now("http", "up")
     site.http.answers["/health"] = plain("it is well", "302 Found", Location="/")
@@ -82,10 +82,10 @@ def test_http_check_asks_and_judges_as_configured(site):
 
 def test_tcp_check_sends_and_expects(site):
     site.is_now("tcp", "up", "down")
-    assert site.status("tcp")[1]["reason"] == "timeout while waiting for the answer"
+    assert site.status("tcp")[1]["reason"] == "timeout while waiting for the reply"
     site.tcp.answers[b"PING\r\n"] = b"-LOADING\r\n"
     site.is_now("tcp", "down", "down")
-    assert site.status("tcp")[0]["reason"] == "another answer than expected, until the timeout"
+    assert site.status("tcp")[0]["reason"] == "timeout: the reply lacks the expected text"
     site.tcp.answers[b"PING\r\n"] = b"+PONG\r\n"
     site.is_now("tcp", "up", "down")
 

@@ -108,7 +108,7 @@ def test_who_was_away_too_long_is_given_a_keyring_and_needs_no_restart(cluster):
     all_have(cluster, 2, in_use=2, members=others)
     away.start()
     until(lambda: away.says("cluster.refused"), "it is told that its keyring is old")
-    assert "cluster.keys from the identity folder" in away.log()
+    assert "cluster.keys from a working member's identity directory" in away.log()
     shutil.copy(cluster.folder / "gtm-1/identity/cluster.keys", cluster.folder / "own.keys")
     cluster.settle()
     all_have(cluster, 2, in_use=2)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Large configurations work, and those beyond a limit in docs/limits.md are reported with that limit."""
+"""Large configurations work, and those beyond a limit in docs/reference/limits.md are reported with that limit."""
 import json
 import random
 import subprocess

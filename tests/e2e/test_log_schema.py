@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The lines of access logs are what the table in docs/logs.md says."""
+"""The lines of access logs are what the table in docs/guides/operations/logging.md says."""
 import json
 import re
 
@@ -12,7 +12,7 @@ TYPES = {"string": str, "integer": int, "number": (int, float)}
 
 
 def test_each_field_has_its_name_type_and_meaning(tmp_path):
-    rows = ROW.findall((ROOT / "docs/logs.md").read_text())
+    rows = ROW.findall((ROOT / "docs/guides/operations/logging.md").read_text())
     logs = {"json": {"format": "json"}, "text": {},
             "variables": {"format": "json", "template": json.dumps({row[3][1:]: row[3] for row in rows})}}
     edge = OneEdge(tmp_path, tracing={"one_in": 0}, forwarded={"request_id": True})

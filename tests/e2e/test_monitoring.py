@@ -139,7 +139,7 @@ def test_alerts_follow_an_outage(demo):
     alert, = until(lambda: [alert for alert in demo.alerts("MeridianServiceDown") if alert["state"] == "firing"],
                    "the alert fires", 180, 0.5)
     print(f"it fires {time.monotonic() - began:.0f} s after the last origin has died")
-    assert alert["annotations"]["summary"] == "web is up in no region"
+    assert alert["annotations"]["summary"] == "Service web is down or drained in every region"
 
 
 def test_end_of_signatures_moves_as_they_are_made_anew(tmp_path):

@@ -54,13 +54,13 @@ def test_max_fails_puts_out_for_fail_timeout_and_one_request_brings_back(site):
         return out(site, "fails") == [False, True, False]
     until(is_out, "it is put out")
     line, = site.log("origin.ejected", "pool=fails ", bad.address)
-    assert "without an answer within 1 s" in line and "for_ms=1000" in line
+    assert "without a response within 1 s" in line and "for_ms=1000" in line
     # It stays out for as long as nobody gets an answer there.
-    until(lambda: (ask(site, "fails", 2), len(site.log("origin.ejected", "pool=fails ", "on trial")) >= 2)[1],
+    until(lambda: (ask(site, "fails", 2), len(site.log("origin.ejected", "pool=fails ", "the trial request got")) >= 2)[1],
           "it was tried in vain, twice")
     bad.start()
     until(lambda: (ask(site, "fails", 2), not any(out(site, "fails")))[1], "it is back")
-    assert len(site.log("origin.returned", "pool=fails ", "a request was answered")) == 1
+    assert len(site.log("origin.returned", "pool=fails ", "the trial request succeeded")) == 1
     until(lambda: site.get("fails").body == "fails1", "it has its share again")
 
 
@@ -75,7 +75,7 @@ def test_errors_in_a_row_count_over_all_workers(site):
     until(is_out, "it is put out")
     assert statuses.count(500) >= 3
     ejected = site.status("errors")[0]["ejected"]
-    assert "5xx or no answer" in ejected["reason"] and ejected["left_s"] > 3000
+    assert "5xx or no response" in ejected["reason"] and ejected["left_s"] > 3000
     assert ejected["times"] == 1 and not ejected["on_trial"]
     n = len(bad.requests("/"))
     ask(site, "errors", 30)
@@ -109,7 +109,7 @@ def test_slow_one_is_put_out(site):
         site.get("slow", "/?[1-30]", "-Z", "-o", "/dev/null")
         return out(site, "slow") == [False, False, True]
     until(is_out, "the slow one is out")
-    assert "answers take" in site.status("slow")[2]["ejected"]["reason"]
+    assert "responses take" in site.status("slow")[2]["ejected"]["reason"]
 
 
 def test_passing_check_brings_back_early(site):
@@ -118,7 +118,7 @@ def test_passing_check_brings_back_early(site):
     until(lambda: (ask(site, "checked", 3), out(site, "checked")[0])[1], "it is put out")
     bad.start()
     until(lambda: not out(site, "checked")[0], "it is back without a request")
-    assert site.log("origin.returned", "pool=checked ", "its check has passed")
+    assert site.log("origin.returned", "pool=checked ", "a health check passed")
 
 
 def test_with_too_few_up_all_are_used(site):

@@ -26,7 +26,7 @@ def test_half_a_drain_reaches_all_gtms_outlasts_them_and_is_cleared(cluster):
     until(lambda: moved("gtm-2") == half, "the other GTM moves the same")
     admin = ("--admin", cluster.admin("gtm-2"))
     assert "admits 50.0% of its own clients" in run_tool("meridianctl", "explain", WWW, "--client", half[0], *admin)
-    assert "an operator's override" in run_tool("meridianctl", "status", *admin)
+    assert "Region eu-west is partly drained: it keeps 50%" in run_tool("meridianctl", "status", *admin)
 
     for gtm in cluster.gtms.values():
         gtm.kill()
@@ -44,11 +44,11 @@ def test_up_and_down_go_before_health_and_end_in_time(cluster):
     cluster.override("gtm-1", "eu-west", "up", "--service", "web")
     assert cluster.region_for(subnet) == "eu-west"
     cluster.override("gtm-1", "eu-west", "down", "--for", "2s", "--ramp", "0s")
-    until(lambda: cluster.gtms["gtm-1"].says("an operator has taken it out"), "the log says why")
+    until(lambda: cluster.gtms["gtm-1"].says("taken out by an operator override"), "the log says why")
     until(lambda: cluster.region_for(subnet) == "eu-west", "that has ended")
 
-    for words, says in [(["eu-wset", "down"], "no such region"), (["eu-west", "sideways"], "expected up, down"),
-                        (["eu-west", "down", "--service", "wbe"], "such a service"), (["eu-west", "down", "--share", 5], "share:"),
+    for words, says in [(["eu-wset", "down"], "did you mean 'eu-west'"), (["eu-west", "sideways"], "expected up, down"),
+                        (["eu-west", "down", "--service", "wbe"], "did you mean 'web'"), (["eu-west", "down", "--share", 5], "share:"),
                         (["eu-west", "drain", "--for", "0s"], "for:")]:
         assert says in cluster.override("gtm-1", *words, status=1)
     assert curl(f"http://{cluster.admin('gtm-1')}/override?region=eu-west&kind=down", "-X", "POST").status == 403
@@ -72,4 +72,4 @@ def test_who_was_handed_over_for_room_stays_so_when_the_only_gtm_is_killed(empty
     edge.kill()
     edge.start()  # with nothing left of its load
     gtm.start()
-    until(lambda: "short of room" in gtm.log()[before:], "it is still closed")
+    until(lambda: "near its capacity" in gtm.log()[before:], "it is still closed")

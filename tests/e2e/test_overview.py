@@ -58,11 +58,11 @@ def test_top_at_one_edge_shows_how_requests_fare_at_another(site):
 
 
 def test_status_at_an_edge_says_who_answers_what_as_dns_does(site):
-    with running(site, US, "status", "--watch") as printed:
+    with running(site, US, "status", "--all", "--watch") as printed:
         until(lambda: re.search(rf"{WWW} +web +eu-west +eu-west +100%", printed()), "clients stay")
         site.override("gtm-1", "eu-west", "drain", "--ramp", "0s", "--reason", "new switches")
         until(lambda: site.region_for(CLIENTS["eu-west"]) == "us-east", "DNS moves them")
-        for line in (rf"{WWW} +web +eu-west +us-east +100%", r"eu-west +drained .* an operator", r"! Override: .* new switches"):
+        for line in (rf"{WWW} +web +eu-west +us-east +100%", r"eu-west +drained ", r"! Region eu-west is drained: .* new switches"):
             until(lambda: re.search(line, printed()), line)
     site.override("gtm-1", "eu-west", "clear", "--ramp", "0s")
     until(lambda: re.search(r"steer.override .*new switches(?s:.*)admin.change", site.ctl(US, "events")), "it is in the timeline")
@@ -112,7 +112,7 @@ def test_an_edge_whose_gtm_hangs_shows_what_it_knows_and_says_so(site):
     finally:
         site.gtms["gtm-1"].kill()
     assert "! No GTM answers" in site.ctl(EU, "status")
-    assert "without the events of a GTM" in site.ctl(EU, "events")
+    assert "cannot get the events of a GTM" in site.ctl(EU, "events")
 
 
 def test_a_stream_at_rest_has_heartbeats(site):

@@ -81,4 +81,4 @@ def test_changes_by_hand_outlast_a_restart_once_they_are_saved(by_hand):
     assert by_hand.first.address in by_hand.pool()["removed"]
     by_hand.ctl("reset", "app", by_hand.first.address)
     by_hand.knows(server, by_hand.first)
-    assert "has this server already" in by_hand.ctl("add", "app", server.address, status=1)
+    assert "is already in the pool" in by_hand.ctl("add", "app", server.address, status=1)

@@ -168,5 +168,5 @@ def test_a_probe_that_makes_no_sense_is_refused(empty_cluster):
     steered(gtm)[0]["probe"] = {"host": "a:1", "path": "health", "statuses": ["ok"], "ca": str(both)}
     gtm.write_config()
     said = run_tool("meridian-gtm", "--check", gtm.path, status=78)
-    for words in "without a port", "expected a path", "expected a status", "no key: all members get it":
+    for words in "without a port", "expected a URL path", "expected a status", "no private key":
         assert words in said

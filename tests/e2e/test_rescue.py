@@ -299,7 +299,7 @@ def test_a_drained_edge_turns_to_its_own_region_and_a_probe_sees_it_as_it_is(clu
         logs(cluster, "eu-west-2", "/here 200 127.0.0.1 from:eu-west-1")
         assert cluster.served_by("/far/x") == "us-east"
         assert cluster.served_by("/far/x", Meridian_Probe="1") == 502
-        assert "rescued elsewhere: " in cluster.ctl(EU, "status")
+        assert "Requests forwarded to other regions (rescue): " in cluster.ctl(EU, "status", "--all")
     finally:
         cluster.ctl(EU, "undrain", "edge")
 
@@ -403,5 +403,5 @@ def test_a_listener_that_cannot_be_one_for_edges_is_refused(cluster, tmp_path):
         {"name": "two", "address": "127.0.0.1:2", "rescue": True, "http": "http1"},
         {"name": "three", "address": "127.0.0.1:3", "advertise": "192.0.2.1:3"}]}
     said = run_tool("meridian-edge", "--check", Program("wrong", "meridian-edge", config, tmp_path).path, status=78)
-    for words in ("a section `cluster`", "an IP address and a port", "one at most", "no `tls`", "`rescue: true`"):
+    for words in ("a `cluster` section", "an IP address and a port", "only one may", "remove `tls`", "`rescue: true`"):
         assert words in said

@@ -103,7 +103,7 @@ def a_successor_begins(edge):
 
 def test_no_drain_is_promised_that_a_successor_would_not_know(edge):
     with a_successor_begins(edge):
-        assert "a new process begins" in edge.cluster.ctl("eu-west-1", "drain", "edge", status=1)
+        assert "a binary upgrade is in progress" in edge.cluster.ctl("eu-west-1", "drain", "edge", status=1)
     until(lambda: edge.cluster.ctl("eu-west-1", "drain", "edge"), "it is taken when he has gone")
 
 
@@ -133,7 +133,7 @@ def test_a_capacity_that_the_cluster_hears_only_at_the_start_is_said_to_wait(edg
     config["node"]["capacity"] = {"requests_per_second": 7, "connections": 7, "cpu": 7}
     edge.program.write_config()
     said = run_tool("meridianctl", "config", "apply", "--admin", f"unix:{config['admin']['socket']}")
-    assert "take-over: node.capacity.requests_per_second\n" in said
+    assert "binary upgrade: node.capacity.requests_per_second\n" in said
 
 
 def test_an_address_that_is_not_there_yet_is_no_wrong_configuration(tmp_path):

@@ -123,7 +123,7 @@ def test_check_warns_of_routes_that_can_never_match(edge, tmp_path):
     late, regex = line_of(path, "/late"), line_of(path, "(.*)")
     assert done.returncode == 0
     assert done.stderr == (f"{path}:{late}:15: warning: this route can never match: "
-                           f"the one on line {regex} takes all that it would\n")
+                           f"the route on line {regex} takes precedence for all of its requests\n")
 
 
 def test_check_says_what_is_wrong_with_an_expression(edge, tmp_path):

@@ -83,7 +83,7 @@ def test_no_secret_is_said_by_who_uses_it(cluster):
         admin = f"http://{cluster.admin(member)}"
         assert curl(f"{admin}/drain?cancel=1", "-X", "POST", "-H", f"Authorization: Bearer {WRONG}").status == 403
         pages += [curl(admin + path, "-H", f"Authorization: Bearer {SECRET}").body for path in PATHS]
-        pages.append(run_tool("meridianctl", "status", "--admin", f"unix:{cluster.folder / member / 'admin.sock'}"))
+        pages.append(run_tool("meridianctl", "status", "--all", "--admin", f"unix:{cluster.folder / member / 'admin.sock'}"))
     for program in cluster.programs:
         assert program.stop() == 0, program.log()[-3000:]
     logs = [program.log() for program in cluster.programs] + [(cluster.folder / "access.log").read_text()]
@@ -97,7 +97,7 @@ def test_no_secret_is_said_by_who_uses_it(cluster):
 def test_a_wrong_configuration_is_told_without_them(tmp_path):
     edge = OneEdge(tmp_path, admin={"token_file": str(tmp_path / "token")})
     (tmp_path / "token").write_text(SECRET + "\n")
-    assert "everybody may read the secret in" in run_tool("meridian-edge", "--check", edge.program.path)
+    assert "is world-readable" in run_tool("meridian-edge", "--check", edge.program.path)
     (tmp_path / "token").chmod(0o640)
     assert run_tool("meridian-edge", "--check", edge.program.path).endswith("is valid\n")
 

@@ -65,9 +65,9 @@ def test_an_https_record_has_the_addresses_that_a_client_would_get(tmp_path):
 
 
 @pytest.mark.parametrize("steer, complaint", [
-    ({"policy": "weighted"}, "expected `weights` with it"),
+    ({"policy": "weighted"}, "`policy: weighted` needs `weights`"),
     ({"regions": ["mars"]}, 'no region "mars" in `regions`'),
-    ({"overrides": [{"regions": ["eu"]}]}, "expected `clients`, `countries` or `continents`"),
+    ({"overrides": [{"regions": ["eu"]}]}, "matches no client: add `clients`, `countries` or `continents`"),
     ({"overrides": [{"continents": ["EUROPE"], "regions": ["eu"]}]}, 'found "EUROPE"'),
 ])
 def test_what_makes_no_sense_is_refused(tmp_path, steer, complaint):

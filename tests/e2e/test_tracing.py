@@ -194,7 +194,7 @@ def test_rescued_request_is_one_trace(tmp_path, collector):
 
 @pytest.mark.parametrize("tracing, words", [({"endpoint": "collector:4318"}, "expected a URL"),
                                             ({"endpoint": "http://collector:4318"}, "expect /v1/traces"),
-                                            ({"exemplars": True}, "expected `endpoint`")])
+                                            ({"exemplars": True}, "exported traces: set `endpoint`")])
 def test_mistakes_are_named(tmp_path, tracing, words):
     edge = OneEdge(tmp_path, tracing=tracing)
     edge.stop()
@@ -204,4 +204,4 @@ def test_mistakes_are_named(tmp_path, tracing, words):
 
 def test_each_attribute_is_documented():
     keys = re.findall(r'add_\w+\([^,]+, "([\w.]+)"', (ROOT / "edge/trace/otlp.c").read_text())
-    assert keys and not [key for key in keys if f"`{key}`" not in (ROOT / "docs/tracing.md").read_text()]
+    assert keys and not [key for key in keys if f"`{key}`" not in (ROOT / "docs/guides/operations/tracing.md").read_text()]

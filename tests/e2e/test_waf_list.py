@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the WAF does with the attacks and the innocent requests of tests/e2e/waf/, as it comes: the core rules and no
-settings. docs/guard.md gives the sums."""
+settings. docs/guides/proxy/waf.md gives the sums."""
 import http.client
 
 import pytest

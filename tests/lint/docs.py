@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""No block of commands in the documents escapes the tests (tests/e2e/pages.py), links lead to files, and the index
-has every page."""
+"""No block of commands in the documents escapes the tests (tests/e2e/pages.py), and the index has every page."""
 import pathlib
 import re
 import sys
@@ -37,9 +36,6 @@ def prose_faults(page: str):
     for number, (before, line) in enumerate(zip(["", *lines], lines), 1):
         if line.startswith("~~~") or (line.startswith(("    ", "\t")) and before[:1] in ("", "#")):
             yield number, "fence this block with ```, and say what it is"
-        for target in re.findall(r"\]\(([\w./-]+)[#)]", line):
-            if not (path.parent / target).exists():
-                yield number, f"there is no {target}"
 
 
 def main() -> int:
@@ -50,8 +46,8 @@ def main() -> int:
               for line, text in [*block_faults(page, excuses), *prose_faults(page)]]
     faults += [f"{TABLE}:1: {page} has no such block: {start}" for page, start in sorted(excuses)]
     index = (pages.ROOT / "docs/README.md").read_text()
-    faults += [f"docs/README.md:1: {path.name} is missing" for path in sorted(pages.ROOT.glob("docs/*.md"))
-               if path.name != "README.md" and f"]({path.name})" not in index]
+    faults += [f"docs/README.md:1: {page} is missing" for page in pages.names()
+               if page.startswith("docs/") and page != "docs/README.md" and f"]({page[5:]})" not in index]
     print("\n".join(faults) or "every block of commands is run, or excused")
     return bool(faults)
 

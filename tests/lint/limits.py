@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Each value in the tables of docs/limits.md equals the C constant that its row names."""
+"""Each value in the tables of docs/reference/limits.md equals the C constant that its row names."""
 import pathlib
 import re
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PAGE = "docs/limits.md"
+PAGE = "docs/reference/limits.md"
 UNITS = {"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
 VALUE = re.compile(r"([\d,]+)(?: (KiB|MiB|GiB|bytes))?")
 SOURCE = re.compile(r"`([\w/.]+):(\w+)`")

@@ -35,7 +35,7 @@ meridian_sim_test(news news --members 32 --seeds 1 --net world)
 meridian_sim_test(outage outage --members 8 --silent 4 --seeds 20 --net world --lasts 1)
 meridian_sim_test(silent_many silent --members 16 --silent 3 --seeds 3)
 
-# As many are suspected wrongly as on real sockets (docs/cluster-sockets.md).
+# As many are suspected wrongly as on real sockets (docs/internals/cluster-simulation.md).
 meridian_sim_test(as_on_sockets peace --net 100 --loss 20 --seeds 3)
 set_tests_properties(sim.as_on_sockets PROPERTIES PASS_REGULAR_EXPRESSION " 0 violated.*\n[4-7][0-9][.][0-9] refutations")
 

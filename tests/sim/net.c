@@ -364,7 +364,8 @@ static void send_datagram(struct world *world, size_t from, size_t to, const str
 }
 
 /* Until TCP sends again. Linux reckons a round trip and 200 ms, but its longer timers are coarse.
- * Measured at 100 ms, where it decides whether a probe fails (docs/cluster-sockets.md). */
+ * Measured at 100 ms, where it decides whether a probe fails
+ * (docs/internals/cluster-simulation.md). */
 static int64_t resend_us(int64_t way_us)
 {
 	enum { LEAST_US = 200000, COARSE_FROM_US = 256000, LATE_US = 35000 };

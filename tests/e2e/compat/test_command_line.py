@@ -40,7 +40,8 @@ def exit_code(version: Version, line: str, tmp_path) -> int:
     """No member listens at the admin socket, so a valid command ends after its arguments were parsed."""
     folder = tmp_path / version.name
     folder.mkdir(exist_ok=True)
-    values = ARGUMENTS | {"FILE": folder / "file", "FOLDER": folder / "folder", "ADDRESS": f"unix:{folder}/none"}
+    values = ARGUMENTS | {"FILE": folder / "file", "FOLDER": folder / "folder", "DIRECTORY": folder / "folder",
+                          "ADDRESS": f"unix:{folder}/none"}
     words = [values.get(word, word.lower()) for word in line.split()]
     return version.run(CTL, *words, MERIDIAN_ADMIN=values["ADDRESS"]).returncode
 

@@ -45,8 +45,10 @@ def parse(text: str) -> dict[str, Key]:
         for name, value, default, meaning in tables[anchor]:
             # A number or duration that may now be `auto` is read as text, and states its range in the last column.
             or_auto = re.search(r"(\S+ to \S+), or `auto`", meaning)
-            if value == "text" and or_auto:
+            if value == "string" and or_auto:
                 value = f"{OR_AUTO}, {or_auto[1]}"
+            if former := re.search(r"Former name: (`\w+`)", meaning):
+                name = former[1]
             path = prefix + (name.strip("`") if name.startswith("`") else "(value)")
             link = re.search(LINK, value)
             value = re.sub(LINK, "section", value)

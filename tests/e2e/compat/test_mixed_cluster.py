@@ -103,7 +103,8 @@ def test_a_gtm_drains_the_other_edge(cluster, sides):
 
 def test_meridianctl_operates_the_other_daemons(cluster, sides):
     one, other = sides
-    common = [("status", other.edge.name), ("top --count 1", other.region), ("events --all", other.gtm.name),
+    common = [("status", other.region), ("status --all" if one.version is CURRENT else "status", other.edge.name),
+              ("top --count 1", other.region), ("events --all", other.gtm.name),
               (f"explain {WWW} --client {CLIENTS[one.region]}", one.region), ("config show", "keyring"),
               ("config check", ""), ("config diff", ""), ("config apply", ""), ("audit", "/config/apply"),
               ("keyring list", "1"), ("override", ""), ("drill list", ""), ("dnssec", "")]

@@ -44,7 +44,7 @@ def keys(text: str) -> set[str]:
 
 def released_events() -> set[str]:
     calls = re.findall(r"\b(?:LOG_(?:ERROR|WARN|INFO|DEBUG|AT)|log_write|origin_log)\(([^;]*?)(?:kv_|;)", source(RELEASED))
-    return {name for call in calls for name in re.findall(r'"([a-z0-9]+\.[\w.-]+)"', call)}
+    return {name for call in calls for name in re.findall(r'"(\w+\.[\w.-]+)"', call)}
 
 
 def released_json_fields() -> set[str]:

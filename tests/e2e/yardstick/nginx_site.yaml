@@ -55,7 +55,7 @@ services:
           key: {scheme: true, host: true, query: all}     # $scheme$host$request_uri, which it is anyhow
           bypass: [$header_x_refresh]
         compress:
-          codings: [gzip]
+          encodings: [gzip]
           types: [text/html, text/css, application/json, application/javascript]   # nginx implies text/html
           min_size: 1000B
       - path: {exact: /health}

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A key's standard name and its former name mean the same."""
+import json
+import re
+
+import pytest
+
+from change_site import Member
+from program import run_tool
+
+
+def aliases(program):
+    """The path to each key that has a former name, and that name."""
+    reference = run_tool(f"meridian-{program}", "--print-config-help")
+    tables = dict(re.findall(r"^#+ (.+)\n((?:(?!#).*\n)*)", reference, re.M))
+
+    def walk(title, path):
+        for name, kind, description in re.findall(r"^\| `(\w+)` \| (.*?) \|.*?\| (.*) \|$", tables[title], re.M):
+            if former := re.search(r"Former name: `(\w+)`", description):
+                yield path, name, former[1]
+            if section := re.fullmatch(r"(?:list of )?\[`(.+)`\]\(.*\)", kind):
+                yield from walk(section[1], [*path, name])
+    return list(walk(next(iter(tables)), []))
+
+
+@pytest.mark.parametrize("program", ["edge", "gtm"])
+def test_both_names_set_the_same_key(program, tmp_path):
+    found = aliases(program)
+    assert ([], "state_directory", "state_folder") in found
+    document = {}
+    for path, name, former in found:
+        section = document
+        for part in path:
+            section = section.setdefault(part, {})
+        section.setdefault(name, {})
+        section[former] = {}
+    (tmp_path / "both.yaml").write_text(json.dumps(document, indent=1))
+    errors = run_tool(f"meridian-{program}", "--check", tmp_path / "both.yaml", status=78)
+    assert "unknown key" not in errors
+    assert sorted(re.findall(r'"(\w+)" is given twice', errors)) == sorted(name for _, name, _ in found)
+
+
+def test_a_misspelt_former_name_gets_the_standard_name(tmp_path):
+    (tmp_path / "edge.yaml").write_text("state_foldr: state\n")
+    assert 'did you mean "state_directory"' in run_tool("meridian-edge", "--check", tmp_path / "edge.yaml", status=78)
+
+
+@pytest.mark.parametrize("program", ["edge", "gtm"])
+def test_renaming_a_key_changes_nothing_and_json_keeps_the_former_name(program, tmp_path):
+    member = Member(tmp_path, program)
+    member.config["state_folder"] = str(tmp_path)
+    member.program.write_config()
+    try:
+        member.program.start()
+        assert "state_" not in run_tool(f"meridian-{program}", "--check", member.program.path)
+        renamed = member.draft(member.text().replace("state_folder", "state_directory"))
+        assert member.tool("diff", renamed) == ""
+        member.tool("apply", renamed)
+        assert f'"state_folder": "{tmp_path}"' in json.dumps(json.loads(member.tool("show", "--json")))
+    finally:
+        member.program.stop()
+        member.cluster.stop()
