@@ -172,12 +172,14 @@ static void what_does_not_fit_is_said_at_its_place(void **state)
 		{ "name: \"a\\0b\"", 1, 7, "the string contains a NUL byte" },
 		{ "name: a\nis_on: maybe", 2, 8, "expected true or false, found \"maybe\"" },
 		{ "name: a\nlimits: [1]", 2, 1,
-		  "expected a section of keys and values, found a list" },
+		  "expected a section of keys and values, found a list; its keys are body, rate, "
+		  "share" },
 		{ "name: a\nlimits: 5", 2, 1,
 		  "expected a section of keys and values, found \"5\"; its keys are body, rate, "
 		  "share" },
 		{ "name: a\nlimits:", 2, 1,
-		  "expected a section of keys and values, found nothing" },
+		  "expected a section of keys and values, found nothing; its keys are body, rate, "
+		  "share" },
 		{ "name: a\nhosts: a b", 2, 1,
 		  "expected a list, found \"a b\"; write [a, b], or begin each item's line with "
 		  "\"- \"" },
@@ -223,7 +225,10 @@ static void what_does_not_fit_is_said_at_its_place(void **state)
 		{ "name: a\ntls:\n  lifetime: 1s", 2, 1, "\"certificate\" is missing: PEM" },
 		{ "name: a\npools:\n- name: x\n- name: y\n  origins: []", 3, 3,
 		  "\"origins\" is missing: servers" },
-		{ "[a]", 1, 1, "expected a section of keys and values, found a list" },
+		{ "[a]", 1, 1,
+		  "expected a section of keys and values, found a list; its keys are limits, name, "
+		  "state, is_on, n_workers, rate, listen, ip, network, join, pools, hosts, "
+		  "trusted, ports, tls, fallback, valid" },
 	};
 
 	(void)state;
