@@ -37,7 +37,7 @@ static const struct conf_key metric_keys[] = {
 };
 static const struct conf_section metric_section = {
 	.name = "node.capacity.metric", .struct_size = sizeof(struct node_metric), .keys = metric_keys,
-	.help = "A custom load metric of an edge; it has no effect on a GTM. The metric must rise and fall with the number of clients that the edge receives.",
+	.help = "A custom measure of an edge's load, which counts towards its utilization. Set it in edge.yaml, not on a GTM. The metric must rise and fall with the number of clients that the edge receives.",
 };
 
 static const struct conf_key capacity_keys[] = {
@@ -53,7 +53,7 @@ static const struct conf_key capacity_keys[] = {
 };
 static const struct conf_section capacity_section = {
 	.name = "node.capacity", .struct_size = sizeof(struct node_capacity), .keys = capacity_keys,
-	.help = "The capacity of an edge; it has no effect on a GTM. The limit with the highest utilization decides when DNS moves clients to other regions (spillover). The edge itself rejects no requests at these limits. See docs/guides/dns/capacity.md.",
+	.help = "The capacity of an edge. Set it in edge.yaml, not on a GTM. DNS moves clients to other regions (spillover) as the load approaches any of the limits below. The edge itself rejects no requests at these limits. See docs/guides/dns/capacity.md.",
 };
 
 static const struct conf_key node_keys[] = {
