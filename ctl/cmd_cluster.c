@@ -142,8 +142,7 @@ static int identify(struct ctl *ctl, const char *name, struct member_id *ret_id)
 	size_t n = find_member(status, name, &ids, ret_id);
 	const json_t *view = json_object_get(status, "view");
 	CLEANUP(json_drop) json_t *names = names_in(json_object_get(view, "members"), "name");
-	if (n == 0 &&
-	    (is_true_at(view, "regional") || !suggest_if_near(ctl, "member", name, names)))
+	if (n == 0 && (flag_at(view, "regional") || !suggest_if_near(ctl, "member", name, names)))
 		(void)command_fail(ctl, COMMAND_FAILED,
 				   "%s knows no member '%s'; connect to a GTM, or give the id that "
 				   "`cluster admit` printed",

@@ -130,7 +130,7 @@ static int tell_region(struct ctl *ctl, const struct wish *wish)
 	if (status != COMMAND_OK || n_told > 0)
 		return status;
 	CLEANUP(json_drop) json_t *regions = names_in(members, "region");
-	if (is_true_at(json_object_get(root, "view"), "regional") ||
+	if (flag_at(json_object_get(root, "view"), "regional") ||
 	    !suggest_if_near(ctl, "region", wish->words.region, regions))
 		command_warn(ctl, "%s knows no edge in region '%s'", ask_address(&ctl->door),
 			     wish->words.region);

@@ -26,7 +26,7 @@ static const struct verb {
 
 static const char *state_of(const json_t *origin)
 {
-	if (is_true_at(origin, "draining"))
+	if (flag_at(origin, "draining"))
 		return "draining";
 	if (json_is_object(json_object_get(origin, "ejected")) &&
 	    !has_text(origin, "health", "down"))

@@ -57,7 +57,7 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 		grid_cell(table, "%s", role_text(member));
 		grid_cell(table, "%s%s%s%s", string_at(member, "state"),
 			  json_is_true(json_object_get(member, "stale")) ? ", stale" : "",
-			  is_true_at(member, "draining") ? ", draining" : "",
+			  flag_at(member, "draining") ? ", draining" : "",
 			  json_is_true(json_object_get(member, "remembered")) ? ", unconfirmed"
 									      : "");
 		grid_cell(table, "%s", string_at(member, "gossip"));
@@ -190,7 +190,7 @@ static void print_source(struct buf *out, const json_t *root, bool shows_all)
 	else if (!shows_all)
 		buf_add_str(out, " For details, add --all.");
 	buf_add_byte(out, '\n');
-	if (is_true_at(view, "regional"))
+	if (flag_at(view, "regional"))
 		buf_add_str(out, "This edge knows only the members of its own region. For all "
 				 "members, add --at @gtm.\n");
 }

@@ -367,7 +367,7 @@ long long number_at(const json_t *object, const char *key)
 	return (long long)json_integer_value(json_object_get(object, key));
 }
 
-bool is_true_at(const json_t *object, const char *key)
+bool flag_at(const json_t *object, const char *key)
 {
 	return json_is_true(json_object_get(object, key));
 }

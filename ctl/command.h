@@ -104,7 +104,7 @@ int command_show_done(struct ctl *ctl, const struct ask *ask, const struct comma
 /* Of what a member has answered; "-" and 0 where it has no such thing. */
 const char *string_at(const json_t *object, const char *key);
 long long number_at(const json_t *object, const char *key);
-bool is_true_at(const json_t *object, const char *key);
+bool flag_at(const json_t *object, const char *key);
 bool has_text(const json_t *object, const char *key, const char *text);
 bool has_role(const json_t *member, const char *role);
 /* Another list with the same items, by qsort(). Owned by the caller. */

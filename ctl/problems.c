@@ -71,7 +71,7 @@ static void add_notices(struct problems *problems, const json_t *overview)
 		    string_at(drill, "target"));
 	json_object_foreach(json_object_get(overview, "services"), name, item)
 	{
-		if (is_true_at(item, "fail_open"))
+		if (flag_at(item, "fail_open"))
 			add(problems,
 			    "Service %s is up in no region: DNS answers as if all were up (fail "
 			    "open)",
@@ -161,11 +161,11 @@ static const char *member_problem(const json_t *member)
 		return "is dead";
 	if (has_text(member, "state", "suspect"))
 		return "is suspect: it has stopped answering gossip";
-	if (is_true_at(member, "stale"))
+	if (flag_at(member, "stale"))
 		return "is stale: its health reports have stopped";
-	if (is_true_at(member, "remembered"))
+	if (flag_at(member, "remembered"))
 		return "is unconfirmed: it is known only from saved state";
-	return is_true_at(member, "draining") ? "is draining" : NULL;
+	return flag_at(member, "draining") ? "is draining" : NULL;
 }
 
 /* 0: nothing is wrong. A service stays up while enough of its origins are. */
@@ -207,7 +207,7 @@ static void add_members(struct problems *problems, const json_t *view, const jso
 {
 	const json_t *members = json_object_get(view, "members"), *member, *state;
 	/* An edge of a large region has no GTM in its view. */
-	json_t *gtms = is_true_at(view, "regional") ? json_object_get(overview, "gtms") : NULL;
+	json_t *gtms = flag_at(view, "regional") ? json_object_get(overview, "gtms") : NULL;
 	const char *name;
 	size_t i;
 
@@ -245,7 +245,7 @@ static void add_origin(struct problems *problems, const char *pool, const json_t
 	else if (json_is_object(ejected))
 		add(problems, "Origin %s in pool %s is ejected: %s", server, pool,
 		    string_at(ejected, "reason"));
-	else if (is_true_at(origin, "draining"))
+	else if (flag_at(origin, "draining"))
 		add(problems, "Origin %s in pool %s is draining", server, pool);
 }
 
@@ -255,7 +255,7 @@ static void add_pool(struct problems *problems, const json_t *pool)
 	const char *error =
 		json_string_value(json_object_get(json_object_get(pool, "discover"), "trouble"));
 
-	if (is_true_at(pool, "panics"))
+	if (flag_at(pool, "panics"))
 		add(problems, "Pool %s is in panic mode: too few origins are up, so all are used",
 		    name);
 	if (number_at(pool, "unresolved") > 0)
@@ -302,7 +302,7 @@ static void add_certificates(struct problems *problems, const json_t *certificat
 
 static void add_standalone(struct problems *problems, const json_t *status)
 {
-	if (is_true_at(status, "draining"))
+	if (flag_at(status, "draining"))
 		add(problems, "Edge %s is draining", string_at(status, "node"));
 	add_edge_services(problems, status, string_at(status, "node"));
 	end_kind(problems, "edges");

@@ -153,8 +153,8 @@ static json_t *members_of(const json_t *status)
 {
 	const json_t *view = json_object_get(status, "view");
 
-	return is_true_at(view, "regional") ? NULL
-					    : names_in(json_object_get(view, "members"), "name");
+	return flag_at(view, "regional") ? NULL
+					 : names_in(json_object_get(view, "members"), "name");
 }
 
 static json_t *regions_of(const json_t *overview)

@@ -14,11 +14,6 @@
 		for (json_t * item; (item = json_array_get(array, item##_i)); item##_i++)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
-static inline bool flag_at(const json_t *object, const char *key)
-{
-	return json_object_get(object, key) == json_true();
-}
-
 static inline bool has_number_at(const json_t *object, const char *key)
 {
 	const json_t *value = json_object_get(object, key);
