@@ -35,6 +35,11 @@ def blocks(page: str) -> list[Block]:
             for found in BLOCK.finditer(text)]
 
 
+def prose(path: pathlib.Path) -> str:
+    """The page with its fenced blocks blanked, so that line numbers stay the same."""
+    return BLOCK.sub(lambda found: "\n" * found[0].count("\n"), path.read_text())
+
+
 def having(fence: str) -> list[str]:
     return [page for page in names() if any(block.fence == fence for block in blocks(page))]
 

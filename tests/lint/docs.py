@@ -31,8 +31,7 @@ def block_faults(page: str, excuses: set):
 
 
 def prose_faults(page: str):
-    path = pages.ROOT / page
-    lines = pages.BLOCK.sub(lambda found: "\n" * found[0].count("\n"), path.read_text()).splitlines()
+    lines = pages.prose(pages.ROOT / page).splitlines()
     for number, (before, line) in enumerate(zip(["", *lines], lines), 1):
         if line.startswith("~~~") or (line.startswith(("    ", "\t")) and before[:1] in ("", "#")):
             yield number, "fence this block with ```, and say what it is"

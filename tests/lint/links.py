@@ -10,11 +10,9 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
-FENCED = re.compile(r"^ *```.*\n(?:.*\n)*? *```$", re.M)
-
-
-def prose(page: pathlib.Path) -> str:
-    return FENCED.sub(lambda block: "\n" * block[0].count("\n"), page.read_text())
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+from pages import prose
 
 
 def anchors(page: pathlib.Path) -> set[str]:
