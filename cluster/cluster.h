@@ -6,47 +6,14 @@
  */
 #pragma once
 
+#include "cluster/cluster_conf.h"
 #include "cluster/latency/digest.h"
-#include "cluster/timing.h"
 #include "cluster/view.h"
 #include "core/buf.h"
 #include "core/json.h"
 #include "core/net/sock.h"
 
 struct cluster;
-
-/* The `node` and `cluster` sections, the same in all programs (cluster/cluster_conf.h binds them).
- */
-struct node_conf {
-	const char *name;
-	const char *region;
-	const char *zone; /* within the region; NULL: none */
-	struct node_location {
-		double latitude, longitude;
-		bool set;
-	} location;
-	struct addr *addresses;
-	size_t n_addresses;
-	struct node_capacity {
-		uint32_t requests_per_second, connections, cpu_pct; /* 0: no limit */
-		struct node_metric {
-			bool set;
-			const char *name, *labels, *file; /* a name or a file */
-			double limit;
-		} metric;
-	} capacity;
-};
-
-struct cluster_conf {
-	struct addr listen;    /* UDP and TCP */
-	struct addr advertise; /* len 0: as listen */
-	const char **join;     /* "host:port" */
-	size_t n_join;
-	const char *keyring;  /* file: the group's secrets and the cluster's public key */
-	const char *identity; /* folder: this member's key and certificate, and its incarnation */
-	struct cluster_timing timing;
-	uint64_t latency_bytes_per_s;
-};
 
 /* ---- what all must do --------------------------------------------------------------------------
  */

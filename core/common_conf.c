@@ -5,10 +5,9 @@
 #include "core/common_conf.h"
 
 #include "core/error.h"
+#include "core/log_mail.h"
 #include "core/obj.h"
 #include "core/path_check.h"
-#include "core/rights.h"
-#include "core/sandbox.h"
 #include "core/small_file.h"
 
 static const struct conf_choice levels[] = { { "error", LOG_LEVEL_ERROR },
@@ -23,10 +22,6 @@ static const struct conf_choice targets[] = { { "stderr", LOG_TARGET_STDERR },
 					      { "file", LOG_TARGET_FILE },
 					      { "syslog", LOG_TARGET_SYSLOG },
 					      { NULL, 0 } };
-
-static const struct conf_choice sandboxes[] = {
-	{ "enforce", SANDBOX_ENFORCE }, { "log", SANDBOX_LOG }, { "off", SANDBOX_OFF }, { NULL, 0 }
-};
 
 /* RFC 5424 6.2.1 */
 static const struct conf_choice facilities[] = {
@@ -102,21 +97,6 @@ const struct conf_section admin_section = {
 	.help = "The admin API, which serves meridianctl, metrics and the dashboard.",
 };
 
-static const struct conf_key process_keys[] = {
-	CONF_STRING(struct process_section, user, CONF_OPTIONAL, CONF_NO_INITIAL, "The user to drop privileges to after binding the sockets. This user must be able to read `cluster.identity` and every file that a reload reads, such as TLS keys."),
-	CONF_PATH  (struct process_section, pid_file, CONF_OPTIONAL, CONF_NO_INITIAL, "The file that the process ID is written to."),
-	CONF_PATH  (struct process_section, takeover, CONF_OPTIONAL, CONF_NO_INITIAL, "The Unix socket for zero-downtime binary upgrades. A new process receives the listening sockets through it, and the old process then shuts down gracefully."),
-	CONF_BOOL  (struct process_section, watch, "no", "Reloads automatically when the configuration file or a zone file has changed and then stayed unchanged for 1 second."),
-	CONF_CHOICE(struct process_section, sandbox, sandboxes, "enforce", "The seccomp filter for system calls that the program does not need. `enforce` refuses, counts and logs them. `log` allows them, and the kernel logs them."),
-	CONF_BOOL  (struct process_section, core_dumps, "no", "Allows core dumps, and debuggers of the same user. Both expose the private keys in memory, so use it only for debugging."),
-	CONF_END
-};
-const struct conf_section process_section = {
-	.name = "process", .struct_size = sizeof(struct process_section), .keys = process_keys,
-	.aliases = CONF_ALIASES({ "takeover", "upgrade_socket" }),
-	.help = "The user, PID file, binary upgrades and sandbox of the process.",
-};
-
 static const struct conf_key geography_keys[] = {
 	CONF_PATH   (struct geography_conf, database, CONF_OPTIONAL, CONF_NO_INITIAL, "The GeoIP database, in MaxMind DB (MMDB) format, at country or city level. A reload reads it again. Without it, client locations are unknown."),
 	CONF_LIST_OF(struct geography_conf, country_path, n_country_path, CONF_TYPE_STRING, CONF_OPTIONAL, "The path to the ISO country code inside a database record. By default `country.iso_code` is tried, then `country_code`."),
@@ -166,6 +146,7 @@ int log_section_open(const struct log_section *log, const char *program)
 		.target = (enum log_target)log->target,
 		.file = log->file,
 		.syslog = log->syslog.conf,
+		.sink = &log_mail_sink,
 		.name = program,
 		.truncate_clients = log->truncate_addresses,
 	};
@@ -229,20 +210,4 @@ void admin_section_check(struct conf *conf, const struct admin_section *admin)
 	if (admin->token_file && !admin->listen.len && !admin->tls.set)
 		conf_fault(conf, &admin->token_file,
 			   "`token_file` has no effect without `listen` or `tls`");
-}
-
-void process_section_check(struct conf *conf, const struct process_section *process)
-{
-	enum { MAX_PATH_BYTES = sizeof(((struct sockaddr_un *)0)->sun_path) - 1 };
-	struct rights_user user;
-
-	if (process->takeover && strlen(process->takeover) > MAX_PATH_BYTES)
-		conf_fault(conf, &process->takeover,
-			   "longer than %d bytes, the limit for the path of a Unix socket: %s",
-			   MAX_PATH_BYTES, process->takeover);
-	path_output_warn(conf, &process->pid_file, "pid_file");
-	path_output_warn(conf, &process->takeover, "upgrade_socket");
-	if (process->user && rights_user_find(process->user, &user) == -ENOENT)
-		conf_warn(conf, &process->user, "cannot start as user \"%s\", which does not exist",
-			  process->user);
 }

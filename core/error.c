@@ -4,7 +4,6 @@
  * went through.
  */
 #include "core/error.h"
-#include "core/format.h"
 
 #include <pthread.h>
 #include <stdio.h>

@@ -8,6 +8,16 @@
 #pragma once
 
 #include <errno.h>
+#include <stdbool.h>
+
+/* A stored file has a newer format version than this release reads. */
+enum { FORMAT_ENEWER = EMEDIUMTYPE };
+
+/* The file system is out of blocks, inodes or quota, or is read-only. */
+static inline bool storage_is_unwritable(int r)
+{
+	return r == -ENOSPC || r == -EDQUOT || r == -EROFS;
+}
 
 #if defined(MERIDIAN_SLOW_CHECKS)
 int err_note(int r, const char *file, int line, int is_new); /* returns r */

@@ -8,13 +8,11 @@
  */
 #pragma once
 
-#include <errno.h>
-
+#include "core/error.h"
 #include "core/small_file.h"
 
 enum {
 	FORMAT_VERSION = 1,           /* the newest that this release reads, and what it writes */
-	FORMAT_ENEWER = EMEDIUMTYPE,  /* as -FORMAT_ENEWER; err_text() describes it */
 	FORMAT_PEEK_BYTES = 16 << 10, /* enough for a version that is near the start */
 };
 

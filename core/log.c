@@ -20,11 +20,9 @@
 #include "core/error.h"
 #include "core/hash.h"
 #include "core/log_file.h"
-#include "core/log_mail.h"
 #include "core/log_message.h"
 #include "core/net/addr.h"
 #include "core/obj.h"
-#include "core/storage.h"
 #include "core/timeline.h"
 #include "core/url_user.h"
 
@@ -54,7 +52,8 @@ struct line {
 };
 
 static struct {
-	_Atomic int level, format, target;
+	_Atomic int level, format;
+	const struct log_sink *_Atomic sink; /* NULL: lines go to `file` */
 	_Atomic bool truncate_clients;
 	_Atomic uint32_t n_lost; /* lines that the next one is to speak of */
 	pthread_mutex_t lock;    /* holds what follows */
@@ -390,11 +389,12 @@ static void record_divert(struct record record, const char *path, int r)
 static void line_send(const struct line *line, const struct record *record)
 {
 	struct span rest = span_of(line->at, line->len);
+	const struct log_sink *sink = atomic_load(&the_log.sink);
 
-	if (atomic_load_explicit(&the_log.target, memory_order_relaxed) == LOG_TARGET_SYSLOG) {
-		log_mail_post(syslog_severity(record->level), record->event,
-			      span_of(line->at + line->body, line->len - line->body - 1),
-			      record->n_lost);
+	if (sink) {
+		sink->post(syslog_severity(record->level), record->event,
+			   span_of(line->at + line->body, line->len - line->body - 1),
+			   record->n_lost);
 		return;
 	}
 	pthread_mutex_lock(&the_log.lock);
@@ -526,7 +526,10 @@ static int file_open(const char *path, bool may_defer)
 
 int log_open(const struct log_conf *conf)
 {
-	int r = conf->target == LOG_TARGET_SYSLOG ? log_mail_open(&conf->syslog, conf->name) : 0;
+	const struct log_sink *sink = conf->target == LOG_TARGET_SYSLOG ? conf->sink : NULL;
+
+	MUST(sink || conf->target != LOG_TARGET_SYSLOG);
+	int r = sink ? sink->open(&conf->syslog, conf->name) : 0;
 
 	if (r == 0)
 		r = file_open(conf->target == LOG_TARGET_FILE ? conf->file : NULL, true);
@@ -535,7 +538,7 @@ int log_open(const struct log_conf *conf)
 	atomic_store(&the_log.level, (int)conf->level);
 	atomic_store(&the_log.format, (int)conf->format);
 	atomic_store(&the_log.truncate_clients, conf->truncate_clients);
-	atomic_store(&the_log.target, (int)conf->target);
+	atomic_store(&the_log.sink, sink);
 	return 0;
 }
 
@@ -572,9 +575,10 @@ void log_close(void)
 	atomic_store(&the_log.level, LOG_LEVEL_INFO);
 	atomic_store(&the_log.format, LOG_FORMAT_TEXT);
 	atomic_store(&the_log.truncate_clients, false);
-	atomic_store(&the_log.target, LOG_TARGET_STDERR);
+	const struct log_sink *sink = atomic_exchange(&the_log.sink, NULL);
 	file_set((struct log_file){ .fd = STDERR_FILENO }, NULL);
-	log_mail_close();
+	if (sink)
+		sink->close();
 	log_reminders_reset();
 	atomic_store(&the_log.n_lost, 0);
 }

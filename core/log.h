@@ -24,14 +24,27 @@ enum log_level { LOG_LEVEL_ERROR, LOG_LEVEL_WARN, LOG_LEVEL_INFO, LOG_LEVEL_DEBU
 enum log_format { LOG_FORMAT_TEXT, LOG_FORMAT_JSON };
 enum log_target { LOG_TARGET_STDERR, LOG_TARGET_FILE, LOG_TARGET_SYSLOG };
 
+/* Sends lines to a syslog server without blocking the thread that logs. */
+struct log_sink {
+	/* Replaces an open connection. Main thread. Errors: -ENOMEM, -EMFILE, -EAGAIN. */
+	int (*open)(const struct syslog_conf *conf, const char *program);
+	/* Copies the line, which itself reports `n_told` lost lines. Any thread. A line that cannot
+	 * be sent is counted with log_lost(). */
+	void (*post)(enum syslog_severity severity, const char *event, struct span line,
+		     uint32_t n_told);
+	/* Returns when every line is sent, or the server has timed out. */
+	void (*close)(void);
+};
+
 struct log_conf {
 	enum log_level level;
 	enum log_format format;
 	enum log_target target;
-	const char *file;          /* LOG_TARGET_FILE; borrowed for the call */
-	struct syslog_conf syslog; /* LOG_TARGET_SYSLOG */
-	const char *name;          /* of the program, for syslog; borrowed for the call */
-	bool truncate_clients;     /* only their networks: addr_network() */
+	const char *file;            /* LOG_TARGET_FILE; borrowed for the call */
+	struct syslog_conf syslog;   /* LOG_TARGET_SYSLOG */
+	const struct log_sink *sink; /* LOG_TARGET_SYSLOG */
+	const char *name;            /* of the program, for syslog; borrowed for the call */
+	bool truncate_clients;       /* only their networks: addr_network() */
 };
 
 enum log_field_type {

@@ -43,8 +43,8 @@ static void on_line(struct mail *mail, bool dropped)
 	atomic_fetch_sub(&post.n_waiting, 1);
 }
 
-void log_mail_post(enum syslog_severity severity, const char *event, struct span line,
-		   uint32_t n_told)
+static void log_mail_post(enum syslog_severity severity, const char *event, struct span line,
+			  uint32_t n_told)
 {
 	struct line_mail *letter = NULL;
 
@@ -80,7 +80,16 @@ static int thread_start(void)
 	return err_pass(r);
 }
 
-int log_mail_open(const struct syslog_conf *conf, const char *program)
+static void log_mail_close(void)
+{
+	if (!post.syslog)
+		return;
+	loop_thread_stop(&post.thread);
+	loop_thread_fini(&post.thread);
+	syslog_free(TAKE(post.syslog));
+}
+
+static int log_mail_open(const struct syslog_conf *conf, const char *program)
 {
 	log_mail_close();
 	int r = syslog_new(conf, program, SYSLOG_PATIENCE_MS, &post.syslog);
@@ -93,11 +102,4 @@ int log_mail_open(const struct syslog_conf *conf, const char *program)
 	return err_pass(r);
 }
 
-void log_mail_close(void)
-{
-	if (!post.syslog)
-		return;
-	loop_thread_stop(&post.thread);
-	loop_thread_fini(&post.thread);
-	syslog_free(TAKE(post.syslog));
-}
+const struct log_sink log_mail_sink = { log_mail_open, log_mail_post, log_mail_close };

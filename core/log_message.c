@@ -8,7 +8,6 @@
 
 #include "core/clock.h"
 #include "core/error.h"
-#include "core/format.h"
 #include "core/net/addr.h"
 #include "core/obj.h"
 

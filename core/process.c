@@ -236,14 +236,6 @@ void process_notify(const char *state)
 		LOG_WARN("process.notify_failed", kv_str("socket", name), kv_err(-errno));
 }
 
-uint64_t process_env_number(const char *name)
-{
-	const char *text = getenv(name);
-	uint64_t number;
-
-	return text && span_to_u64(span_str(text), INT64_MAX, &number) ? number : 0;
-}
-
 void process_succeed(struct sock_heir *heir)
 {
 	char state[PID_TEXT_BYTES];

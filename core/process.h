@@ -13,6 +13,7 @@
 
 #include "core/loop.h"
 #include "core/net/sock.h"
+#include "core/process_conf.h"
 
 enum process_exit {
 	PROCESS_EXIT_OK = 0,
@@ -44,8 +45,6 @@ uint64_t process_raise_fd_limit(void);
 /* How many workers to run: as configured, or one for each processor that we may use. Never fewer
  * than the slots that were taken over: who waits at a socket that is closed is lost. */
 size_t process_n_workers(uint32_t configured, size_t n_slots);
-/* A number that the supervisor has left in the environment; 0: none. */
-uint64_t process_env_number(const char *name);
 /* We serve: the supervisor hears that we are the main process, and only then the one before us
  * (NULL: none) that he may end. Frees heir. */
 void process_succeed(struct sock_heir *heir);

@@ -10,12 +10,6 @@
 
 enum { STORAGE_RETRY_MS = 1000 };
 
-/* The file system is out of blocks, inodes or quota, or is read-only. */
-static inline bool storage_is_unwritable(int r)
-{
-	return r == -ENOSPC || r == -EDQUOT || r == -EROFS;
-}
-
 /* False if statvfs() shows that creating the file at `path` would fail for one of those reasons.
  * Its directory need not exist yet. */
 bool storage_has_space(const char *path);

@@ -6,6 +6,7 @@
 
 #include <stdatomic.h>
 
+#include "core/env.h"
 #include "core/error.h"
 #include "core/log.h"
 #include "core/obj.h"
@@ -56,8 +57,8 @@ static void on_round(void *arg)
 
 void watchdog_start(struct watchdog *dog, struct loop *loop)
 {
-	uint64_t timeout_ms = process_env_number("WATCHDOG_USEC") / USEC_PER_MS;
-	uint64_t pid = process_env_number("WATCHDOG_PID");
+	uint64_t timeout_ms = env_number("WATCHDOG_USEC") / USEC_PER_MS;
+	uint64_t pid = env_number("WATCHDOG_PID");
 
 	if (!timeout_ms || (pid && pid != (uint64_t)getpid()))
 		return;
@@ -96,7 +97,7 @@ void watchdog_fini(struct watchdog *dog)
 /* If there is no thread, the watchdog is first fed when the loop runs. */
 void watchdog_startup_begin(struct watchdog_startup *startup)
 {
-	if (!process_env_number("WATCHDOG_USEC") ||
+	if (!env_number("WATCHDOG_USEC") ||
 	    loop_thread_init(&startup->thread, "startup", NULL, NULL) < 0)
 		return;
 	watchdog_start(&startup->dog, startup->thread.loop);

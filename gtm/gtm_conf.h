@@ -4,8 +4,10 @@
  */
 #pragma once
 
+#include "cluster/cluster.h"
 #include "cluster/cluster_conf.h"
 #include "core/common_conf.h"
+#include "core/process_conf.h"
 #include "gtm/probe_conf.h"
 #include "gtm/server/dnstap.h"
 #include "gtm/server/query_log.h"

@@ -6,6 +6,7 @@
  */
 #include "core/change/reload_priv.h"
 
+#include "core/env.h"
 #include "core/error.h"
 #include "core/hash.h"
 #include "core/process.h"
@@ -22,13 +23,12 @@ static void on_config(struct admin_request *request, void *arg)
 			   "socket, a token or a client certificate");
 		return;
 	}
-	admin_say(request,
-		  json_pack("{s:s, s:I, s:I, s:I, s:O, s:O*}", "file", reload->path, "file_stamp",
-			    (json_int_t)hash_file_stamp(reload->path, 0), "program_stamp",
-			    (json_int_t)reload->program_stamp, "watchdog_usec",
-			    (json_int_t)process_env_number("WATCHDOG_USEC"), "restart_needed",
-			    reload->restart, "config",
-			    admin_query(request, "brief") ? NULL : reload->tree));
+	admin_say(request, json_pack("{s:s, s:I, s:I, s:I, s:O, s:O*}", "file", reload->path,
+				     "file_stamp", (json_int_t)hash_file_stamp(reload->path, 0),
+				     "program_stamp", (json_int_t)reload->program_stamp,
+				     "watchdog_usec", (json_int_t)env_number("WATCHDOG_USEC"),
+				     "restart_needed", reload->restart, "config",
+				     admin_query(request, "brief") ? NULL : reload->tree));
 }
 
 static void say_verdict(struct admin_request *request, void *arg)

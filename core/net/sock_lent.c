@@ -6,11 +6,11 @@
  */
 #include <fcntl.h>
 
+#include "core/env.h"
 #include "core/error.h"
 #include "core/log.h"
 #include "core/net/sock_priv.h"
 #include "core/obj.h"
-#include "core/process.h"
 
 enum { FIRST_FD = 3 };
 
@@ -104,10 +104,10 @@ static int borrow(struct sock_registry *registry, int fd)
 
 int sock_borrow(struct sock_registry *registry)
 {
-	uint64_t n = MIN(process_env_number("LISTEN_FDS"), (uint64_t)SOCK_SOCKETS_MAX);
+	uint64_t n = MIN(env_number("LISTEN_FDS"), (uint64_t)SOCK_SOCKETS_MAX);
 	int r = 0;
 
-	if (process_env_number("LISTEN_PID") != (uint64_t)getpid())
+	if (env_number("LISTEN_PID") != (uint64_t)getpid())
 		return 0;
 	for (int i = 0; r == 0 && i < (int)n; i++)
 		r = borrow(sock_registry_check(registry), FIRST_FD + i);

@@ -5,8 +5,10 @@
  */
 #pragma once
 
+#include "cluster/cluster.h"
 #include "cluster/cluster_conf.h"
 #include "core/common_conf.h"
+#include "core/process_conf.h"
 #include "edge/acme/acme_conf.h"
 #include "edge/cache/store.h"
 #include "edge/http/forward.h"

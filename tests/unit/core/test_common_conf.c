@@ -10,6 +10,7 @@
 
 #include "core/common_conf.h"
 #include "core/obj.h"
+#include "core/process_conf.h"
 
 struct common {
 	struct log_section log;

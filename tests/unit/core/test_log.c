@@ -21,6 +21,7 @@
 
 #include <jansson.h>
 
+#include "core/log_mail.h"
 #include "core/net/addr.h"
 #include "core/obj.h"
 
@@ -324,6 +325,7 @@ static void syslog_takes_lines(void **state)
 {
 	struct log_conf conf = { .level = LOG_LEVEL_INFO,
 				 .target = LOG_TARGET_SYSLOG,
+				 .sink = &log_mail_sink,
 				 .syslog = { .facility = 16 },
 				 .name = "meridian-test" };
 	char got[256];
