@@ -64,3 +64,11 @@ if(MERIDIAN_HARDEN)
 	target_link_options(meridian-flags INTERFACE -Wl,-z,relro,-z,now -pie)
 	set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
 endif()
+
+# meridian_library(NAME [SOURCE...]): a static library of every C file in the subdirectories of the
+# current directory, except those named. A program's main.c is not in a subdirectory.
+function(meridian_library name)
+	file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c)
+	list(REMOVE_ITEM sources main.c ${ARGN})
+	add_library(${name} STATIC ${sources})
+endfunction()

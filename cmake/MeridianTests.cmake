@@ -3,18 +3,15 @@
 
 add_custom_target(threaded-tests)
 
-# meridian_unit_test(test_route.c edge-lib [more libraries…] [THREADS])
+# meridian_unit_test(edge/route/test_route.c edge-lib [more libraries…] [THREADS])
 # THREADS: the test starts threads, so it also runs under ThreadSanitizer.
 function(meridian_unit_test source)
 	cmake_parse_arguments(arg THREADS "" "" ${ARGN})
 	if(NOT CMOCKA_FOUND OR MERIDIAN_FUZZ)
 		return()
 	endif()
-	file(RELATIVE_PATH folder ${CMAKE_SOURCE_DIR}/tests ${CMAKE_CURRENT_SOURCE_DIR})
-	string(REPLACE "/" "." folder ${folder})
-	get_filename_component(base ${source} NAME_WE)
-	string(REGEX REPLACE "^test_" "" base ${base})
-	set(name ${folder}.${base})
+	string(REGEX REPLACE "^(.*)/test_(.*)[.]c$" "unit/\\1/\\2" name ${source})
+	string(REPLACE "/" "." name ${name})
 	add_executable(${name} ${source})
 	target_link_libraries(${name} PRIVATE ${arg_UNPARSED_ARGUMENTS} PkgConfig::CMOCKA meridian-flags)
 	set_target_properties(${name} PROPERTIES

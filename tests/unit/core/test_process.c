@@ -21,11 +21,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "apart.h"
 #include "core/common_conf.h"
 #include "core/metrics.h"
 #include "core/obj.h"
 #include "core/sandbox.h"
+#include "tests/unit/core/apart.h"
 
 struct fixture {
 	struct loop *loop;

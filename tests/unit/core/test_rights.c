@@ -11,9 +11,9 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 
-#include "apart.h"
 #include "core/obj.h"
 #include "core/rights.h"
+#include "tests/unit/core/apart.h"
 #include "tests/unit/skip.h"
 
 static int become(const char *name)

@@ -17,9 +17,9 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
-#include "apart.h"
 #include "core/obj.h"
 #include "core/sandbox.h"
+#include "tests/unit/core/apart.h"
 
 struct seen {
 	const char *call;

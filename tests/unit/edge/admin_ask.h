@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "control_stage.h"
+#include "tests/unit/edge/control_stage.h"
 
 #include "core/net/fetch.h"
 

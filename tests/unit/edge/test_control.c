@@ -2,11 +2,11 @@
  *
  * Tests of edge/control: the life of the process, from the first socket to the last.
  */
-#include "control_stage.h"
+#include "tests/unit/edge/control_stage.h"
 
 #include <signal.h>
 
-#include "fsm.h"
+#include "tests/unit/edge/fsm.h"
 
 static void drawing_and_code_agree(void **state)
 {

@@ -2,7 +2,7 @@
  *
  * Tests of edge/control_certs: files that change under a running edge; keys of tickets in time.
  */
-#include "control_stage.h"
+#include "tests/unit/edge/control_stage.h"
 
 #include "tests/unit/core/net/net_test.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/control_plan: what a reload does, and what a bad one does not.
  */
-#include "control_stage.h"
+#include "tests/unit/edge/control_stage.h"
 
 static int64_t n_failed(void)
 {

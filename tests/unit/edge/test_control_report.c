@@ -2,7 +2,7 @@
  *
  * Tests of edge/control_report: what the cluster would hear of a service.
  */
-#include "edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/control_priv.h"
 

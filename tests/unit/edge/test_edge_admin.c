@@ -2,7 +2,7 @@
  *
  * Tests of edge/edge_admin: the pages, asked over the operator's port.
  */
-#include "admin_ask.h"
+#include "tests/unit/edge/admin_ask.h"
 
 #include "core/json.h"
 

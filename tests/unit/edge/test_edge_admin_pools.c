@@ -2,7 +2,7 @@
  *
  * Tests of edge/edge_admin_pools: servers changed over the operator's port.
  */
-#include "admin_ask.h"
+#include "tests/unit/edge/admin_ask.h"
 
 /* "server weight by, ..." of the first pool, as the workers hear of it. */
 static const char *servers(const struct control_stage *stage)

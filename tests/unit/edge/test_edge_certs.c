@@ -4,8 +4,8 @@
  */
 #include "edge/edge_certs.h"
 
-#include "edge_test.h"
 #include "tests/unit/core/net/net_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 static const char *const files[] = { "a.crt", "a.key", "b.crt", "b.key", NULL };
 

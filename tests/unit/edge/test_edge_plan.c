@@ -2,7 +2,7 @@
  *
  * Tests of edge/edge_plan: a file is made ready for use, or said to be wrong.
  */
-#include "edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/edge_plan.h"
 

@@ -3,7 +3,7 @@
  * Tests of edge/edge_purge: what an operator writes becomes the keys of the stores that may hold
  * it.
  */
-#include "edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/edge_purge.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/purge_event: what one edge says another understands, also of another version.
  */
-#include "edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/purge_event.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/region_share: the parts of a region make a whole.
  */
-#include "edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/region_share.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/worker: threads that serve by mail, seen from a client.
  */
-#include "control_stage.h"
+#include "tests/unit/edge/control_stage.h"
 
 enum { ANSWER_BYTES = 2048 };
 

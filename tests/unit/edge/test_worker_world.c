@@ -2,7 +2,7 @@
  *
  * Tests of edge/worker_world: pools made of a plan, and origins that change in them.
  */
-#include "edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/report/edge_metrics.h"
 #include "edge/worker_world.h"

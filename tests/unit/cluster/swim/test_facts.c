@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core_fixture.h"
+#include "tests/unit/cluster/swim/core_fixture.h"
 
 static struct span text_of(const struct core *core, unsigned n, uint32_t key)
 {

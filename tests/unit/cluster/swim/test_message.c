@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core_fixture.h"
+#include "tests/unit/cluster/swim/core_fixture.h"
 
 static void limits_are_kept_at_the_door(void **state)
 {

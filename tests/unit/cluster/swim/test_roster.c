@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core_fixture.h"
+#include "tests/unit/cluster/swim/core_fixture.h"
 
 static void the_gone_are_forgotten_in_the_end(void **state)
 {

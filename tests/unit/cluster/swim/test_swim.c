@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core_fixture.h"
+#include "tests/unit/cluster/swim/core_fixture.h"
 
 static void same_seed_and_steps_give_the_same_actions(void **state)
 {

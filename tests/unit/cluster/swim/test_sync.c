@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core_fixture.h"
+#include "tests/unit/cluster/swim/core_fixture.h"
 
 static bool bucket_in(const struct swim_send *send, unsigned bucket)
 {

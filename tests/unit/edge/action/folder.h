@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include <fcntl.h>
 #include <ftw.h>

@@ -2,7 +2,7 @@
  *
  * Tests of edge/action/file: what is opened, what is refused, and what is said of it.
  */
-#include "folder.h"
+#include "tests/unit/edge/action/folder.h"
 
 #include "edge/action/file.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/action/file_shelf: how long files stay, and how many.
  */
-#include "folder.h"
+#include "tests/unit/edge/action/folder.h"
 
 #include "edge/action/file_shelf.h"
 

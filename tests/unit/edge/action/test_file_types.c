@@ -2,7 +2,7 @@
  *
  * Tests of edge/action/file_types: content types by the ends of names.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/action/file_types.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/action/files: which file answers for which path.
  */
-#include "folder.h"
+#include "tests/unit/edge/action/folder.h"
 
 #include "edge/action/files.h"
 

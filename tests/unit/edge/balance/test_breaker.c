@@ -2,7 +2,7 @@
  *
  * Tests of edge/balance/breaker: when an origin has too much of us.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/balance/breaker.h"
 

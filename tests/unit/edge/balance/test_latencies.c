@@ -2,7 +2,7 @@
  *
  * Tests of edge/balance/latencies: percentiles are right to a quarter, and follow what changes.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/balance/latencies.h"
 

@@ -3,7 +3,7 @@
  * Tests of edge/balance/queue: who gets a seat that becomes free, and when. Two workers are two
  * loops that the test turns by turns.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/balance/queue.h"
 

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include "edge/cache/body.h"
 #include "edge/cache/purge.h"

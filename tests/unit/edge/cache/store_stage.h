@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "object_sample.h"
+#include "tests/unit/edge/cache/object_sample.h"
 
 #include "edge/cache/store.h"
 

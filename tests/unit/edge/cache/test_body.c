@@ -3,7 +3,7 @@
  * Tests of edge/cache/body: what is written is read, in whatever pieces, from wherever, however
  * late; and what nobody can read any more is given back.
  */
-#include "object_sample.h"
+#include "tests/unit/edge/cache/object_sample.h"
 
 #include <errno.h>
 

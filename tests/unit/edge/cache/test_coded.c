@@ -2,7 +2,7 @@
  *
  * Tests of edge/cache/coded: bodies in a content coding.
  */
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include <zlib.h>
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/cache/coded_maker: coded bodies come by themselves, once, and are counted.
  */
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include <unistd.h>
 

@@ -3,7 +3,7 @@
  * Tests of edge/cache/evict: the account of bytes, who goes and who stays, and random operations
  * beside a plain model of the same rules.
  */
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include "core/rng.h"
 #include "edge/cache/evict.h"

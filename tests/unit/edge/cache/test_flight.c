@@ -3,7 +3,7 @@
  * Tests of edge/cache/flight: who leads and who follows, what those who wait are told and how
  * often, and what of all that was fetched is stored.
  */
-#include "store_stage.h"
+#include "tests/unit/edge/cache/store_stage.h"
 
 enum { PLENTY = 64 << 20 };
 

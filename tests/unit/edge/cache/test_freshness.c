@@ -2,7 +2,7 @@
  *
  * Tests of edge/cache/freshness: each row with its clause of RFC 9111.
  */
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include "edge/cache/freshness.h"
 

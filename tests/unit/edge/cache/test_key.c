@@ -3,7 +3,7 @@
  * Tests of edge/cache/key: what counts and what does not, what a variant is, and that no two
  * requests that differ in what counts make the same key.
  */
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
  *
  * Tests of edge/cache/object: what it is made of, what it weighs, whose body it borrows.
  */
-#include "object_sample.h"
+#include "tests/unit/edge/cache/object_sample.h"
 
 #include "edge/cache/packed.h"
 

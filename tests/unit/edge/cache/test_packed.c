@@ -2,7 +2,7 @@
  *
  * Tests of edge/cache/packed: what is written is read again, and what is not ours is refused.
  */
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include <errno.h>
 

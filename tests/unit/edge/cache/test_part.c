@@ -2,7 +2,7 @@
  *
  * Tests of edge/cache/part: what tells parts of one representation from those of another.
  */
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include "edge/cache/part.h"
 

@@ -3,7 +3,7 @@
  * Tests of edge/cache/purge: whom each kind means, for how long the log knows it, and what it says
  * of those who are older.
  */
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include <errno.h>
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/cache/purge_file: purges outlive the process, and what is lost is taken for purged.
  */
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include <errno.h>
 #include <fcntl.h>

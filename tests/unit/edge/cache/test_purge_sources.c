@@ -2,7 +2,7 @@
  *
  * Tests of edge/cache/purge_sources: each purge once, and none is missed unnoticed.
  */
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include <errno.h>
 #include <stdio.h>

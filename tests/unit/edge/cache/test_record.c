@@ -2,7 +2,7 @@
  *
  * Tests of edge/cache/record: what is written is read back, and nothing else is.
  */
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include "core/rng.h"
 #include "edge/cache/body.h"

@@ -2,7 +2,7 @@
  *
  * Tests of edge/cache/reuse: each row with its clause.
  */
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
 
 #include "edge/cache/reuse.h"
 

@@ -3,8 +3,8 @@
  * Tests of edge/cache/rules: what a configuration says for those who said nothing, whose word
  * counts, and what is taken out.
  */
-#include "../report/facts_sample.h"
-#include "cache_test.h"
+#include "tests/unit/edge/cache/cache_test.h"
+#include "tests/unit/edge/report/facts_sample.h"
 
 #include <errno.h>
 

@@ -3,7 +3,7 @@
  * Tests of edge/cache/store: what is stored is found until it is replaced, purged, invalidated,
  * unused or has to go; and marks.
  */
-#include "store_stage.h"
+#include "tests/unit/edge/cache/store_stage.h"
 
 #include <errno.h>
 

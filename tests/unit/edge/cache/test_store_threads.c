@@ -7,7 +7,7 @@
  * An origin is a number for each path that every invalidation raises first; an object's birth says
  * which number its fetch has seen.
  */
-#include "store_stage.h"
+#include "tests/unit/edge/cache/store_stage.h"
 
 #include <pthread.h>
 #include <time.h>

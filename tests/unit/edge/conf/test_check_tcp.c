@@ -2,7 +2,7 @@
  *
  * Tests of edge/conf/check_tcp: what is wrong with a listener's `tcp`, and what nobody reaches.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/conf/edge_conf.h"
 

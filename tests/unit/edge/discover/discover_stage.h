@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "core/net/resolver.h"
 #include "edge/discover/discover_source.h"

@@ -2,7 +2,7 @@
  *
  * Tests of edge/discover/discover: what is believed of a source, and what stays.
  */
-#include "discover_stage.h"
+#include "tests/unit/edge/discover/discover_stage.h"
 
 static const struct origin_conf servers[] = {
 	{ .address = "a:1", .weight = 1 },

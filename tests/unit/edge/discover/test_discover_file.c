@@ -2,7 +2,7 @@
  *
  * Tests of edge/discover/discover_file: files that are replaced, broken, and taken away.
  */
-#include "discover_stage.h"
+#include "tests/unit/edge/discover/discover_stage.h"
 
 #include <sys/stat.h>
 

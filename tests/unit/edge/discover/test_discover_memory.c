@@ -2,7 +2,7 @@
  *
  * Tests of edge/discover/discover_memory: what an edge begins with while its registry is away.
  */
-#include "discover_stage.h"
+#include "tests/unit/edge/discover/discover_stage.h"
 
 #include "edge/discover/discover_memory.h"
 

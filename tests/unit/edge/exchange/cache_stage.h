@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "stage.h"
+#include "tests/unit/edge/exchange/stage.h"
 
 struct guest {
 	struct stage *stage;

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/exchange/exchange.h"
 #include "edge/fetch/fetch.h"

@@ -2,7 +2,7 @@
  *
  * Tests of edge/exchange/deliver: the way back to the client, and its back-pressure.
  */
-#include "stage.h"
+#include "tests/unit/edge/exchange/stage.h"
 
 static void begin_and_reach_origin(struct stage *stage)
 {

@@ -2,9 +2,9 @@
  *
  * Tests of edge/exchange/exchange: where a request goes, and how it ends.
  */
-#include "stage.h"
+#include "tests/unit/edge/exchange/stage.h"
 
-#include "../fsm.h"
+#include "tests/unit/edge/fsm.h"
 
 static void drawing_and_code_agree(void **state)
 {

@@ -3,9 +3,9 @@
  * Tests of edge/exchange/file_send: a file on its way to clients that are slow, that leave, and
  * while it changes.
  */
-#include "stage.h"
+#include "tests/unit/edge/exchange/stage.h"
 
-#include "../action/folder.h"
+#include "tests/unit/edge/action/folder.h"
 
 enum { LARGE_BYTES = 700 * 1000, SITE_PIPES = 2 };
 

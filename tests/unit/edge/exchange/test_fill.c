@@ -2,7 +2,7 @@
  *
  * Tests of edge/exchange/fill: what becomes of an origin's response on its way into the store.
  */
-#include "cache_stage.h"
+#include "tests/unit/edge/exchange/cache_stage.h"
 
 #define FRESH "Cache-Control: max-age=60"
 /* 40 seconds too old when they come. */

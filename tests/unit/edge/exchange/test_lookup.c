@@ -2,7 +2,7 @@
  *
  * Tests of edge/exchange/lookup: when an origin is asked, for whom, and how often.
  */
-#include "cache_stage.h"
+#include "tests/unit/edge/exchange/cache_stage.h"
 
 #define FRESH "Cache-Control: max-age=60\nContent-Length: 5"
 /* 40 seconds too old when it comes. */

@@ -3,10 +3,10 @@
  * Tests of edge/exchange/send_coded: what is compressed on its way arrives whole, soon, and no
  * faster than the client takes it.
  */
-#include "stage.h"
+#include "tests/unit/edge/exchange/stage.h"
 
-#include "../filter/decoder.h"
 #include "edge/exchange/exchange_priv.h"
+#include "tests/unit/edge/filter/decoder.h"
 
 enum { BODY_BYTES = 400000, FEW_BLOCKS = 2 };
 

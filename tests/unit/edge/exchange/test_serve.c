@@ -2,7 +2,7 @@
  *
  * Tests of edge/exchange/serve: what a client gets of a stored response.
  */
-#include "cache_stage.h"
+#include "tests/unit/edge/exchange/cache_stage.h"
 
 #define FRESH "Cache-Control: max-age=60"
 

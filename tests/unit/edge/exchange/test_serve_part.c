@@ -2,7 +2,7 @@
  *
  * Tests of edge/exchange/serve_part: conditions and ranges of what is stored, or on its way.
  */
-#include "cache_stage.h"
+#include "tests/unit/edge/exchange/cache_stage.h"
 
 #include "edge/http/range.h"
 

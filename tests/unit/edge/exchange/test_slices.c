@@ -3,7 +3,7 @@
  * Tests of edge/exchange/slices, slices_find and fill_slice: which slices an origin is asked for,
  * and what a client makes of them, with slices of four bytes.
  */
-#include "cache_stage.h"
+#include "tests/unit/edge/exchange/cache_stage.h"
 
 enum { SLICE = 4 };
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/exchange/wake: the word comes on the waiting one's thread, or not at all.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/exchange/wake.h"
 

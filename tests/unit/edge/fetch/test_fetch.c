@@ -4,8 +4,8 @@
  */
 #include "tests/unit/edge/exchange/stage.h"
 
-#include "../fsm.h"
 #include "edge/fetch/fetch_priv.h"
+#include "tests/unit/edge/fsm.h"
 
 static void drawing_and_code_agree(void **state)
 {

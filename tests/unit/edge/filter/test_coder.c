@@ -4,12 +4,12 @@
  * and output end where a page does behind which nothing may be touched: the fast coders are
  * written in assembler, which no sanitizer sees.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include <sys/mman.h>
 
 #include "core/rng.h"
-#include "decoder.h"
+#include "tests/unit/edge/filter/decoder.h"
 
 enum { MAX_BODY = 300000, EDGE_BYTES = 64 << 10, N_BODIES = 12 };
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/filter/coder_pool: few coders for many bodies.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/filter/coder_pool.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/filter/compress: which responses are compressed, and in which coding.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/filter/compress.h"
 

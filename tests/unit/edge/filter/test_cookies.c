@@ -2,7 +2,7 @@
  *
  * Tests of edge/filter/cookies.
  */
-#include "heads.h"
+#include "tests/unit/edge/filter/heads.h"
 
 #include "edge/filter/cookies.h"
 

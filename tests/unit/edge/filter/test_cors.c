@@ -2,7 +2,7 @@
  *
  * Tests of edge/filter/cors.
  */
-#include "heads.h"
+#include "tests/unit/edge/filter/heads.h"
 
 #include "edge/filter/cors.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/filter/polish: what of a service and of its route holds, and for which responses.
  */
-#include "heads.h"
+#include "tests/unit/edge/filter/heads.h"
 
 #include "edge/filter/polish.h"
 

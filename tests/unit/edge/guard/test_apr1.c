@@ -2,7 +2,7 @@
  *
  * Tests of edge/guard/apr1, by what `openssl passwd -apr1` has made.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/guard/apr1.h"
 

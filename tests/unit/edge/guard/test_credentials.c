@@ -2,7 +2,7 @@
  *
  * Tests of edge/guard/credentials: what a request shows of who sends it.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/guard/credentials.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/guard/jwt_keys and jwt_key: tokens that PyJWT has signed.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/guard/jwt_keys.h"
 

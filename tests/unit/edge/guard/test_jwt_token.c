@@ -2,7 +2,7 @@
  *
  * Tests of edge/guard/jwt_token: its form, and its claims as text.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "core/net/crypto.h"
 #include "edge/guard/jwt_token.h"

@@ -2,7 +2,7 @@
  *
  * Tests of edge/guard/kept: a file that is followed.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include <sys/stat.h>
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/guard/proof_table: who is known stays known, whatever others guess.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/guard/proof_table.h"
 

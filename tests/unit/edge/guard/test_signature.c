@@ -2,7 +2,7 @@
  *
  * Tests of edge/guard/signature: what of a URL is signed, and what is left of it.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/guard/signature.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/guard/users, and of the file that edge/guard/named reads.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/guard/users.h"
 

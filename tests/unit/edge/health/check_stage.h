@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "../origin/http_stub.h"
+#include "tests/unit/edge/origin/http_stub.h"
 
 #include "edge/health/check.h"
 

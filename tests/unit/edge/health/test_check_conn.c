@@ -2,7 +2,7 @@
  *
  * Tests of edge/health/check_conn: connections, and words on them. TLS is in tests/e2e.
  */
-#include "check_stage.h"
+#include "tests/unit/edge/health/check_stage.h"
 
 static void connection_is_enough_when_nothing_is_expected(void **state)
 {

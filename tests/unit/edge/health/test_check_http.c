@@ -2,7 +2,7 @@
  *
  * Tests of edge/health/check_http: what is asked, and which answers pass.
  */
-#include "check_stage.h"
+#include "tests/unit/edge/health/check_stage.h"
 
 #define OK_OF(len) "HTTP/1.1 200 OK\r\nContent-Length: " len "\r\n\r\n"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/health/grpc_health: the bytes of both messages, as protoc's own code writes them.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include <string.h>
 

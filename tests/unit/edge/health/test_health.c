@@ -2,7 +2,7 @@
  *
  * Tests of edge/health/health: when checks make an origin up or down.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/health/health.h"
 

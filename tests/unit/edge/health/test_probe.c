@@ -2,7 +2,7 @@
  *
  * Tests of edge/health/probe: what is asked, what passes, and when it is asked again.
  */
-#include "../origin/http_stub.h"
+#include "tests/unit/edge/origin/http_stub.h"
 
 #include "edge/health/probe.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/http/client: who asks, and under which number.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/http/client.h"
 

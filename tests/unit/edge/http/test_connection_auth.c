@@ -2,7 +2,7 @@
  *
  * Tests of edge/http/connection_auth: which headers authenticate a connection.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/http/connection_auth.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/http/forward: what is added to heads on their way through.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include <sys/socket.h>
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/http/pairs: parameters and cookies.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "core/buf.h"
 #include "edge/http/pairs.h"

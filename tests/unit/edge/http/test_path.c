@@ -2,7 +2,7 @@
  *
  * Tests of edge/http/path: which file a path names.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/http/path.h"
 #include "edge/http/uri.h"

@@ -2,7 +2,7 @@
  *
  * Tests of edge/http/selection: what of a representation answers, for who has it and who stores it.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/http/selection.h"
 

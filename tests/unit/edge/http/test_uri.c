@@ -2,7 +2,7 @@
  *
  * Tests of edge/http/uri: what is written, and what climbs.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/http/uri.h"
 

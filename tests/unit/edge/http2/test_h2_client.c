@@ -2,7 +2,7 @@
  *
  * Tests of edge/http2/h2_client: requests to our own server, over a pair of sockets.
  */
-#include "h2_play.h"
+#include "tests/unit/edge/http2/h2_play.h"
 
 #include "edge/http2/h2_client.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/http2/h2_decode: heads by the rules of RFC 9113 8.
  */
-#include "h2_play.h"
+#include "tests/unit/edge/http2/h2_play.h"
 
 #define BASE ":method GET\n:scheme https\n:authority a.test\n:path /\n"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/http2/h2_encode: what nghttp2 makes of it again.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include <nghttp2/nghttp2.h>
 

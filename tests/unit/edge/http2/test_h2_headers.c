@@ -2,7 +2,7 @@
  *
  * Tests of edge/http2/h2_headers: header blocks, and when they may come.
  */
-#include "h2_play.h"
+#include "tests/unit/edge/http2/h2_play.h"
 
 static void block_goes_on_in_continuations(void **state)
 {

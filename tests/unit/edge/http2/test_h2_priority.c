@@ -2,7 +2,7 @@
  *
  * Tests of edge/http2/h2_priority.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/http2/h2_priority.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/http2/h2_read: frames in, in order and out of it.
  */
-#include "h2_play.h"
+#include "tests/unit/edge/http2/h2_play.h"
 
 static void input_may_be_cut_at_any_byte(void **state)
 {

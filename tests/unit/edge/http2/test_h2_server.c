@@ -2,7 +2,7 @@
  *
  * Tests of edge/http2/h2_server: streams are exchanges.
  */
-#include "h2_play.h"
+#include "tests/unit/edge/http2/h2_play.h"
 
 static void request_is_answered(void **state)
 {

@@ -2,7 +2,7 @@
  *
  * Tests of edge/http2/h2_streams: windows, resets, and what comes for streams that are no more.
  */
-#include "h2_play.h"
+#include "tests/unit/edge/http2/h2_play.h"
 
 static void taken_bytes_are_credited(void **state)
 {

@@ -2,7 +2,7 @@
  *
  * Tests of edge/http2/h2_write: windows, order, trailers.
  */
-#include "h2_play.h"
+#include "tests/unit/edge/http2/h2_play.h"
 
 static size_t data_bytes(const char *log, uint32_t id)
 {

@@ -2,7 +2,7 @@
  *
  * Tests of edge/match/match: conditions besides the path.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/match/match.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/match/regex: what fits, what is captured, and what would take too long.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/match/regex.h"
 

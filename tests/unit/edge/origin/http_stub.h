@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 struct http_stub {
 	struct loop *loop;

@@ -2,7 +2,7 @@
  *
  * Tests of edge/origin/origin_conn: connections that are kept between requests.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/origin/origin.h"
 #include "edge/report/edge_metrics.h"

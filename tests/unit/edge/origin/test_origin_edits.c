@@ -2,7 +2,7 @@
  *
  * Tests of edge/origin/origin_edits: what was said, merged, applied, saved and read again.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/origin/origin_edits.h"
 

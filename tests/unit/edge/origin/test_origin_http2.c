@@ -2,7 +2,7 @@
  *
  * Tests of edge/origin/origin_http2: who makes a connection, and who waits for it.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/origin/origin.h"
 #include "edge/report/edge_metrics.h"

@@ -2,7 +2,7 @@
  *
  * Tests of edge/origin/origin_memory: addresses that outlast a process.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/origin/origin_memory.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/origin/origin_record: rows, trials and the typical latency.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/origin/origin_record.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/origin/origin_view: identities and shares.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/origin/origin_view.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/origin/origin_watch: pools that are resolved and checked.
  */
-#include "http_stub.h"
+#include "tests/unit/edge/origin/http_stub.h"
 
 #include "edge/origin/origin_watch.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/origin/origin_watch_pool: servers that come and go while others work.
  */
-#include "http_stub.h"
+#include "tests/unit/edge/origin/http_stub.h"
 
 #include "edge/discover/discover_source.h"
 #include "edge/origin/origin_watch_priv.h"

@@ -2,7 +2,7 @@
  *
  * Tests of edge/origin/resolve: names in parts, times to live, and what is known.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "core/error.h"
 #include "edge/origin/resolve.h"

@@ -2,7 +2,7 @@
  *
  * Tests of edge/report/access_log: lines reach the file, whole and in order.
  */
-#include "facts_sample.h"
+#include "tests/unit/edge/report/facts_sample.h"
 
 #include "core/error.h"
 #include "core/json.h"

@@ -2,7 +2,7 @@
  *
  * Tests of edge/report/access_log_rules: who gets a line.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "core/error.h"
 #include "edge/report/access_log_rules.h"

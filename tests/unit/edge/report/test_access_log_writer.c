@@ -2,7 +2,7 @@
  *
  * Tests of edge/report/access_log_writer. What it writes: test_access_log.c.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "core/error.h"
 #include "core/metrics.h"

@@ -2,7 +2,7 @@
  *
  * Tests of edge/report/edge_metrics: every counter has its name, the reasons' too.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/report/edge_metrics.h"
 

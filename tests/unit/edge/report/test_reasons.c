@@ -2,7 +2,7 @@
  *
  * Tests of edge/report/reasons: the list is fit for logs, clients and counters.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include <ctype.h>
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/report/scrub: what is hidden, and what stays as it was.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/report/scrub.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/report/vars: what each variable says, and that foreign bytes are escaped.
  */
-#include "facts_sample.h"
+#include "tests/unit/edge/report/facts_sample.h"
 
 #include "core/error.h"
 #include "edge/report/vars.h"

@@ -2,7 +2,7 @@
  *
  * Tests of edge/route/answer: texts, and where clients are sent.
  */
-#include "../report/facts_sample.h"
+#include "tests/unit/edge/report/facts_sample.h"
 
 #include "edge/route/answer.h"
 

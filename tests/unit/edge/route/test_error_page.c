@@ -2,7 +2,7 @@
  *
  * Tests of edge/route/error_page.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/route/error_page.h"
 

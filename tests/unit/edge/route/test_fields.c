@@ -2,7 +2,7 @@
  *
  * Tests of edge/route/fields: what becomes of a head.
  */
-#include "../report/facts_sample.h"
+#include "tests/unit/edge/report/facts_sample.h"
 
 #include "core/buf.h"
 #include "edge/route/fields.h"

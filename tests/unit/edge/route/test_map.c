@@ -2,7 +2,7 @@
  *
  * Tests of edge/route/map: which entry a text finds, and what is kept of it.
  */
-#include "../report/facts_sample.h"
+#include "tests/unit/edge/report/facts_sample.h"
 
 #include "edge/report/edge_metrics.h"
 #include "edge/report/vars.h"

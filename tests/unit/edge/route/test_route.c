@@ -2,7 +2,7 @@
  *
  * Tests of edge/route/route: which route wins, and what it has captured.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "core/rng.h"
 #include "edge/route/route.h"

@@ -2,7 +2,7 @@
  *
  * Tests of edge/route/shadow: which routes no request can reach.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/route/shadow.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/route/split: who gets which pool, and how many.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/route/split.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/route/turn_back: where an origin's Location sends a client.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/route/turn_back.h"
 

@@ -2,7 +2,7 @@
  *
  * Tests of edge/tcp/tcp_pump: bytes arrive whole, in order, and no faster than they are taken.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include <sys/socket.h>
 

@@ -3,12 +3,12 @@
  * Tests of edge/tcp/tcp_relay (and tcp_dial): one connection from its beginning to its end. Client
  * and origins are sockets that the test holds.
  */
-#include "../exchange/stage.h"
+#include "tests/unit/edge/exchange/stage.h"
 
 #include <fcntl.h>
 
 #include "edge/tcp/tcp_relay.h"
-#include "hello_make.h"
+#include "tests/unit/edge/tcp/hello_make.h"
 
 struct play {
 	struct stage stage;

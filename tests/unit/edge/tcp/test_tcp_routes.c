@@ -2,7 +2,7 @@
  *
  * Tests of edge/tcp/tcp_routes: the first that fits.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/tcp/tcp_routes.h"
 

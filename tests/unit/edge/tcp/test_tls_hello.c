@@ -2,11 +2,11 @@
  *
  * Tests of edge/tcp/tls_hello: what is asked for, however it is cut; and what is no ClientHello.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include <openssl/ssl.h>
 
-#include "hello_make.h"
+#include "tests/unit/edge/tcp/hello_make.h"
 
 static int parse(const struct hello_bytes *bytes, struct tls_hello *hello)
 {

@@ -2,7 +2,7 @@
  *
  * Tests of edge/trace/ring.
  */
-#include "../edge_test.h"
+#include "tests/unit/edge/edge_test.h"
 
 #include "edge/trace/ring.h"
 

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "core/obj.h"
-#include "sign_stage.h"
+#include "tests/unit/gtm/sign/sign_stage.h"
 
 enum { NOW_S = 1767225600, VALIDITY_S = 1209600 };
 

@@ -1,2 +1,0 @@
-# tests/unit/cluster/dashboard
-meridian_unit_test(test_overview.c dashboard)

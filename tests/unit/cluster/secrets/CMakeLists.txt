@@ -1,2 +1,0 @@
-# tests/unit/cluster/secrets
-meridian_unit_test(test_secrets.c cluster)

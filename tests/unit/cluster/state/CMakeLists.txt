@@ -1,2 +1,0 @@
-# tests/unit/cluster/state
-meridian_unit_test(test_state.c cluster)

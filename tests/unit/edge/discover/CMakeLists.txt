@@ -1,6 +1,0 @@
-meridian_unit_test(test_discover.c edge-lib)
-meridian_unit_test(test_discover_file.c edge-lib)
-meridian_unit_test(test_discover_memory.c edge-lib)
-meridian_unit_test(test_etcd.c edge-lib)
-meridian_unit_test(test_kubernetes.c edge-lib)
-meridian_unit_test(test_registry_book.c edge-lib)

@@ -1,6 +1,0 @@
-meridian_unit_test(test_coder.c edge-lib PkgConfig::BROTLIDEC)
-meridian_unit_test(test_coder_pool.c edge-lib)
-meridian_unit_test(test_compress.c edge-lib)
-meridian_unit_test(test_cookies.c edge-lib)
-meridian_unit_test(test_cors.c edge-lib)
-meridian_unit_test(test_polish.c edge-lib)

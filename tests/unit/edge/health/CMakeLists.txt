@@ -1,5 +1,0 @@
-meridian_unit_test(test_check_conn.c edge-lib)
-meridian_unit_test(test_check_http.c edge-lib)
-meridian_unit_test(test_grpc_health.c edge-lib)
-meridian_unit_test(test_health.c edge-lib)
-meridian_unit_test(test_probe.c edge-lib)

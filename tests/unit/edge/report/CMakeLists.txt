@@ -1,7 +1,0 @@
-meridian_unit_test(test_access_log.c edge-lib THREADS)
-meridian_unit_test(test_access_log_rules.c edge-lib)
-meridian_unit_test(test_access_log_writer.c edge-lib THREADS)
-meridian_unit_test(test_edge_metrics.c edge-lib)
-meridian_unit_test(test_reasons.c edge-lib)
-meridian_unit_test(test_scrub.c edge-lib)
-meridian_unit_test(test_vars.c edge-lib)

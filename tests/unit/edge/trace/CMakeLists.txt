@@ -1,2 +1,0 @@
-meridian_unit_test(test_context.c edge-lib)
-meridian_unit_test(test_ring.c edge-lib THREADS)

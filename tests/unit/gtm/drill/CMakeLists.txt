@@ -1,1 +1,0 @@
-meridian_unit_test(test_board.c gtm-lib)
