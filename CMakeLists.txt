@@ -14,10 +14,11 @@ include(MeridianTests)   # meridian_unit_test(), meridian_fuzz_target()
 
 enable_testing()
 
-# The arrows of the layers: core <- proto <- cluster <- {gtm, edge}; ctl uses core.
+# From the lowest layer up; tests/lint/layers.txt has the order of the directories inside them.
 add_subdirectory(core)
 add_subdirectory(proto)
 add_subdirectory(cluster)
+add_subdirectory(daemon)
 add_subdirectory(gtm)
 add_subdirectory(edge)
 add_subdirectory(ctl)

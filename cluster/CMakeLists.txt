@@ -1,4 +1,3 @@
 # cluster: who is there and how are they.
-meridian_library(cluster dashboard/dashboard.c dashboard/files.c dashboard/overview.c)
+meridian_library(cluster)
 target_link_libraries(cluster PUBLIC core proto m PkgConfig::ZLIB)
-add_subdirectory(dashboard)

@@ -17,7 +17,7 @@ endfunction()
 if(CMAKE_SCRIPT_MODE_FILE)
 	file(READ ${FROM} hex HEX)
 	string(REGEX REPLACE "(..)" "0x\\1," bytes "${hex}")
-	file(WRITE ${TO} "#include \"core/span.h\"\n"
+	file(WRITE ${TO} "#include \"core/base/span.h\"\n"
 		"static const uint8_t bytes[] = { ${bytes}0 };\n"
 		"const struct span ${SYMBOL} = { bytes, sizeof(bytes) - 1 };\n")
 endif()

@@ -4,7 +4,7 @@
  */
 #include <stdio.h>
 
-#include "ctl/command.h"
+#include "ctl/lib/command.h"
 
 int main(int argc, char **argv)
 {

@@ -4,7 +4,7 @@ if(MERIDIAN_WAF AND MODSECURITY_FOUND)
 else()
 	meridian_library(edge-lib guard/waf_engine.c guard/waf_lib.c guard/waf_ruleset.c)
 endif()
-target_link_libraries(edge-lib PUBLIC dashboard cluster core PkgConfig::NGHTTP2 PkgConfig::ZLIB PkgConfig::ISAL PkgConfig::BROTLI PkgConfig::ZSTD PkgConfig::PCRE2 PkgConfig::CRYPT)
+target_link_libraries(edge-lib PUBLIC daemon PkgConfig::NGHTTP2 PkgConfig::ZLIB PkgConfig::ISAL PkgConfig::BROTLI PkgConfig::ZSTD PkgConfig::PCRE2 PkgConfig::CRYPT)
 
 add_executable(meridian-edge main.c)
 target_link_libraries(meridian-edge PRIVATE edge-lib)

@@ -2,9 +2,9 @@
  *
  * main: meridian-edge.
  */
-#include "core/program.h"
-#include "edge/control.h"
-#include "edge/report/vars.h"
+#include "core/process/cli.h"
+#include "edge/control/control.h"
+#include "edge/log/variables.h"
 
 static int read_plan(const char *path, struct buf *errors, void **ret_plan)
 {

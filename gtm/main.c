@@ -2,9 +2,9 @@
  *
  * main: meridian-gtm.
  */
-#include "cluster/remembered_view.h"
-#include "core/program.h"
-#include "gtm/control.h"
+#include "cluster/agent/member_cache_view.h"
+#include "core/process/cli.h"
+#include "gtm/control/control.h"
 #include "gtm/steer/warnings.h"
 
 enum { DNSTAP_END_MS = 2000 };

@@ -4,7 +4,7 @@
  */
 #include "cluster/events/event.h"
 
-#include "core/must.h"
+#include "core/base/must.h"
 
 static bool event_ok(const struct signed_event *event)
 {

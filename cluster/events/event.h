@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * event: something that all members of a kind must do once, in the order of its owner (a purge),
- * and what members say to each other about events. Plain structs: cluster/wire turns them into
+ * and what members say to each other about events. Plain structs: cluster/codec turns them into
  * bytes.
  *
  * An event names the one before it, so that whoever has that one needs no other proof that nothing
@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "cluster/view.h"
+#include "cluster/model/view.h"
 
 enum {
 	EVENT_SIGNATURE_BYTES = 64,

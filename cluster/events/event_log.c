@@ -4,8 +4,8 @@
  */
 #include "cluster/events/event_log.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 static size_t kept_bytes(const struct kept_event *kept)
 {

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "cluster/events/event.h"
-#include "core/clock.h"
+#include "core/base/clock.h"
 
 struct kept_event {
 	struct signed_event said; /* said.bytes is `bytes` */

@@ -4,7 +4,7 @@
  */
 #include "cluster/events/events_priv.h"
 
-#include "core/error.h"
+#include "core/base/error.h"
 
 const struct events_conf events_conf_usual = {
 	.exchange_ms = 2000,

@@ -14,8 +14,8 @@
 #pragma once
 
 #include "cluster/events/event.h"
-#include "core/clock.h"
-#include "core/net/addr.h"
+#include "core/base/addr.h"
+#include "core/base/clock.h"
 
 struct events_conf {
 	uint32_t exchange_ms; /* how often to compare positions with one of the others */

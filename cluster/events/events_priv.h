@@ -6,9 +6,9 @@
 
 #include "cluster/events/event_log.h"
 #include "cluster/events/events.h"
-#include "core/arena.h"
-#include "core/obj.h"
-#include "core/rng.h"
+#include "core/base/arena.h"
+#include "core/base/obj.h"
+#include "core/base/rng.h"
 
 enum {
 	EVENTS_KIND_WORD = OBJ_KIND('e', 'v', 't', 's'),
@@ -120,7 +120,7 @@ struct owner *events_owner_add(struct events *events, const struct member_id *id
 struct kept_event *events_keep(struct events *events, struct owner *owner,
 			       const struct signed_event *event);
 
-/* events_talk.c: what members say to each other. */
+/* events_sync.c: what members say to each other. */
 /* What it points to must last for the step. */
 void talk_say(struct events *events, const struct peer *to, bool by_tcp,
 	      const struct events_message *message);
@@ -133,7 +133,7 @@ void talk_want(struct events *events, const struct peer *peer, const struct owne
 /* Confirms, asks laggards, and one of the others by lot. */
 mono_t talk_run(struct events *events);
 
-/* events_tally.c: confirmations from those who are in no group with an event's owner. */
+/* events_acks.c: confirmations from those who are in no group with an event's owner. */
 void tally_on_poll(struct events *events, const struct peer *from,
 		   const struct events_message *message);
 void tally_on_tally(struct events *events, const struct peer *from,
@@ -144,7 +144,7 @@ void tally_forget_all(struct events *events); /* there are other peers */
 void tally_soon(struct events *events);       /* there may be something to ask */
 mono_t tally_run(struct events *events);
 
-/* events_do.c: what is due, what is missing. */
+/* events_apply.c: what is due, what is missing. */
 /* Strict: have we heard of other regions? Before what has just come is looked at: it may be from
  * before we slept. */
 mono_t do_watch(struct events *events);

@@ -5,7 +5,7 @@
  */
 #include "cluster/groups/groups_priv.h"
 
-#include "core/error.h"
+#include "core/base/error.h"
 
 /* --- who may be in the region's group ------------------------------------------------------- */
 

@@ -6,11 +6,11 @@
  */
 #pragma once
 
+#include "cluster/codec/service_codec.h"
+#include "cluster/codec/summary_codec.h"
 #include "cluster/groups/groups.h"
-#include "cluster/wire/roster.h"
-#include "cluster/wire/service_pages.h"
-#include "core/obj.h"
-#include "core/rng.h"
+#include "core/base/obj.h"
+#include "core/base/rng.h"
 
 #define GROUPS_KIND OBJ_KIND('g', 'r', 'p', 's')
 
@@ -50,10 +50,10 @@ struct groups {
 	uint64_t past_counters[SWIM_N_COUNTERS];
 	struct door door;
 
-	/* census.c */
+	/* merged_view.c */
 	mono_t view_ends_at; /* what the last view says is true no longer */
 
-	/* refer.c */
+	/* join_redirect.c */
 	struct addr seeds[SWIM_MAX_SEEDS];
 	size_t n_seeds;
 	bool is_newcomer;
@@ -61,7 +61,7 @@ struct groups {
 	struct addr way_out; /* somebody of another region, as our speaker has named him last */
 	mono_t call_at;
 
-	/* post.c */
+	/* gateway_role.c */
 	enum member_post post;
 	mono_t review_at, reviewed_at;
 	mono_t needed_at, needed_to_speak_at; /* the last time that our rank asked for it */
@@ -77,17 +77,17 @@ struct groups {
 		uint32_t next_key;
 		size_t n_untold;
 	} pages[CONTENT_ROSTER_PAGES];
-	bool is_sliced;       /* the pages carry slices (slices.c) */
+	bool is_sliced;       /* the pages carry slices (summary_shards.c) */
 	bool has_old_readers; /* when the pages were drafted */
 
-	/* push.c */
+	/* service_push.c */
 	uint32_t pages_to_push; /* one bit for each page of our services */
 	mono_t push_at;
 
 	/* service_cache.c */
 	struct cached_services *service_cache;
 
-	/* load.c */
+	/* load_report.c */
 	struct content_load load; /* ours */
 	struct heard_load *loads, *totals;
 	mono_t load_at, sums_from;
@@ -131,7 +131,7 @@ void groups_send(struct groups *groups, const struct member_id *to, const struct
 		 enum swim_transport via, const struct swim_message *message);
 void groups_view_changed(struct groups *groups);
 
-/* refer.c: how members find the group that they belong in. */
+/* join_redirect.c: how members find the group that they belong in. */
 void refer_set_seeds(struct groups *groups, const struct swim_event *event);
 void refer_call_seeds(struct groups *groups, bool as_newcomer);
 /* Somebody asks for the WAN group. True: he was sent elsewhere. */
@@ -139,7 +139,7 @@ bool refer_away(struct groups *groups, const struct swim_event *event);
 void refer_follow(struct groups *groups, const struct swim_message *message);
 mono_t refer_run(struct groups *groups);
 
-/* post.c: who represents the region, and who speaks for it. */
+/* gateway_role.c: who represents the region, and who speaks for it. */
 uint64_t post_rank(const struct member_id *id); /* the lower, the sooner */
 enum member_post post_of(const struct member *member);
 /* The first by rank of our region's; NULL: there is none just now. */
@@ -150,11 +150,12 @@ mono_t post_run(struct groups *groups);
 /* summary.c: what a speaker says. */
 mono_t summary_run(struct groups *groups);
 
-/* push.c. Call push_note_page() before a fact is published. */
+/* service_push.c. Call push_note_page() before a fact is published. */
 void push_note_page(struct groups *groups, uint32_t key, struct span bytes);
 mono_t push_run(struct groups *groups);
 
-/* slices.c: service health in the roster of a region with many services. False: out of memory. */
+/* summary_shards.c: service health in the roster of a region with many services. False: out of
+ * memory. */
 enum { SLICES_MAX_EDGES = 1024 };
 /* The slices borrow names from `edges`. `ret_n_truncated`: live edges whose report did not fit. */
 bool slices_build(const struct view *edges, struct arena *arena,
@@ -176,7 +177,7 @@ bool service_cache_describe(struct groups *groups, const struct member *member, 
 /* Drops the reports that were not used since the last sweep, or all. */
 void service_cache_sweep(struct groups *groups, bool drop_all);
 
-/* load.c: how busy a large region is. */
+/* load_report.c: how busy a large region is. */
 void load_publish(struct groups *groups, struct span bytes);
 void load_on_load(struct groups *groups, const struct swim_event *event);
 void load_on_total(struct groups *groups, const struct swim_event *event);
@@ -184,10 +185,10 @@ void load_share_out(const struct groups *groups, struct view *view);
 void load_fini(struct groups *groups);
 mono_t load_run(struct groups *groups);
 
-/* census.c: views. */
+/* merged_view.c: views. */
 mono_t census_run(struct groups *groups);
 
-/* describe.c: facts, decoded. What makes no sense, or is not its owner's to say, is left out.
+/* member_view.c: facts, decoded. What makes no sense, or is not its owner's to say, is left out.
  * Strings are the view's. False: out of memory. */
 bool describe_member(struct groups *groups, const struct member *member, struct view *view,
 		     struct view_member *out);

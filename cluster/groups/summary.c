@@ -3,7 +3,8 @@
  * summary: a speaker tells the WAN group who the region's edges are and what works at each, as
  * facts of its own. An edge stands on the page that its id says, so a change costs one page. GTMs
  * steer by it, and have it straight from the speaker; gossip brings it to all others, and to them
- * again. If the services do not fit the pages of their edges, all pages carry slices (slices.c).
+ * again. If the services do not fit the pages of their edges, all pages carry slices
+ * (summary_shards.c).
  */
 #include "cluster/groups/groups_priv.h"
 

@@ -8,12 +8,12 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "cluster/wire/door.h"
-#include "core/error.h"
-#include "core/hash.h"
-#include "core/log.h"
-#include "core/log_message.h"
-#include "core/obj.h"
+#include "cluster/identity/pb_decode.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "core/log/log_message.h"
 #include "proto/cluster.pb-c.h"
 
 /* A signature by the cluster key is over this and the body: it can be taken for nothing else. */

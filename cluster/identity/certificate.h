@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "cluster/view.h"
-#include "core/net/crypto.h"
+#include "cluster/model/view.h"
+#include "core/base/crypto.h"
 
 enum {
 	CERTIFICATE_MAX_BYTES = 320,

@@ -4,9 +4,9 @@
  */
 #include "cluster/identity/evictions.h"
 
-#include "cluster/wire/door.h"
-#include "core/error.h"
-#include "core/obj.h"
+#include "cluster/identity/pb_decode.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "proto/cluster.pb-c.h"
 
 static const char evictions_domain[] = "meridian evictions 1";

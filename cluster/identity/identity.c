@@ -9,12 +9,12 @@
 
 #include <stdio.h>
 
-#include "core/clock.h"
-#include "core/error.h"
-#include "core/format.h"
-#include "core/log.h"
-#include "core/obj.h"
-#include "core/small_file.h"
+#include "core/base/clock.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "core/log/log.h"
+#include "core/state/format_version.h"
 
 #define IDENTITY_KIND OBJ_KIND('i', 'd', 'n', 't')
 

@@ -7,10 +7,10 @@
 
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/format.h"
-#include "core/obj.h"
-#include "core/small_file.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "core/state/format_version.h"
 
 struct reading {
 	struct keyring keyring;

@@ -13,8 +13,8 @@
  */
 #pragma once
 
-#include "core/buf.h"
-#include "core/net/crypto.h"
+#include "core/base/buf.h"
+#include "core/base/crypto.h"
 
 enum {
 	KEYRING_MAX_SECRETS = 8,
@@ -43,7 +43,7 @@ int keyring_parse(struct span text, struct keyring *ret_keyring, char *reterr);
 /* The same from a file that nobody but its owner may read. Errors: also -ENOENT, -EPERM, …; reterr
  * names the file. */
 int keyring_load(const char *path, struct keyring *ret_keyring, char *reterr);
-extern const struct format keyring_format; /* core/format.h */
+extern const struct format keyring_format; /* core/state/format_version.h */
 void keyring_print(const struct keyring *keyring, struct buf *out);
 /* Fills in group_tag from cluster_public. Errors: -EIO. */
 int keyring_derive(struct keyring *keyring);

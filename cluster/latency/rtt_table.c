@@ -7,9 +7,9 @@
  */
 #include "cluster/latency/rtt_table.h"
 
-#include "core/error.h"
-#include "core/hash.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
 
 #define RTT_TABLE_KIND OBJ_KIND('r', 't', 't', 't')
 #define NO_SLOT        UINT32_MAX

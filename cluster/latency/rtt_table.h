@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "cluster/latency/digest.h"
-#include "core/clock.h"
+#include "cluster/latency/rtt_digest.h"
+#include "core/base/clock.h"
 
 struct rtt_table;
 

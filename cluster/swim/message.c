@@ -5,8 +5,8 @@
  */
 #include "cluster/swim/message.h"
 
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 
 static size_t claims_in_piece(const struct swim_message *whole, size_t from)
 {

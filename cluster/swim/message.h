@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * message: what members say to each other, as plain structs. cluster/wire turns them into bytes and
- * back; the core (cluster/swim/swim.h) sees nothing else.
+ * message: what members say to each other, as plain structs. cluster/codec turns them into bytes
+ * and back; the core (cluster/swim/swim.h) sees nothing else.
  *
  * One message is one packet: a main part (`kind` and its fields) and its *riders*: claims, which
  * say who is alive, and facts, which say how they are. Any kind may carry riders. Both are signed
@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "cluster/view.h"
+#include "cluster/model/view.h"
 
 enum {
 	SWIM_SIGNATURE_BYTES = 64,
@@ -26,7 +26,7 @@ enum {
 	SWIM_MAX_RIDERS = 4096, /* claims, and as many facts; the door refuses more */
 
 	/* No encoding may be longer than swim_claim_bytes() and so on say: the core fills packets
-	 * by these. A unit test of cluster/wire holds it to that. */
+	 * by these. A unit test of cluster/codec holds it to that. */
 	SWIM_HEAD_BYTES = 96,        /* the main part of all kinds but SYNC_OPEN */
 	SWIM_OPEN_BYTES = 2560,      /* of SYNC_OPEN */
 	SWIM_ALIVE_BYTES = 160,      /* and its certificate */

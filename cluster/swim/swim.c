@@ -6,8 +6,8 @@
 #include "cluster/swim/swim.h"
 
 #include "cluster/swim/swim_priv.h"
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 enum {
 	LAG_LEAST_MS = 25, /* timers are a little late anywhere */

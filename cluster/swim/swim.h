@@ -13,10 +13,10 @@
  */
 #pragma once
 
-#include "cluster/member/member.h"
+#include "cluster/swim/member.h"
 #include "cluster/swim/message.h"
 #include "cluster/swim/swim_conf.h"
-#include "core/clock.h"
+#include "core/base/clock.h"
 
 enum {
 	SWIM_MAX_SEEDS = 64,

@@ -7,7 +7,7 @@
 
 #include <math.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 /* clang-format off */
 const struct swim_conf swim_conf_lan = {

@@ -9,9 +9,9 @@
 #pragma once
 
 #include "cluster/swim/swim.h"
-#include "core/arena.h"
-#include "core/obj.h"
-#include "core/rng.h"
+#include "core/base/arena.h"
+#include "core/base/obj.h"
+#include "core/base/rng.h"
 
 enum {
 	SWIM_KIND_WORD = OBJ_KIND('s', 'w', 'i', 'm'),
@@ -140,7 +140,7 @@ static inline bool is_bulk(const struct swim *swim, uint32_t key)
 	return swim->env->is_bulk && swim->env->is_bulk(key);
 }
 
-/* roster.c: the table, with all that must be kept true when it changes. */
+/* member_list.c: the table, with all that must be kept true when it changes. */
 struct member *roster_add(struct swim *swim, const struct member_id *id);
 void roster_goto(struct swim *swim, struct member *member, enum member_state to, mono_t since);
 /* After any change of a member or its facts. */
@@ -149,7 +149,7 @@ void roster_remove(struct swim *swim, struct member *member);
 bool roster_fading(const struct swim *swim, const struct member *member);
 mono_t roster_run(struct swim *swim);
 
-/* packet.c: filling messages. */
+/* piggyback.c: filling messages. */
 struct packet {
 	struct swim *swim;
 	struct swim_send send;
@@ -170,7 +170,7 @@ void packet_send(struct packet *packet, const struct member_id *to, const struct
 void packet_send_full(struct packet *packet, const struct member *to);
 void packet_fill(struct packet *packet);
 
-/* claims.c: what others and we say of members. */
+/* membership.c: what others and we say of members. */
 void claims_apply(struct swim *swim, const struct swim_event *event,
 		  const struct swim_claim *claim);
 /* Says it ourselves, if we have not yet. */
@@ -178,7 +178,7 @@ void claims_accuse(struct swim *swim, struct member *member, bool refused);
 void claims_bury(struct swim *swim, struct member *member); /* its last probe has failed */
 mono_t claims_run(struct swim *swim);
 
-/* own.c: what we say of ourselves. */
+/* local_member.c: what we say of ourselves. */
 int own_begin(struct swim *swim, const struct swim_self *self);
 bool own_verify(struct swim *swim, void *key, const struct swim_claim *claim);
 void own_leave(struct swim *swim);
@@ -193,7 +193,7 @@ void facts_apply(struct swim *swim, const struct swim_fact *fact);
 void facts_queue(struct swim *swim, struct member *member, struct fact *fact);
 bool facts_verify(struct swim *swim, const struct member *owner, const struct swim_fact *fact);
 
-/* probe.c: are they there? */
+/* failure_detector.c: are they there? */
 void probe_start(struct swim *swim, struct member *member, bool in_turn, bool by_tcp);
 /* Others have judged a suspect, and we want to see for ourselves: no answer, and it is dead. Our
  * own ill health does not prolong that. */
@@ -222,7 +222,7 @@ void gossip_tell_accused(struct swim *swim, struct member *accused,
 void gossip_soon(struct swim *swim); /* something cannot wait for the period */
 mono_t gossip_run(struct swim *swim);
 
-/* sync.c: comparing all. */
+/* anti_entropy.c: comparing all. */
 void sync_want(struct swim *swim, const struct member_id *with, const struct addr *addr);
 void sync_on_arrival(struct swim *swim); /* a member is alive, or has a fact that it had not */
 void sync_open_seed(struct swim *swim, const struct addr *addr);
@@ -230,12 +230,12 @@ void sync_on_open(struct swim *swim, const struct swim_event *event);
 void sync_on_data(struct swim *swim, const struct swim_event *event);
 mono_t sync_run(struct swim *swim);
 
-/* redial.c: seeds and the dead. */
+/* reconnect.c: seeds and the dead. */
 void redial_set_seeds(struct swim *swim, const struct addr *seeds, size_t n);
 void redial_call(struct swim *swim, const struct addr *addr);
 void redial_sooner(struct swim *swim); /* more are dead now, or fewer live */
 mono_t redial_run(struct swim *swim);
 
-/* watch.c: which TCP lines to keep. */
+/* crash_watch.c: which TCP lines to keep. */
 bool watch_run(struct swim *swim);                               /* they changed */
 void watch_note(struct swim *swim, const struct member *member); /* it came, went or moved */

@@ -15,8 +15,8 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 
-#include "core/error.h"
-#include "core/net/tls_priv.h"
+#include "core/base/error.h"
+#include "core/tls/tls_priv.h"
 
 enum {
 	/* For sealed bytes that still wait when the owner closes at once. */

@@ -11,13 +11,13 @@
 
 #include <sys/uio.h>
 
-#include "core/loop.h"
-#include "core/net/addr.h"
-#include "core/net/crowd.h"
+#include "core/base/addr.h"
+#include "core/event/loop.h"
+#include "core/net/conn_limit.h"
 #include "core/net/splice.h"
-#include "core/net/tls.h"
-#include "core/net/tls_peer.h"
-#include "core/net/tls_resume.h"
+#include "core/tls/tls.h"
+#include "core/tls/tls_peer.h"
+#include "core/tls/tls_resume.h"
 
 struct conn;
 
@@ -44,8 +44,8 @@ struct conn_events {
 	void (*on_deadline)(struct conn *conn, void *arg);
 	/* Connecting or the handshake failed, before on_open. The owner closes the conn. */
 	void (*on_failed)(struct conn *conn, void *arg);
-	/* Its place is wanted by another (core/net/crowd.h). `leave`: the owner, who has just said
-	 * that it could, closes the conn. NULL: it stays. */
+	/* Its place is wanted by another (core/net/conn_limit.h). `leave`: the owner, who has just
+	 * said that it could, closes the conn. NULL: it stays. */
 	enum conn_ease (*on_crowded)(struct conn *conn, void *arg, bool leave);
 	/* Sends something that means nothing, so that the kernel times a round trip; it does not
 	 * close the conn. False, or NULL: it cannot. */
@@ -60,7 +60,7 @@ int conn_accept(struct loop *loop, int fd, const struct addr *from, struct tls_c
 /* Part of a crowd (NULL: of none) until the owner closes it. `count` has counted it, and has one
  * less then; NULL: nobody counts. Errors: -ENOMEM (the count is as it was). */
 int conn_join(struct conn *conn, struct crowd *crowd, _Atomic uint32_t *count);
-/* For core/net/crowd.c, and who walks through a crowd. */
+/* For core/net/conn_limit.c, and who walks through a crowd. */
 struct crowd_member *conn_crowd_member(struct conn *conn);
 enum conn_ease conn_ask_to_leave(struct conn *conn, bool leave);
 uint32_t conn_n_alike(const struct conn *conn); /* what its count says */
@@ -153,7 +153,7 @@ const char *conn_tls_cipher(const struct conn *conn);
 bool conn_tls_resumed(const struct conn *conn); /* by a session, without a full handshake */
 /* False: the other side has shown no certificate. What it has shown was verified. */
 bool conn_peer(const struct conn *conn, struct arena *arena, struct tls_peer *ret_peer);
-/* What was found of the other side by core/net/tls_vouch.h; NULL: it has not come that way. */
+/* What was found of the other side by core/tls/tls_member.h; NULL: it has not come that way. */
 const void *conn_vouched(const struct conn *conn);
 /* Until when its certificate holds; 0: there is none. */
 int64_t conn_peer_until_s(const struct conn *conn);

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conn_priv: what conn.c (the life of a conn) and conn_facts.c (what it can tell) share.
+ * conn_priv: what conn.c (the life of a conn) and conn_info.c (what it can tell) share.
  */
 #pragma once
 
 #include <stdatomic.h>
 
+#include "core/base/obj.h"
 #include "core/net/conn.h"
-#include "core/net/tls_pipe.h"
-#include "core/obj.h"
+#include "core/net/conn_tls.h"
 
 #define CONN_KIND OBJ_KIND('c', 'o', 'n', 'n')
 

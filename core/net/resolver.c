@@ -12,10 +12,10 @@
 #include <netdb.h>
 #include <pthread.h>
 
-#include "core/buf.h"
-#include "core/error.h"
-#include "core/net/crypto.h"
-#include "core/obj.h"
+#include "core/base/buf.h"
+#include "core/base/crypto.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 #define RESOLVER_KIND OBJ_KIND('r', 's', 'l', 'v')
 #define QUESTION_KIND OBJ_KIND('q', 's', 't', 'n')

@@ -4,9 +4,9 @@
  */
 #pragma once
 
-#include "core/loop.h"
-#include "core/net/addr.h"
-#include "core/net/srv.h"
+#include "core/base/addr.h"
+#include "core/event/loop.h"
+#include "core/net/srv_record.h"
 
 struct resolver;
 

@@ -12,8 +12,8 @@
 
 #include <fcntl.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 #define POOL_KIND OBJ_KIND('s', 'p', 'l', 'p')
 

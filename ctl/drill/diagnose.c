@@ -4,7 +4,7 @@
  */
 #include "ctl/drill/diagnose.h"
 
-#include "ctl/drill/sights.h"
+#include "ctl/drill/gtm_status.h"
 
 enum { LAST_VISITS_MS = 1000 };
 

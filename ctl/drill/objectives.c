@@ -7,7 +7,7 @@
 
 #include <math.h>
 
-#include "core/clock.h"
+#include "core/base/clock.h"
 
 enum {
 	SAMPLING_MS = 2000, /* a client sends one request per second, and is polled */

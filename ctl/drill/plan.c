@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "core/clock.h"
+#include "core/base/clock.h"
 
 enum { MIN_BASELINE_MS = 5000, MAX_BASELINE_MS = 3600 * 1000 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * plan: what is known before a drill, and whether it may begin. A plan is the answer of a GTM's
- * /drill/plan (docs/internals/drills.md), to which survey.c has added:
+ * /drill/plan (docs/internals/drills.md), to which precheck.c has added:
  *
  *     "lease"     the answer of /drill
  *     "ttl_s"     of the name that the clients ask for
@@ -16,8 +16,8 @@
  */
 #pragma once
 
-#include "ctl/drill/file.h"
-#include "ctl/drill/words.h"
+#include "ctl/drill/drill_file.h"
+#include "ctl/drill/json_read.h"
 
 bool plan_targets(const json_t *plan, const char *member);
 bool plan_targets_edges(const json_t *plan);

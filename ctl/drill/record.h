@@ -5,12 +5,12 @@
  */
 #pragma once
 
-#include "cluster/clients/visit.h"
 #include "ctl/drill/plan.h"
+#include "daemon/drill/synthetic_request.h"
 
 enum stamp {
 #define STAMP(name, word, side, text) STAMP_##name,
-#include "ctl/drill/stamps.def"
+#include "ctl/drill/milestones.def"
 #undef STAMP
 	N_STAMPS
 };
@@ -37,7 +37,7 @@ struct record {
 	int64_t heard_ms[DRILL_MAX_OBSERVERS];
 	json_t *errors; /* {text: how often}, the first few kinds */
 
-	/* Written by sights.c. */
+	/* Written by gtm_status.c. */
 	json_t *sights, *sights_before; /* {GTM: its last sight}; … before the fault */
 	json_t *decided;                /* {GTM: when} */
 	json_t *events;                 /* [{"at_ms", "gtm", "subject", "text", "why"}] */

@@ -6,11 +6,11 @@
 
 #include <signal.h>
 
-#include "ctl/drill/aborts.h"
-#include "ctl/drill/eyes.h"
-#include "ctl/drill/judge.h"
-#include "ctl/drill/report.h"
-#include "ctl/drill/text.h"
+#include "ctl/drill/abort_rules.h"
+#include "ctl/drill/evaluate.h"
+#include "ctl/drill/observers.h"
+#include "ctl/drill/report_json.h"
+#include "ctl/drill/report_text.h"
 
 enum {
 	TURN_MS = 20,

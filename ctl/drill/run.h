@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "ctl/drill/survey.h"
+#include "ctl/drill/precheck.h"
 
 /* Returns enum command_exit: COMMAND_OK if there is a report, whatever that says. */
 int drill_run(struct ctl *ctl, const struct drill *drill, const struct survey *survey,

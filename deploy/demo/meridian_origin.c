@@ -8,12 +8,12 @@
 #include <getopt.h>
 #include <stdio.h>
 
-#include "core/log.h"
-#include "core/net/sock.h"
-#include "core/obj.h"
-#include "core/process.h"
+#include "core/base/obj.h"
+#include "core/listen/sock.h"
+#include "core/log/log.h"
+#include "core/process/process.h"
+#include "edge/http/edge_metrics.h"
 #include "edge/listen/listener.h"
-#include "edge/report/edge_metrics.h"
 
 enum { MAX_BLOCKS = 1024, MAX_CONNS = 10000, HANDSHAKE_MS = 5000 };
 

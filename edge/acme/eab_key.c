@@ -7,11 +7,11 @@
 
 #include <ctype.h>
 
-#include "core/error.h"
-#include "core/net/crypto.h"
-#include "core/obj.h"
-#include "core/small_file.h"
-#include "edge/acme/bundle.h"
+#include "core/base/crypto.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "edge/acme/cert_bundle.h"
 
 bool eab_key_parse(struct span text, struct eab_key *ret_key)
 {

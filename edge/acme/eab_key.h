@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 enum { EAB_KEY_MAX_TEXT_BYTES = 1024 };
 

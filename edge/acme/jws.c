@@ -9,9 +9,9 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 
-#include "core/error.h"
-#include "core/net/crypto.h"
-#include "edge/acme/bundle.h"
+#include "core/base/crypto.h"
+#include "core/base/error.h"
+#include "edge/acme/cert_bundle.h"
 
 enum { NUMBER_BYTES = 32, DER_BYTES = 80, MAX_TEXT_BYTES = 128 * 1024 };
 

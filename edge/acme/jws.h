@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "core/json.h"
+#include "core/base/json.h"
 
 struct jws_key;
 

@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "cluster/notes/acme_board.h"
-#include "core/json.h"
+#include "cluster/records/acme_state.h"
+#include "core/base/json.h"
 
 enum { ACME_MAX_WAIT_S = 86400 }; /* whatever anybody says, we ask again after that */
 

@@ -12,12 +12,12 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/log.h"
-#include "edge/acme/bundle.h"
+#include "core/base/error.h"
+#include "core/log/log.h"
+#include "edge/acme/cert_bundle.h"
+#include "edge/acme/client.h"
 #include "edge/acme/eab_key.h"
 #include "edge/acme/objects.h"
-#include "edge/acme/session.h"
 
 #define ORDER_KIND OBJ_KIND('a', 'c', 'o', 'r')
 

@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "cluster/notes/acme_board.h"
-#include "core/loop.h"
+#include "cluster/records/acme_state.h"
+#include "core/event/loop.h"
 #include "edge/acme/acme_conf.h"
 
 struct acme_order;

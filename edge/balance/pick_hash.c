@@ -8,7 +8,7 @@
  * its share of what the pool has in hand, so that one beloved key cannot drown one origin. With
  * load_floor or fewer in hand nobody drowns, and the key stays.
  */
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/balance/pool_priv.h"
 
 enum { MAX_JUMPS = 32 };

@@ -8,7 +8,7 @@
  * choice. So the choice is exact for up to REFRESHED origins, and for a thousand it is at most some
  * sixty choices old.
  */
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/balance/pool_priv.h"
 
 enum { REFRESHED = 16, LOAD_BITS = 30 };

@@ -5,7 +5,7 @@
  * they were served one after the other. Two are enough to leave the worst ones alone, and chance
  * keeps workers and edges, who all see the same numbers, from running to the same origin at once.
  */
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/balance/pool_priv.h"
 
 enum { MAX_DRAWS = 12 };

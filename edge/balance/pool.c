@@ -5,7 +5,7 @@
  */
 #include "edge/balance/pool.h"
 
-#include "core/error.h"
+#include "core/base/error.h"
 #include "edge/balance/pool_priv.h"
 
 enum { RAMP_MIN_PCT = 10, MAX_RACES = 4 };

@@ -9,7 +9,7 @@
  * Origins stand in three tiers: those near (in our zone, or in none), those far, and the backups.
  * The far ones get what the near ones cannot carry; a backup is asked when nobody else can be. A
  * member of weight 0 gets nobody but who sticks to it already. One on trial gets a single request
- * of the whole edge, which finds out whether it is well again (edge/balance/outlier.h).
+ * of the whole edge, which finds out whether it is well again (edge/balance/outlier_detection.h).
  *
  * A try is pool_pick(), then pool_heard() when the answer's head has come, then pool_done(), once,
  * whatever came of it.

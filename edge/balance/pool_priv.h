@@ -5,9 +5,9 @@
  */
 #pragma once
 
-#include "core/obj.h"
-#include "core/rng.h"
-#include "edge/balance/key_table.h"
+#include "core/base/obj.h"
+#include "core/base/rng.h"
+#include "edge/balance/consistent_hash.h"
 #include "edge/balance/pool.h"
 
 /* A member and what the policies remember of it. */
@@ -74,7 +74,8 @@ void tiers_free(struct pool *pool);
 /* Any that fits, by turns; NULL: none does. Looks at all of them: for when a policy gives up. */
 struct pool_seat *tier_any(const struct pool_choice *choice);
 
-/* ---- seat_heap.c -------------------------------------------------------------------------------
+/* ---- server_heap.c
+ * -------------------------------------------------------------------------------
  */
 
 void seat_heap_make(struct pool_tier *tier);

@@ -2,8 +2,8 @@
  *
  * pool_tier: who sits where: made anew when a view comes, so that a choice finds all ready.
  */
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/balance/pool_priv.h"
 
 static bool is_hashing(const struct pool *pool)

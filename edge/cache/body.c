@@ -5,9 +5,9 @@
  */
 #include "edge/cache/body.h"
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "edge/cache/packed.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/cache/packed_headers.h"
 
 enum { SEGMENT_MIN_BYTES = 4 * 1024, SEGMENT_MAX_BYTES = 256 * 1024 };
 

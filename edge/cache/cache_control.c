@@ -5,8 +5,8 @@
  */
 #include "edge/cache/cache_control.h"
 
-#include "core/obj.h"
-#include "edge/http/structured.h"
+#include "core/base/obj.h"
+#include "edge/http/structured_fields.h"
 
 static const struct span says_names[] = {
 #define X(ID, name) { (const uint8_t *)(name), sizeof(name) - 1 },

@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "core/span.h"
+#include "core/base/span.h"
 #include "edge/http/message.h"
 
 /* clang-format off */

@@ -7,8 +7,8 @@
  */
 #include "edge/cache/evict.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 enum {
 	SMALL_PERCENT = 5,

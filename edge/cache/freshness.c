@@ -4,7 +4,7 @@
  */
 #include "edge/cache/freshness.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/http/date.h"
 
 /* A moment before all others, for what is no date. */

@@ -7,8 +7,8 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/cache/purge.h"
 #include "edge/http/accept_encoding.h"
 

@@ -48,7 +48,7 @@ int cache_key_vary(const struct cache_key *key, struct span vary, const struct h
  * Errors: -ENOBUFS. */
 int cache_key_add(const struct cache_key *key, struct span more, struct arena *arena,
 		  struct cache_key *ret_key);
-/* Goes on from the URL's key to that of one of its slices (edge/exchange/slices.h). Errors:
+/* Goes on from the URL's key to that of one of its slices (edge/exchange/cache/slices.h). Errors:
  * -ENOBUFS.
  */
 int cache_key_slice(const struct cache_key *key, uint64_t index, struct arena *arena,

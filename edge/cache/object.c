@@ -5,10 +5,10 @@
  */
 #include "edge/cache/object.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/cache/body.h"
-#include "edge/cache/packed.h"
+#include "edge/cache/packed_headers.h"
 
 enum {
 	MALLOC_BYTES = 16,       /* what an allocation costs beside its own */

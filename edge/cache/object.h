@@ -9,8 +9,8 @@
  */
 #pragma once
 
-#include "core/chain.h"
-#include "edge/cache/coded.h"
+#include "core/base/chain.h"
+#include "edge/cache/encoded.h"
 #include "edge/cache/evict.h"
 #include "edge/cache/reuse.h"
 

@@ -6,9 +6,9 @@
 
 #include <pthread.h>
 
-#include "core/error.h"
-#include "core/hash.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
 
 const char *const purge_kind_names[PURGE_N_KINDS] = {
 	[PURGE_URL] = "url",

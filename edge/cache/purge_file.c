@@ -11,14 +11,14 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "core/error.h"
-#include "core/format.h"
-#include "core/hash.h"
-#include "core/log.h"
-#include "core/loop_thread.h"
-#include "core/obj.h"
-#include "core/small_file.h"
-#include "core/storage.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "core/event/loop_thread.h"
+#include "core/log/log.h"
+#include "core/state/format_version.h"
+#include "core/state/save_retry.h"
 
 #define PURGE_FILE_KIND OBJ_KIND('p', 'r', 'g', 'f')
 

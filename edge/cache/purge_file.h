@@ -11,7 +11,7 @@
  */
 #pragma once
 
-#include "core/mailbox.h"
+#include "core/event/mailbox.h"
 #include "edge/cache/purge.h"
 
 struct purge_file;

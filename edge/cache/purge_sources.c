@@ -4,8 +4,8 @@
  */
 #include "edge/cache/purge_sources.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 void purge_sources_fini(struct purge_sources *sources)
 {

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "core/buf.h"
+#include "core/base/buf.h"
 
 enum { PURGE_SOURCES_MAX = 1024, PURGE_SOURCE_BYTES = 64 };
 

@@ -7,7 +7,7 @@
  */
 #include "edge/cache/reuse.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 #define SAYS(what) (1u << CACHE_##what)
 

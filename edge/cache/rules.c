@@ -7,10 +7,10 @@
 
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/cache/store.h"
-#include "edge/report/vars.h"
+#include "edge/log/variables.h"
 
 enum { MAX_TAGS = 65535 /* stored in 16 bits */, RETERR_BYTES = 160 };
 

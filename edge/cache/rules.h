@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/var.h"
+#include "core/conf/variables.h"
 #include "edge/cache/key.h"
 #include "edge/cache/reuse.h"
 #include "edge/cache/storable.h"

@@ -4,7 +4,7 @@
  */
 #include "edge/cache/storable.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 const char *storable_word(enum storable verdict)
 {

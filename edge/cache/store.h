@@ -13,7 +13,7 @@
 #include "edge/cache/body.h"
 #include "edge/cache/key.h"
 #include "edge/cache/purge.h"
-#include "edge/report/reasons.h"
+#include "edge/http/reasons.h"
 
 struct cache;
 
@@ -47,7 +47,7 @@ const char *cache_name(const struct cache *cache);
 
 /* What is known of a URL that is fetched in slices; said by its own key, not that of a slice. */
 struct cache_slices {
-	uint64_t of;           /* which representation its slices are of (part.h); 0: unknown */
+	uint64_t of;           /* which representation its slices are of (partial.h); 0: unknown */
 	int64_t whole_until_s; /* no slices of it are to be had before */
 };
 

@@ -7,11 +7,11 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "core/error.h"
-#include "core/log.h"
-#include "core/obj.h"
-#include "core/storage.h"
-#include "edge/cache/record.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "core/state/save_retry.h"
+#include "edge/cache/disk_record.h"
 #include "edge/cache/store_priv.h"
 
 enum {

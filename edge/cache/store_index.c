@@ -8,7 +8,7 @@
  */
 #include <stdlib.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/cache/store_priv.h"
 
 /* ---- the index ---------------------------------------------------------------------------------

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * store_priv: what the files of a store and flight.c (what is being fetched) share.
+ * store_priv: what the files of a store and inflight.c (what is being fetched) share.
  *
  * Locks: a shard's, then the eviction's; never two shards'. What is dropped is unlinked under the
  * first, forgotten under the second, and unreferenced under none.
@@ -9,7 +9,7 @@
 
 #include <pthread.h>
 
-#include "core/loop_thread.h"
+#include "core/event/loop_thread.h"
 #include "edge/cache/disk/disk.h"
 #include "edge/cache/purge_file.h"
 #include "edge/cache/store.h"
@@ -45,7 +45,7 @@ struct cache {
 	uint64_t reserved, max_reserved;
 	uint64_t n_evicted, n_purged, n_objects;
 	uint64_t moment;  /* the last one given: cache_moment() */
-	uint64_t *untrue; /* owned, CACHE_UNTRUE_SLOTS of them; atomic: store_untrue.c */
+	uint64_t *untrue; /* owned, CACHE_UNTRUE_SLOTS of them; atomic: invalidate.c */
 	pthread_mutex_t evict_lock;
 	struct evict evict;
 	pthread_mutex_t coder_lock; /* of its beginning */
@@ -136,7 +136,7 @@ void cache_grew(struct cache *cache, struct cache_item *item, uint64_t bytes);
 void cache_set_max(struct cache *cache, uint64_t max_bytes);
 void cache_drop(struct cache *cache, struct cache_dropped *dropped);
 
-/* ---- store_marks.c ------------------------------------------------------------------------------
+/* ---- vary_index.c ------------------------------------------------------------------------------
  */
 
 /* Under the shard's lock: the names that responses of this key's URL vary by, from now on; what is
@@ -172,7 +172,7 @@ void cache_disk_put_untrue(struct cache *cache, struct span url, uint64_t moment
 bool cache_disk_is_untrue(struct cache *cache, const struct cache_object *object);
 void cache_disk_drop(struct cache *cache, struct span key);
 
-/* ---- store_untrue.c -----------------------------------------------------------------------------
+/* ---- invalidate.c -----------------------------------------------------------------------------
  */
 
 /* After all that were given before, in this life and in others. */
@@ -180,12 +180,14 @@ uint64_t cache_moment(struct cache *cache);
 /* Has its URL been invalidated since it was asked for? */
 bool cache_is_untrue(const struct cache *cache, const struct cache_object *object);
 
-/* ---- coder.c ------------------------------------------------------------------------------------
+/* ---- encoder.c
+ * ------------------------------------------------------------------------------------
  */
 
 void cache_coder_stop(struct cache *cache);
 
-/* ---- flight.c: under the shard's lock -----------------------------------------------------------
+/* ---- inflight.c: under the shard's lock
+ * -----------------------------------------------------------
  */
 
 /* What is being fetched of this URL is not to be stored, nor to be joined. */

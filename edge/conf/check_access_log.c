@@ -2,8 +2,8 @@
  *
  * check_access_log: one place to write to, and services that there are.
  */
-#include "core/net/status_set.h"
-#include "core/path_check.h"
+#include "core/conf/path_check.h"
+#include "core/conf/status_set.h"
 #include "edge/conf/check_priv.h"
 
 static bool has_service(const struct edge_conf *edge, const char *name)

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "core/clock.h"
-#include "core/error.h"
-#include "core/hash.h"
+#include "core/base/clock.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
 #include "edge/acme/eab_key.h"
 #include "edge/acme/objects.h"
 #include "edge/conf/check_priv.h"

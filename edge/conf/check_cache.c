@@ -3,7 +3,7 @@
  * check_cache: `stores`, and a route's `cache`.
  */
 #include "edge/conf/check_priv.h"
-#include "edge/http/field_rules.h"
+#include "edge/http/header_validation.h"
 
 static void store_name_check(struct conf *conf, const struct edge_conf *edge,
 			     const char *const *name)

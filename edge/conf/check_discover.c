@@ -5,7 +5,7 @@
  */
 #include <unistd.h>
 
-#include "core/error.h"
+#include "core/base/error.h"
 #include "edge/conf/check_priv.h"
 #include "edge/discover/discover.h"
 

@@ -4,9 +4,9 @@
  */
 #include "edge/conf/check_priv.h"
 #include "edge/conf/warn.h"
-#include "edge/http/field_rules.h"
-#include "edge/report/scrub.h"
-#include "edge/report/vars.h"
+#include "edge/http/header_validation.h"
+#include "edge/log/redact.h"
+#include "edge/log/variables.h"
 
 void template_check(struct conf *conf, const char *const *text)
 {

@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "core/error.h"
+#include "core/base/error.h"
 #include "edge/conf/check_priv.h"
 
 static void names_of_files_check(struct conf *conf, const char *const *names, size_t n)

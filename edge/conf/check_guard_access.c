@@ -4,7 +4,7 @@
  */
 #include <ctype.h>
 
-#include "core/net/country_map.h"
+#include "core/geo/country_map.h"
 #include "edge/conf/check_priv.h"
 
 static void countries_check(struct conf *conf, const struct edge_conf *edge,

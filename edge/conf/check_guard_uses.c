@@ -3,7 +3,7 @@
  * check_guard_uses: rules whose effect depends on where their guard is used, and with which others.
  */
 #include "edge/conf/check_priv.h"
-#include "edge/report/vars.h"
+#include "edge/log/variables.h"
 
 /* What the routes that use a guard have, in it or in their other guards. */
 struct guard_use {

@@ -2,7 +2,7 @@
  *
  * check_guard_waf: `guards[].waf`. Whether its rules compile is seen when it is made.
  */
-#include "core/path_check.h"
+#include "core/conf/path_check.h"
 #include "edge/conf/check_priv.h"
 
 static void ignored_check(struct conf *conf, const struct waf_conf *waf)

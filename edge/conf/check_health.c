@@ -2,7 +2,7 @@
  *
  * check_health: `pools[].health_check`.
  */
-#include "core/net/status_set.h"
+#include "core/conf/status_set.h"
 #include "edge/conf/check_priv.h"
 #include "edge/health/grpc_health.h"
 #include "edge/http/http_char.h"

@@ -6,8 +6,8 @@
 
 #include "edge/conf/check_priv.h"
 #include "edge/conf/warn.h"
-#include "edge/http/field_rules.h"
-#include "edge/report/vars.h"
+#include "edge/http/header_validation.h"
+#include "edge/log/variables.h"
 
 enum { NAME_MAX_BYTES = 48 };
 

@@ -4,7 +4,7 @@
  */
 #include "edge/conf/check_priv.h"
 #include "edge/conf/spelling.h"
-#include "edge/http/field_rules.h"
+#include "edge/http/header_validation.h"
 
 static void tokens_check(struct conf *conf, const char *const *words, size_t n, const char *what)
 {

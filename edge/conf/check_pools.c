@@ -2,7 +2,7 @@
  *
  * check_pools: `pools`, likewise.
  */
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/conf/check_priv.h"
 #include "edge/conf/warn_pools.h"
 #include "edge/origin/resolve.h"

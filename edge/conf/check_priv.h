@@ -5,8 +5,8 @@
  */
 #pragma once
 
+#include "core/base/hash_table.h"
 #include "core/net/resolver.h"
-#include "core/table.h"
 #include "edge/conf/edge_conf.h"
 
 /* Names seen: each may come once. */

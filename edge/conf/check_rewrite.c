@@ -3,7 +3,7 @@
  * check_rewrite: what a route's request cannot become, and whom it cannot be split among.
  */
 #include "edge/conf/check_priv.h"
-#include "edge/http/field_rules.h"
+#include "edge/http/header_validation.h"
 
 /* A variable may bring the slash. */
 static void path_template_check(struct conf *conf, const char *const *text)

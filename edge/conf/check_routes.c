@@ -5,7 +5,7 @@
 #include "edge/conf/check_priv.h"
 #include "edge/conf/spelling.h"
 #include "edge/conf/warn.h"
-#include "edge/http/field_rules.h"
+#include "edge/http/header_validation.h"
 
 /* ---- which requests ----------------------------------------------------------------------------
  */

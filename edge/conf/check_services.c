@@ -2,7 +2,7 @@
  *
  * check_services: `services`, and the pages of errors. Their routes: check_routes.c.
  */
-#include "cluster/service_limits.h"
+#include "cluster/model/service_limits.h"
 #include "edge/conf/check_priv.h"
 #include "edge/conf/spelling.h"
 

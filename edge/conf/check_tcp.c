@@ -4,7 +4,7 @@
  */
 #include "edge/conf/check_priv.h"
 #include "edge/conf/spelling.h"
-#include "edge/tcp/tcp_routes.h"
+#include "edge/tcp/sni_routes.h"
 
 enum { PROTOCOL_MAX_BYTES = 255 };
 

@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "core/error.h"
-#include "core/url_user.h"
+#include "core/base/error.h"
+#include "core/base/url_userinfo.h"
 #include "edge/conf/check_priv.h"
-#include "edge/http/field_rules.h"
+#include "edge/http/header_validation.h"
 #include "edge/trace/export_headers.h"
 
 enum { DEFAULT_TIMEOUT_MS = 5000 };

@@ -6,7 +6,7 @@
 #include <ctype.h>
 
 #include "edge/conf/check_priv.h"
-#include "edge/http/field_rules.h"
+#include "edge/http/header_validation.h"
 
 enum { HOST_BYTES = 256 };
 

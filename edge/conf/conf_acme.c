@@ -2,7 +2,7 @@
  *
  * conf_acme: certificates that come by themselves.
  */
-#include "cluster/notes/acme_board.h"
+#include "cluster/records/acme_state.h"
 #include "edge/conf/conf_priv.h"
 
 /* clang-format off */

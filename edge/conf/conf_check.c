@@ -5,10 +5,10 @@
  */
 #include <ctype.h>
 
-#include "core/path_check.h"
+#include "core/conf/path_check.h"
 #include "edge/conf/check_priv.h"
 #include "edge/conf/warn.h"
-#include "edge/http/field_rules.h"
+#include "edge/http/header_validation.h"
 
 static void via_check(struct conf *conf, const struct forward_conf *forwarded)
 {

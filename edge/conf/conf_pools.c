@@ -3,7 +3,7 @@
  * conf_pools: `pools`.
  */
 #include "edge/conf/conf_priv.h"
-#include "edge/net/proxy_protocol.h"
+#include "edge/http/proxy_protocol.h"
 
 /* clang-format off */
 static const struct conf_choice proxy_versions[] = { { "off", PROXY_OFF }, { "v1", PROXY_V1 }, { "v2", PROXY_V2 }, { NULL, 0 } };

@@ -3,7 +3,7 @@
  * conf_routes: a service's `routes`: which requests each is for, and what it does with them.
  */
 #include "edge/conf/conf_priv.h"
-#include "edge/guard/overload.h"
+#include "edge/guard/load_shed.h"
 
 /* clang-format off */
 static const struct conf_key path_keys[] = {

@@ -1,22 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * edge_conf: the configuration file of meridian-edge, bound to structs. What one table cannot say
- * is checked by edge_conf_check(); what needs files read, by edge_plan.h.
+ * is checked by edge_conf_check(); what needs files read, by compiled.h.
  */
 #pragma once
 
-#include "cluster/cluster.h"
-#include "cluster/cluster_conf.h"
-#include "core/common_conf.h"
-#include "core/process_conf.h"
+#include "cluster/agent/cluster.h"
+#include "cluster/conf/cluster_conf.h"
+#include "core/conf/common_conf.h"
+#include "core/process/process_conf.h"
 #include "edge/acme/acme_conf.h"
 #include "edge/cache/store.h"
-#include "edge/http/forward.h"
+#include "edge/http/proxy_headers.h"
+#include "edge/log/access_log_rules.h"
 #include "edge/origin/pool_conf.h"
-#include "edge/report/access_log_rules.h"
 #include "edge/route/map.h"
 #include "edge/route/service.h"
-#include "edge/route/shadow.h"
+#include "edge/route/unreachable.h"
 #include "edge/tcp/tcp_conf.h"
 #include "edge/trace/trace_conf.h"
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/conf.h"
+#include "core/conf/conf.h"
 
 /* Lower case, without a final dot. */
 void spelling_fix_host(struct conf *conf, const char **host);

@@ -2,7 +2,7 @@
  *
  * warn_cache: a route's `cache`.
  */
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/conf/warn.h"
 
 /* Whether the entry `wide` takes every response that `narrow` would. */

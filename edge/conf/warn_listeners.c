@@ -2,7 +2,7 @@
  *
  * warn_listeners: `listeners`, `tls`, `limits` and `forwarded`.
  */
-#include "core/path_check.h"
+#include "core/conf/path_check.h"
 #include "edge/conf/warn.h"
 #include "edge/listen/listener.h"
 

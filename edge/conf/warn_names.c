@@ -6,7 +6,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/conf/warn.h"
 
 enum { NAME_BYTES = 128 };

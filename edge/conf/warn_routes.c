@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * warn_routes: a route's path, conditions and action. Routes that hide each other are found by
- * edge/route/shadow.c.
+ * edge/route/unreachable.c.
  */
 #include <ctype.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/conf/warn.h"
 
 static bool is_ascii(const char *text)

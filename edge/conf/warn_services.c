@@ -2,8 +2,8 @@
  *
  * warn_services: `services` and `error_pages`. Routes are in warn_routes.c.
  */
-#include "core/clock.h"
-#include "core/obj.h"
+#include "core/base/clock.h"
+#include "core/base/obj.h"
 #include "edge/conf/warn.h"
 #include "edge/http/host.h"
 

@@ -2,8 +2,8 @@
  *
  * warn_unused: pools, stores and maps that are defined and never used.
  */
-#include "core/obj.h"
-#include "core/path_check.h"
+#include "core/base/obj.h"
+#include "core/conf/path_check.h"
 #include "edge/conf/warn.h"
 
 static void use(struct conf *conf, struct name **used, const char *name)

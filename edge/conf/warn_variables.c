@@ -4,9 +4,9 @@
  */
 #include <ctype.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/conf/warn.h"
-#include "edge/report/vars.h"
+#include "edge/log/variables.h"
 
 static bool is_one_of(struct span name, const char *const *names)
 {

@@ -9,13 +9,13 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/log.h"
-#include "core/obj.h"
-#include "core/state_writer.h"
-#include "core/url_user.h"
-#include "edge/discover/discover_memory.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/url_userinfo.h"
+#include "core/log/log.h"
+#include "core/state/state_writer.h"
 #include "edge/discover/discover_source.h"
+#include "edge/discover/list_cache.h"
 #include "edge/discover/server_list.h"
 
 #define DISCOVER_KIND OBJ_KIND('d', 's', 'c', 'v')

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/net/fetch.h"
+#include "core/net/http_client.h"
 #include "core/net/resolver.h"
 #include "edge/discover/discover_conf.h"
 

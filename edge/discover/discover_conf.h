@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/conf.h"
+#include "core/conf/conf.h"
 
 struct origin_conf {
 	const char *address;      /* host:port */

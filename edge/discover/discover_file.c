@@ -9,11 +9,11 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "core/errands.h"
-#include "core/error.h"
-#include "core/file_watch.h"
-#include "core/hash.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "core/event/file_watch.h"
+#include "core/event/thread_pool.h"
 #include "edge/discover/discover_source.h"
 
 #define FILE_KIND OBJ_KIND('d', 'f', 'i', 'l')

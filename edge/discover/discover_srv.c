@@ -8,9 +8,9 @@
  */
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/log.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
 #include "edge/discover/discover_source.h"
 
 #define SRV_KIND OBJ_KIND('d', 's', 'r', 'v')

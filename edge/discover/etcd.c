@@ -7,10 +7,10 @@
 
 #include <inttypes.h>
 
-#include "core/error.h"
-#include "core/json.h"
-#include "core/log.h"
-#include "core/net/crypto.h"
+#include "core/base/crypto.h"
+#include "core/base/error.h"
+#include "core/base/json.h"
+#include "core/log/log.h"
 
 enum { MAX_JSON_BYTES = 8 << 20, KEY_BYTES = 1024, VALUE_BYTES = 16 * 1024 };
 

@@ -5,9 +5,9 @@
  */
 #include "edge/discover/kubernetes.h"
 
-#include "core/error.h"
-#include "core/json.h"
-#include "core/small_file.h"
+#include "core/base/error.h"
+#include "core/base/json.h"
+#include "core/base/small_file.h"
 
 enum {
 	MAX_JSON_BYTES = 8 << 20,

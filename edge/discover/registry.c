@@ -5,10 +5,10 @@
  */
 #include "edge/discover/registry.h"
 
-#include "core/errands.h"
-#include "core/error.h"
-#include "core/obj.h"
-#include "core/rng.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/rng.h"
+#include "core/event/thread_pool.h"
 
 #define REGISTRY_KIND OBJ_KIND('r', 'g', 's', 't')
 

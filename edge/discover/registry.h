@@ -8,9 +8,9 @@
  */
 #pragma once
 
-#include "core/json.h"
+#include "core/base/json.h"
 #include "edge/discover/discover_source.h"
-#include "edge/discover/registry_book.h"
+#include "edge/discover/registry_entries.h"
 
 /* What is asked next. Its text is in `path`, `body` and `header`. */
 struct registry_ask {

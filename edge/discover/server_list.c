@@ -4,7 +4,7 @@
  */
 #include "edge/discover/server_list.h"
 
-#include "core/error.h"
+#include "core/base/error.h"
 
 enum { MAX_BYTES = 16 << 20 };
 

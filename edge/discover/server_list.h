@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "core/arena.h"
+#include "core/base/arena.h"
 #include "edge/discover/discover_conf.h"
 
 struct server_list {

@@ -1,32 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * exchange: the states, what the client's side tells us, and the end. The way back to the client is
- * in deliver.c.
+ * in relay.c.
  */
 #include "edge/exchange/exchange.h"
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "edge/exchange/admission.h"
-#include "edge/exchange/alter.h"
-#include "edge/exchange/brownout.h"
-#include "edge/exchange/carry.h"
-#include "edge/exchange/choice.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/exchange/cache/lookup.h"
+#include "edge/exchange/drill_brownout.h"
 #include "edge/exchange/exchange_priv.h"
-#include "edge/exchange/file_send.h"
-#include "edge/exchange/guest.h"
-#include "edge/exchange/hold.h"
-#include "edge/exchange/lookup.h"
+#include "edge/exchange/files/file_send.h"
+#include "edge/exchange/guard_stage.h"
+#include "edge/exchange/local_reply.h"
 #include "edge/exchange/mirror.h"
-#include "edge/exchange/outcome.h"
-#include "edge/exchange/pace.h"
-#include "edge/exchange/reply.h"
-#include "edge/exchange/send_coded.h"
-#include "edge/exchange/traced.h"
-#include "edge/exchange/tunnel.h"
+#include "edge/exchange/outcome_sample.h"
+#include "edge/exchange/output/bandwidth_limit.h"
+#include "edge/exchange/output/compress.h"
+#include "edge/exchange/output/response_buffer.h"
+#include "edge/exchange/rescue/rescue_in.h"
+#include "edge/exchange/rescue/rescue_out.h"
+#include "edge/exchange/rewrite_stage.h"
+#include "edge/exchange/sticky.h"
+#include "edge/exchange/trace_span.h"
+#include "edge/exchange/websocket_tunnel.h"
 #include "edge/http/connection_auth.h"
+#include "edge/http/edge_metrics.h"
 #include "edge/http/path.h"
-#include "edge/report/edge_metrics.h"
 
 enum { MAX_STOCKED = 256 };
 

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "edge/fetch/env.h"
+#include "edge/fetch/worker_context.h"
 
 struct exchange;
 

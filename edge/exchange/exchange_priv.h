@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * exchange_priv: what exchange.c (the states) and deliver.c (the way back to the client) share.
+ * exchange_priv: what exchange.c (the states) and relay.c (the way back to the client) share.
  */
 #pragma once
 
@@ -124,7 +124,7 @@ int exchange_send_head(struct exchange *x, struct http_head *head, bool end);
  * -EMSGSIZE. */
 int exchange_send_body(struct exchange *x, struct chain *body, bool end);
 
-/* ---- deliver.c ---------------------------------------------------------------------------------
+/* ---- relay.c ---------------------------------------------------------------------------------
  */
 
 extern const struct fetch_events exchange_fetch_events;

@@ -8,10 +8,10 @@
  */
 #include "edge/exchange/mirror.h"
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "edge/exchange/choice.h"
-#include "edge/report/edge_metrics.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/exchange/sticky.h"
+#include "edge/http/edge_metrics.h"
 
 #define MIRROR_KIND OBJ_KIND('m', 'i', 'r', 'r')
 

@@ -2,14 +2,14 @@
  *
  * send: the one way to the client, for the head and the body of every response, whoever made it:
  * an origin, a store, a file, we ourselves. Nothing is held here: what there is no room for stays
- * with the source. What a route compresses goes through send_coded.c.
+ * with the source. What a route compresses goes through compress.c.
  */
-#include "core/error.h"
-#include "core/obj.h"
-#include "edge/exchange/carry.h"
-#include "edge/exchange/outcome.h"
-#include "edge/exchange/pace.h"
-#include "edge/exchange/send_coded.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/exchange/outcome_sample.h"
+#include "edge/exchange/output/bandwidth_limit.h"
+#include "edge/exchange/output/compress.h"
+#include "edge/exchange/rescue/rescue_out.h"
 
 int exchange_send_head(struct exchange *x, struct http_head *head, bool end)
 {

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fetch: its life and its door. Who is asked, and how often, is in fetch_next.c; how, in
- * fetch_try.c. What comes back is handed on here.
+ * fetch: its life and its door. Who is asked, and how often, is in fetch_next_origin.c; how, in
+ * fetch_connect.c. What comes back is handed on here.
  */
-#include "core/error.h"
+#include "core/base/error.h"
 #include "edge/fetch/fetch_priv.h"
-#include "edge/fetch/grpc.h"
 #include "edge/http/connection_auth.h"
-#include "edge/report/edge_metrics.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/http/grpc_status.h"
 
 /* The arena holds the response head of every try. */
 enum { ARENA_MAX_BYTES = 2 * HTTP_ARENA_BYTES, MAX_STOCKED = 256 };

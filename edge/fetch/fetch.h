@@ -9,8 +9,8 @@
  */
 #pragma once
 
-#include "edge/fetch/env.h"
-#include "edge/fetch/pins.h"
+#include "edge/fetch/pinned_conns.h"
+#include "edge/fetch/worker_context.h"
 #include "edge/http/body_buffer.h"
 
 struct fetch;

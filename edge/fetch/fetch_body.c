@@ -5,7 +5,7 @@
  * passes is held, up to a limit, so that it can be sent again. Past the limit it goes straight
  * through, and the request is sent once.
  */
-#include "core/error.h"
+#include "core/base/error.h"
 #include "edge/fetch/fetch_priv.h"
 
 static bool is_too_large(const struct fetch *fetch)

@@ -5,7 +5,7 @@
  */
 #include "edge/fetch/fetch_drill.h"
 
-#include "core/error.h"
+#include "core/base/error.h"
 #include "edge/fetch/fetch_priv.h"
 
 /* Lives in the fetch's arena, which any event may free. */

@@ -9,7 +9,7 @@
  * it is hedged, and a slow origin would never look slow.
  */
 #include "edge/fetch/fetch_priv.h"
-#include "edge/report/edge_metrics.h"
+#include "edge/http/edge_metrics.h"
 
 struct fetch_try *fetch_other_try(struct fetch_try *try)
 {

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * fetch_priv: what the parts of a fetch share: fetch.c (its life, its door, and what comes back),
- * fetch_next.c (who is asked, and who after him), fetch_wait.c (until there is room), fetch_body.c
- * (the request's body, perhaps more than once) and fetch_try.c (one origin is asked).
+ * fetch_next_origin.c (who is asked, and who after him), fetch_queue.c (until there is room),
+ * fetch_body.c (the request's body, perhaps more than once) and fetch_connect.c (one origin is
+ * asked).
  */
 #pragma once
 
-#include "core/obj.h"
-#include "edge/balance/breaker.h"
-#include "edge/balance/queue.h"
+#include "core/base/obj.h"
+#include "edge/balance/circuit_breaker.h"
+#include "edge/balance/wait_queue.h"
 #include "edge/fetch/fetch.h"
 
 #define FETCH_KIND     OBJ_KIND('f', 'e', 't', 'c')
@@ -100,7 +101,8 @@ static inline bool fetch_is_private(const struct fetch *fetch)
 	return fetch->logs_in || fetch->choice.pinned;
 }
 
-/* ---- fetch_try.c -------------------------------------------------------------------------------
+/* ---- fetch_connect.c
+ * -------------------------------------------------------------------------------
  */
 
 /* Asks the origin of try->pick. REASON_DONE: it is under way, and fetch_try_failed() or a response
@@ -120,7 +122,8 @@ enum pool_result fetch_try_result(enum close_reason reason);
 bool fetch_try_has_room(const struct fetch_try *try, bool is_retry);
 void fetch_try_goto(struct fetch_try *try, enum fetch_try_state next);
 
-/* ---- fetch_next.c ------------------------------------------------------------------------------
+/* ---- fetch_next_origin.c
+ * ------------------------------------------------------------------------------
  */
 
 /* IDLE: the first try begins, or waits in the queue, or the subscriber will hear why there is none.
@@ -162,7 +165,7 @@ bool fetch_hedge_passes_on(struct fetch_try *try, unsigned status);
 /* This one's answer is the response. */
 void fetch_hedge_settle(struct fetch_try *try);
 
-/* ---- fetch_wait.c ------------------------------------------------------------------------------
+/* ---- fetch_queue.c ------------------------------------------------------------------------------
  */
 
 /* IDLE: it joins the queue, or fails. */

@@ -4,8 +4,8 @@
  */
 #include "edge/fetch/retry.h"
 
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 
 #define CAUSE(ID) (1u << RETRY_##ID)
 

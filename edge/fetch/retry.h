@@ -10,11 +10,11 @@
  */
 #pragma once
 
-#include "core/clock.h"
-#include "core/net/status_set.h"
+#include "core/base/clock.h"
+#include "core/conf/status_set.h"
 #include "edge/http/message.h"
+#include "edge/http/reasons.h"
 #include "edge/origin/pool_conf.h"
-#include "edge/report/reasons.h"
 
 /* clang-format off */
 /* X(ID, word in the configuration) */

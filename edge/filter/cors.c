@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "core/buf.h"
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/buf.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/http/http_char.h"
 #include "edge/match/wildcard.h"
 

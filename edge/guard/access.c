@@ -3,12 +3,12 @@
  * access: `guards[].access[]`: the first that fits decides; whom none fits may pass. What costs
  * most is asked last. A dry run changes nothing for anybody, so the next rule is asked behind it.
  */
-#include "core/error.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "core/net/conn.h"
-#include "core/obj.h"
 #include "edge/guard/access_priv.h"
+#include "edge/http/edge_metrics.h"
 #include "edge/match/wildcard.h"
-#include "edge/report/edge_metrics.h"
 
 /* What is found out about a client once, for the first rule that asks. */
 struct asked {

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * access_priv: rules of access as access_make.c makes them and access.c asks them.
+ * access_priv: rules of access as access_build.c makes them and access.c asks them.
  */
 #pragma once
 
-#include "core/net/country_map.h"
-#include "core/net/prefix_set.h"
+#include "core/base/prefix_set.h"
+#include "core/geo/country_map.h"
 #include "edge/guard/client_list.h"
 #include "edge/guard/rule.h"
 

@@ -6,8 +6,8 @@
 
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/net/crypto.h"
+#include "core/base/crypto.h"
+#include "core/base/error.h"
 
 enum { MAX_SALT = 8, ROUNDS = 1000 };
 

@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "core/error.h"
-#include "core/net/prefix_set.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/prefix_set.h"
 #include "edge/guard/lines.h"
 
 enum { MAX_SHOWN = 40 };

@@ -4,8 +4,8 @@
  */
 #pragma once
 
-#include "core/net/addr.h"
-#include "edge/guard/kept.h"
+#include "core/base/addr.h"
+#include "edge/guard/credential_source.h"
 
 /* For struct kept_setup. The first line that is wrong is named. */
 int client_list_read(struct span text, int arg, struct kept_text **ret_made, char *reterr);

@@ -4,8 +4,8 @@
  */
 #include "edge/guard/credentials.h"
 
-#include "core/error.h"
-#include "core/net/crypto.h"
+#include "core/base/crypto.h"
+#include "core/base/error.h"
 
 int credentials_find(const struct http_head *request, struct span scheme, struct span *ret_text)
 {

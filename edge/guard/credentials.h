@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/guard/proofs.h"
+#include "edge/guard/auth_cache.h"
 
 enum credentials_outcome {
 	CREDENTIALS_THERE = 0,

@@ -9,10 +9,10 @@
 
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/hash.h"
-#include "core/log.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
 
 enum { MAX_RULES = 256 };
 

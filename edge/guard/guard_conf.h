@@ -6,11 +6,11 @@
 #pragma once
 
 #include "edge/guard/access_conf.h"
-#include "edge/guard/ask_conf.h"
-#include "edge/guard/basic_conf.h"
+#include "edge/guard/basic_auth_conf.h"
+#include "edge/guard/forward_auth_conf.h"
 #include "edge/guard/jwt_conf.h"
 #include "edge/guard/limit_conf.h"
-#include "edge/guard/signed_conf.h"
+#include "edge/guard/signed_url_conf.h"
 #include "edge/guard/waf_conf.h"
 
 struct guard_conf {

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * jwt: `guards[].jwt`: where the token stands, what its claims must be, and what is said of it (RFC
- * 6750). Its signature is verified once (proofs.h); its times count at every request.
+ * 6750). Its signature is verified once (auth_cache.h); its times count at every request.
  */
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/guard/credentials.h"
 #include "edge/guard/jwt_keys.h"
-#include "edge/http/pairs.h"
+#include "edge/http/query_cookies.h"
 
 int jwt_rules_make(struct guard_make *make);
 

@@ -14,9 +14,9 @@
 #include <openssl/rsa.h>
 #include <openssl/x509.h>
 
-#include "core/error.h"
-#include "core/net/crypto.h"
-#include "core/obj.h"
+#include "core/base/crypto.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 enum { MIN_RSA_BITS = 2048, QUICK_RSA_BITS = 4096, MAX_RSA_BITS = 8192, MAX_NUMBER = 2048 };
 

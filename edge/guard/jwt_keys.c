@@ -6,7 +6,7 @@
 
 #include <ctype.h>
 
-#include "core/error.h"
+#include "core/base/error.h"
 #include "edge/guard/lines.h"
 
 struct jwt_keys {

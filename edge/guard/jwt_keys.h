@@ -5,8 +5,8 @@
  */
 #pragma once
 
+#include "edge/guard/credential_source.h"
 #include "edge/guard/jwt_key.h"
-#include "edge/guard/kept.h"
 
 enum { JWT_KEYS_MAX_BYTES = 1 << 20, JWT_KEYS_MAX = 256 };
 

@@ -6,10 +6,10 @@
 
 #include <ctype.h>
 
-#include "core/clock.h"
-#include "core/net/crypto.h"
-#include "core/obj.h"
-#include "edge/report/facts.h"
+#include "core/base/clock.h"
+#include "core/base/crypto.h"
+#include "core/base/obj.h"
+#include "edge/log/request_info.h"
 
 enum jwt_alg jwt_alg_lookup(const char *word)
 {

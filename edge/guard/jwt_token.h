@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "core/buf.h"
-#include "core/json.h"
+#include "core/base/buf.h"
+#include "core/base/json.h"
 
 enum jwt_alg {               /* RFC 7518 3.1, RFC 8037 */
 	       JWT_ALG_NONE, /* none that is taken here; "none" least of all */

@@ -9,10 +9,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "core/error.h"
-#include "core/log.h"
-#include "core/obj.h"
-#include "edge/report/vars.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "edge/log/variables.h"
 
 int limit_rules_make(struct guard_make *make);
 

@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "core/limit_rate.h"
-#include "core/limit_table.h"
+#include "core/base/gcra.h"
+#include "core/base/rate_table.h"
 #include "edge/guard/rule.h"
 
 struct limit {

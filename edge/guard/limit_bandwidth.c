@@ -3,7 +3,7 @@
  * limit_bandwidth: so many bytes of responses' bodies in a time. With a key all responses that have
  * it share them and take turns; without one each response is by itself.
  */
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/guard/limit.h"
 
 enum { PIECES_PER_S = 8, MIN_PIECE_BYTES = 1024, MAX_PIECE_BYTES = 1 << 20 };

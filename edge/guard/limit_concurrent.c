@@ -3,7 +3,7 @@
  * limit_concurrent: so many requests at a time, from when they come until their response has left,
  * however they end.
  */
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/guard/limit.h"
 
 struct stay {

@@ -3,7 +3,7 @@
  * limit_requests: so many requests in a time. Those that come before their time pass at once, or
  * wait for it, or are refused when they are more than the burst.
  */
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/guard/limit.h"
 
 struct delay {

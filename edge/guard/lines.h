@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 #define LINES_UTF16 "the file is encoded as UTF-16; save it as UTF-8"
 

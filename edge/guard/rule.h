@@ -9,16 +9,16 @@
  */
 #pragma once
 
-#include "core/arena.h"
-#include "core/errands.h"
-#include "core/loop.h"
-#include "core/mailbox.h"
-#include "core/metrics.h"
-#include "core/rng.h"
+#include "core/base/arena.h"
+#include "core/base/rng.h"
+#include "core/event/loop.h"
+#include "core/event/mailbox.h"
+#include "core/event/thread_pool.h"
+#include "core/metrics/metrics.h"
+#include "edge/guard/credential_source.h"
 #include "edge/guard/guard_conf.h"
-#include "edge/guard/kept.h"
 #include "edge/http/body_buffer.h"
-#include "edge/report/facts.h"
+#include "edge/log/request_info.h"
 
 struct country_map;
 struct guard;

@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/guard/rule.h"
 #include "edge/guard/waf_audit.h"
 #include "edge/guard/waf_engine.h"

@@ -7,11 +7,11 @@
 #include <pthread.h>
 #include <sys/stat.h>
 
-#include "core/clock.h"
-#include "core/error.h"
-#include "core/log.h"
-#include "core/log_file.h"
-#include "core/obj.h"
+#include "core/base/clock.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "core/log/log_file.h"
 
 #define WAF_AUDIT_KIND OBJ_KIND('w', 'a', 'u', 'd')
 

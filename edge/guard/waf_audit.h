@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/json.h"
+#include "core/base/json.h"
 
 struct waf_audit;
 

@@ -7,12 +7,12 @@
 
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/guard/waf_lib.h"
 #include "edge/guard/waf_match.h"
 #include "edge/guard/waf_ruleset.h"
-#include "edge/report/scrub.h"
+#include "edge/log/redact.h"
 
 #define WAF_ENGINE_KIND OBJ_KIND('w', 'a', 'f', 'r')
 

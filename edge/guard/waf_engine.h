@@ -5,9 +5,9 @@
  */
 #pragma once
 
-#include "core/arena.h"
-#include "core/json.h"
-#include "core/net/addr.h"
+#include "core/base/addr.h"
+#include "core/base/arena.h"
+#include "core/base/json.h"
 #include "edge/guard/waf_conf.h"
 #include "edge/guard/warnings.h"
 #include "edge/http/message.h"

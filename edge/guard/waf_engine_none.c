@@ -4,8 +4,8 @@
  */
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/must.h"
+#include "core/base/error.h"
+#include "core/base/must.h"
 #include "edge/guard/waf_engine.h"
 
 int waf_engine_new(const struct waf_conf *conf, struct waf_engine **ret_engine,

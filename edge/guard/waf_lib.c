@@ -6,7 +6,7 @@
 
 #include <dlfcn.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 static struct waf_lib lib; /* the control thread's; read by others once it is whole */
 

@@ -5,7 +5,7 @@
  */
 #include "edge/guard/waf_match.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 /* Index of `word` at or behind `from`, or text.len. */
 static size_t find(struct span text, struct span word, size_t from)

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 struct waf_match {
 	uint64_t rule; /* its id */

@@ -10,9 +10,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "core/small_file.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
 #include "edge/guard/lines.h"
 #include "edge/guard/waf_scan.h"
 

@@ -7,7 +7,7 @@
 
 #include <ctype.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/guard/lines.h"
 
 /* The variables that CRS 4 renamed, by enum waf_crs. */

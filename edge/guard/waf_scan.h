@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 #include "edge/guard/waf_conf.h"
 #include "edge/guard/warnings.h"
 

@@ -5,9 +5,9 @@
  */
 #pragma once
 
-#include "core/net/fetch.h"
-#include "core/net/status_set.h"
-#include "core/net/tls.h"
+#include "core/conf/status_set.h"
+#include "core/net/http_client.h"
+#include "core/tls/tls.h"
 #include "edge/health/health_conf.h"
 
 /* What is the same for all checks of one origin; borrowed for each check's life. */

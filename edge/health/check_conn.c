@@ -5,11 +5,11 @@
  */
 #include <stdio.h>
 
-#include "core/error.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "core/net/conn.h"
-#include "core/obj.h"
 #include "edge/health/check_priv.h"
-#include "edge/net/proxy_protocol.h"
+#include "edge/http/proxy_protocol.h"
 
 #define CHECK_CONN_KIND OBJ_KIND('c', 'k', 'c', 'n')
 

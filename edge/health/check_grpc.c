@@ -5,8 +5,8 @@
  */
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/health/check_priv.h"
 #include "edge/health/grpc_health.h"
 

@@ -4,7 +4,7 @@
  */
 #include <stdio.h>
 
-#include "core/error.h"
+#include "core/base/error.h"
 #include "edge/health/check_priv.h"
 
 static bool body_fits(const struct http_check_conf *conf, struct span body)

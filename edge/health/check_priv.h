@@ -14,7 +14,8 @@ int check_grpc_start(const struct check_target *target, check_fn fn, void *arg,
 int check_conn_start(const struct check_target *target, check_fn fn, void *arg,
 		     struct check **ret_check);
 
-/* ---- check_fetch.c: what HTTP and gRPC share ---------------------------------------------------
+/* ---- check_request.c: what HTTP and gRPC share
+ * ---------------------------------------------------
  */
 
 /* Does the answer pass? If not, `reason`, of CHECK_REASON_BYTES, says why. */

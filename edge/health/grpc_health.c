@@ -5,8 +5,8 @@
  */
 #include "edge/health/grpc_health.h"
 
-#include "core/cursor.h"
-#include "core/must.h"
+#include "core/base/cursor.h"
+#include "core/base/must.h"
 
 enum { TAG_SERVICE = 1 << 3 | 2, FIELD_STATUS = 1, VARINT_BITS = 7, VARINT_MAX_BYTES = 10 };
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/buf.h"
+#include "core/base/buf.h"
 
 enum grpc_serving {
 	GRPC_SERVING_UNKNOWN,

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/net/addr.h"
+#include "core/base/addr.h"
 
 /* Exactly one of the kinds is set. */
 struct check_header_conf {

@@ -5,7 +5,7 @@
  */
 #include "edge/http/accept_encoding.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 enum { Q_UNSAID = UINT16_MAX, Q_MAX = 1000, STAR = HTTP_N_CODINGS, N_NAMES };
 

@@ -4,8 +4,8 @@
  */
 #include "edge/http/body_buffer.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 struct body_buffer_piece {
 	STAILQ_ENTRY(body_buffer_piece) link;

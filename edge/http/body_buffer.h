@@ -8,7 +8,7 @@
 
 #include <bsd/sys/queue.h>
 
-#include "core/chain.h"
+#include "core/base/chain.h"
 
 struct body_buffer_piece;
 STAILQ_HEAD(body_buffer_list, body_buffer_piece);

@@ -6,7 +6,7 @@
  */
 #include "edge/http/connection_auth.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 static bool is_connection_scheme(struct span element)
 {

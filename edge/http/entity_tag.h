@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 struct entity_tag {
 	struct span opaque; /* with its quotes; of a malformed one all of it */

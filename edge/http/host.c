@@ -6,8 +6,8 @@
  */
 #include "edge/http/host.h"
 
-#include "core/error.h"
-#include "core/net/addr.h"
+#include "core/base/addr.h"
+#include "core/base/error.h"
 #include "edge/http/http_char.h"
 
 enum { MAX_TEXT = 255 + 6 }; /* the longest name, a port */

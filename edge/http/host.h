@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/arena.h"
+#include "core/base/arena.h"
 
 struct http_host {
 	struct span authority; /* as it came, without an empty port */

@@ -14,7 +14,7 @@
 #include <emmintrin.h>
 #endif
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 enum {
 	HTTP_CHAR_TOKEN = 1,  /* tchar, RFC 9110 5.6.2 */

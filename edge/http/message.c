@@ -7,8 +7,8 @@
 
 #include <ctype.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 #pragma GCC diagnostic ignored "-Woverride-init" /* last_of_length: the last of each is meant */
 
@@ -28,32 +28,32 @@ struct word {
 static const struct word names[HTTP_N_NAMES] = {
 	[HTTP_NAME_OTHER] = WORD(""),
 #define X(ID, text) [HTTP_NAME_##ID] = WORD(text),
-#include "edge/http/names.def"
+#include "edge/http/header_names.def"
 #undef X
 };
 
-/* names.def is in the order of lengths. BEFORE_ is one more than the length before it, as an
+/* header_names.def is in the order of lengths. BEFORE_ is one more than the length before it, as an
  * enumerator without a value is. */
 enum {
 	LENGTH_NONE,
 #define X(ID, text) BEFORE_##ID, LENGTH_##ID = sizeof(text) - 1,
-#include "edge/http/names.def"
+#include "edge/http/header_names.def"
 #undef X
 };
 #define X(ID, text)                                                                                \
-	_Static_assert((int)LENGTH_##ID >= (int)BEFORE_##ID - 1, "names.def: not in the order of lengths: " text);
-#include "edge/http/names.def"
+	_Static_assert((int)LENGTH_##ID >= (int)BEFORE_##ID - 1, "header_names.def: not in the order of lengths: " text);
+#include "edge/http/header_names.def"
 #undef X
 
 /* Of the names of each length the last; and what each begins with. */
 static const uint8_t last_of_length[32] = {
 #define X(ID, text) [sizeof(text) - 1] = HTTP_NAME_##ID,
-#include "edge/http/names.def"
+#include "edge/http/header_names.def"
 #undef X
 };
 static const uint8_t initials[HTTP_N_NAMES] = {
 #define X(ID, text) [HTTP_NAME_##ID] = (text)[0],
-#include "edge/http/names.def"
+#include "edge/http/header_names.def"
 #undef X
 };
 

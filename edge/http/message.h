@@ -12,9 +12,9 @@
  */
 #pragma once
 
-#include "core/arena.h"
-#include "core/must.h"
-#include "core/span.h"
+#include "core/base/arena.h"
+#include "core/base/must.h"
+#include "core/base/span.h"
 
 enum http_method {
 	HTTP_METHOD_OTHER, /* see method_text */
@@ -37,11 +37,11 @@ enum http_body {
 	HTTP_BODY_TUNNEL,      /* of a 101: what follows, both ways, is no HTTP any more */
 };
 
-/* Names that code asks for have a number; edge/http/names.def lists them. */
+/* Names that code asks for have a number; edge/http/header_names.def lists them. */
 enum http_name {
 	HTTP_NAME_OTHER,
 #define X(ID, text) HTTP_NAME_##ID,
-#include "edge/http/names.def"
+#include "edge/http/header_names.def"
 #undef X
 	HTTP_N_NAMES
 };

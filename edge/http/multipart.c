@@ -7,7 +7,7 @@
 
 #include <inttypes.h>
 
-#include "core/error.h"
+#include "core/base/error.h"
 
 static bool add(uint64_t *sum, uint64_t n)
 {

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/rng.h"
+#include "core/base/rng.h"
 #include "edge/http/range.h"
 
 /* The body is, for each range, before[i] and its bytes; then `closing`. */

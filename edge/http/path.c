@@ -4,7 +4,7 @@
  */
 #include "edge/http/path.h"
 
-#include "core/error.h"
+#include "core/base/error.h"
 
 static int digit_of(uint8_t byte)
 {

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "core/arena.h"
+#include "core/base/arena.h"
 
 enum path_outcome { PATH_OK = 0, PATH_NONE = 1 };
 

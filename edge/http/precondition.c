@@ -4,7 +4,7 @@
  */
 #include "edge/http/precondition.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/http/date.h"
 
 static bool date_read(const struct http_head *head, enum http_name id, int64_t now_s,

@@ -7,8 +7,8 @@
 
 #include <inttypes.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 /* Of RFC 9110 14.2: "more than two overlapping ranges". */
 enum { MAX_OVERLAPS = 1 };

@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "core/arena.h"
+#include "core/base/arena.h"
 #include "edge/http/message.h"
 
 enum {

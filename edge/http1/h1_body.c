@@ -11,7 +11,7 @@
  */
 #include "edge/http1/h1_body.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/http/http_char.h"
 
 /* clang-format off */

@@ -7,8 +7,8 @@
  */
 #pragma once
 
-#include "edge/http/fault.h"
 #include "edge/http/message.h"
+#include "edge/http/protocol_error.h"
 
 enum {
 	H1_MAX_SIZE_DIGITS = 16,

@@ -10,8 +10,8 @@
  */
 #include "edge/http1/h1_client.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/http1/h1_in.h"
 #include "edge/http1/h1_parse.h"
 #include "edge/http1/h1_repair.h"

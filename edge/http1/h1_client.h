@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "edge/http/roles.h"
+#include "edge/http/transport.h"
 
 /* A requester_begin_fn. setup is copied; setup->conn is moved, also on failure. Errors: -ENOBUFS.
  */

@@ -5,8 +5,8 @@
  */
 #include "edge/http1/h1_in.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 /* A read into less than this is not worth its system call. */
 enum { LEAST_ROOM = 2048, MAX_PARKED = 4096 };

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/chain.h"
+#include "core/base/chain.h"
 #include "core/net/conn.h"
 #include "edge/http1/h1_body.h"
 

@@ -5,8 +5,8 @@
  */
 #include "edge/http1/h1_out.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 enum {
 	/* Slices that body never takes: for the text around it. */

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "edge/http/message.h"
-#include "edge/net/outlet.h"
+#include "edge/http/send_queue.h"
 
 enum { H1_OUT_CHUNK_LINE = 20 }; /* 16 digits, CRLF */
 

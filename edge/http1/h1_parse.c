@@ -7,11 +7,11 @@
  */
 #include "edge/http1/h1_parse.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/http/host.h"
 #include "edge/http/http_char.h"
-#include "edge/http1/h1_fields.h"
+#include "edge/http1/h1_headers.h"
 
 /* ---- the end of a head ---- */
 

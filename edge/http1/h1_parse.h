@@ -8,9 +8,9 @@
  */
 #pragma once
 
-#include "edge/http/fault.h"
 #include "edge/http/message.h"
-#include "edge/report/reasons.h"
+#include "edge/http/protocol_error.h"
+#include "edge/http/reasons.h"
 
 enum h1_outcome {
 	H1_PARSED = 0,

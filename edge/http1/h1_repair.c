@@ -5,7 +5,7 @@
  */
 #include "edge/http1/h1_repair.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/http/http_char.h"
 
 struct repair {

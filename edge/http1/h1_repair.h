@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * h1_repair: finds what is wrong with the status line and headers of a response, and rewrites those
- * with tolerable faults (edge/http/fault.def) into valid HTTP/1.1. The result still has to pass
- * h1_parse_response(), which alone decides where the body ends. Any thread.
+ * with tolerable faults (edge/http/protocol_error.def) into valid HTTP/1.1. The result still has to
+ * pass h1_parse_response(), which alone decides where the body ends. Any thread.
  */
 #pragma once
 

@@ -3,8 +3,8 @@
  * h1_respond: the responder of HTTP/1.1. It composes and remembers; what follows from it (writing,
  * reading, calling back) is done by h1_server_run() at the end of the turn.
  */
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/http1/h1_server_priv.h"
 #include "edge/http1/h1_write.h"
 

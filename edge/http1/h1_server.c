@@ -11,12 +11,12 @@
  */
 #include "edge/http1/h1_server.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/http/edge_metrics.h"
 #include "edge/http1/h1_server_priv.h"
 #include "edge/http1/h1_trailers.h"
 #include "edge/http1/h1_write.h"
-#include "edge/report/edge_metrics.h"
 
 enum {
 	/* Reads of one wake-up, so that one fast client does not starve the others. */

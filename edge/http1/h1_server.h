@@ -12,8 +12,8 @@
 #include <bsd/sys/queue.h>
 
 #include "edge/http/date.h"
-#include "edge/http/progress.h"
-#include "edge/http/roles.h"
+#include "edge/http/progress_timeout.h"
+#include "edge/http/transport.h"
 
 struct h1_server;
 struct h1_request;

@@ -4,8 +4,8 @@
  * structs that only those need which have a request. These come back warm, with the first chunk of
  * their arena: in steady state a request allocates nothing.
  */
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/http1/h1_server_priv.h"
 
 enum { MAX_SPARE = 64 };

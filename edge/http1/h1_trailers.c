@@ -5,10 +5,10 @@
  */
 #include "edge/http1/h1_trailers.h"
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "edge/http/field_rules.h"
-#include "edge/http1/h1_fields.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/http/header_validation.h"
+#include "edge/http1/h1_headers.h"
 
 static void barred_drop(struct http_head *head)
 {

@@ -5,7 +5,7 @@
  */
 #include "edge/http1/h1_write.h"
 
-#include "core/must.h"
+#include "core/base/must.h"
 
 static void text(struct h1_out *out, const char *words)
 {

@@ -5,9 +5,9 @@
  */
 #include "edge/http2/h2_client.h"
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "edge/http2/h2_encode.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/http2/hpack_encode.h"
 
 enum { MAX_SPARE = 256 };
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "edge/http/roles.h"
+#include "edge/http/transport.h"
 #include "edge/http2/h2_session.h"
 
 struct h2_client;

@@ -4,7 +4,7 @@
  */
 #include "edge/http2/h2_frame.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 uint32_t h2_u32(const uint8_t *at)
 {

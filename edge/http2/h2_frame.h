@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "edge/net/outlet.h"
+#include "edge/http/send_queue.h"
 
 enum { H2_HEADER_BYTES = 9, H2_FRAME_MAX_BYTES = 16384, H2_WINDOW_DEFAULT = 65535 };
 #define H2_WINDOW_MAX INT32_MAX

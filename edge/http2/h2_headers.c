@@ -3,8 +3,8 @@
  * h2_headers: header blocks in: which stream they are for, and whether they may come now. Whatever
  * the answer, a block is decoded, for the coder's table is the connection's.
  */
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/http2/h2_session_priv.h"
 
 enum {

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 enum { H2_URGENCIES = 8, H2_URGENCY_DEFAULT = 3 };
 

@@ -3,8 +3,8 @@
  * h2_read: frames in. DATA and header blocks are taken in pieces, as they come; other frames are
  * short and taken whole. Bodies are handed on by reference to the block that was read into.
  */
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/http2/h2_session_priv.h"
 
 enum {

@@ -5,10 +5,10 @@
  */
 #include "edge/http2/h2_server.h"
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "edge/http2/h2_encode.h"
-#include "edge/report/edge_metrics.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/http2/hpack_encode.h"
 
 enum {
 	MAX_SPARE = 256,

@@ -4,10 +4,10 @@
  */
 #include "edge/http2/h2_session.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/http/edge_metrics.h"
 #include "edge/http2/h2_session_priv.h"
-#include "edge/report/edge_metrics.h"
 
 enum {
 	/* Reads of one wake-up, so that one fast client does not starve the others. */

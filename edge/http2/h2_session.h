@@ -13,14 +13,14 @@
 
 #include <bsd/sys/queue.h>
 
-#include "core/metrics.h"
-#include "edge/http/progress.h"
-#include "edge/http2/h2_budget.h"
-#include "edge/http2/h2_decode.h"
+#include "core/metrics/metrics.h"
+#include "edge/http/progress_timeout.h"
+#include "edge/http/reasons.h"
+#include "edge/http/send_queue.h"
 #include "edge/http2/h2_frame.h"
 #include "edge/http2/h2_priority.h"
-#include "edge/net/outlet.h"
-#include "edge/report/reasons.h"
+#include "edge/http2/h2_rate_limit.h"
+#include "edge/http2/hpack_decode.h"
 
 enum { H2_MAX_STREAMS = 256, H2_RESET_RING = 64 };
 

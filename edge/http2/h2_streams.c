@@ -3,8 +3,8 @@
  * h2_streams: the streams of a session, in a dense array that is searched from its young end:
  * frames are mostly of streams that began lately, and there are at most H2_MAX_STREAMS.
  */
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/http2/h2_session_priv.h"
 
 enum { FIRST_SLOTS = 8 };

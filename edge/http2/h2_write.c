@@ -5,10 +5,10 @@
  * the pump takes them in the order of RFC 9218: by urgency, then whole, or by turns if they say
  * that they are incremental.
  */
-#include "core/error.h"
-#include "core/obj.h"
-#include "edge/http2/h2_encode.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/http2/h2_session_priv.h"
+#include "edge/http2/hpack_encode.h"
 
 enum {
 	/* What waits for the conn is at most this plus a frame. */

@@ -11,12 +11,12 @@
 #include <fcntl.h>
 #include <netinet/tcp.h>
 
-#include "core/error.h"
-#include "core/log.h"
-#include "core/net/sock_park.h"
-#include "core/obj.h"
-#include "edge/net/proxy_protocol.h"
-#include "edge/report/edge_metrics.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/listen/sock_fault.h"
+#include "core/log/log.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/http/proxy_protocol.h"
 
 enum {
 	/* Of one wake-up: what is served already must not wait for all who come. */

@@ -8,10 +8,10 @@
 #include <stdatomic.h>
 
 #include "edge/guard/guard.h"
-#include "edge/http/client.h"
+#include "edge/http/client_address.h"
 #include "edge/http1/h1_server.h"
 #include "edge/http2/h2_server.h"
-#include "edge/listen/sampler.h"
+#include "edge/listen/rtt_sampler.h"
 #include "edge/tcp/tcp_relay.h"
 #include "edge/tls/certs.h"
 

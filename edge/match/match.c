@@ -7,10 +7,10 @@
 
 #include <inttypes.h>
 
-#include "core/error.h"
-#include "core/hash.h"
-#include "core/obj.h"
-#include "edge/http/pairs.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "edge/http/query_cookies.h"
 
 enum match_source { MATCH_FIELD, MATCH_QUERY, MATCH_COOKIE };
 enum match_test { MATCH_THERE, MATCH_EQUAL, MATCH_PREFIX, MATCH_REGEX };

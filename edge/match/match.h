@@ -6,11 +6,11 @@
  */
 #pragma once
 
-#include "core/buf.h"
-#include "core/net/addr.h"
+#include "core/base/addr.h"
+#include "core/base/buf.h"
 #include "edge/http/message.h"
+#include "edge/log/request_info.h"
 #include "edge/match/regex.h"
-#include "edge/report/facts.h"
 
 /* At most one of the three; none: it is there, whatever it says. */
 struct match_value_conf {

@@ -8,8 +8,8 @@
 #include <pcre2.h>
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 enum { STACK_START_BYTES = 32 << 10, STACK_MAX_BYTES = 256 << 10, HEAP_MAX_KIB = 1024 };
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 enum {
 	REGEX_TEXT = 160,       /* of what is wrong with one */

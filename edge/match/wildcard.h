@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 /* Does the text fit the pattern? *ret_star is what its star stands for then; .at NULL: it has none.
  */

@@ -5,8 +5,8 @@
  */
 #include "edge/origin/origin.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/origin/origin_priv.h"
 #include "edge/origin/resolve.h"
 

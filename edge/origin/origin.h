@@ -7,8 +7,8 @@
  */
 #pragma once
 
-#include "core/metrics.h"
-#include "edge/http/roles.h"
+#include "core/metrics/metrics.h"
+#include "edge/http/transport.h"
 #include "edge/http2/h2_client.h"
 #include "edge/origin/origin_view.h"
 #include "edge/origin/pool_conf.h"
@@ -63,7 +63,7 @@ bool origin_is_copy_of(const struct origin *copy, const struct origin *origin);
  * same way. That is the case after most reloads. */
 void origin_private_inherit(struct origin *copy, struct origin *older);
 
-/* ---- connections: origin_conn.c ----------------------------------------------------------------
+/* ---- connections: keepalive.c ----------------------------------------------------------------
  */
 
 /* The kept connection that served last, or NULL. It is the caller's now. */

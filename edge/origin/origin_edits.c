@@ -6,9 +6,9 @@
  */
 #include "edge/origin/origin_edits.h"
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "core/saved.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/state/state_file.h"
 
 #define EDITS_KIND OBJ_KIND('o', 'e', 'd', 't')
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/buf.h"
+#include "core/base/buf.h"
 #include "edge/discover/discover_conf.h"
 
 /* The words of a server that may be said by hand. */

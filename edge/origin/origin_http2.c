@@ -3,10 +3,10 @@
  * origin_http2: the connections of HTTP/2 that an origin has. One serves many requests at a time,
  * so while the first is being made the others wait for it and do not make their own.
  */
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/http/edge_metrics.h"
 #include "edge/origin/origin_priv.h"
-#include "edge/report/edge_metrics.h"
 
 enum origin_speaks origin_speaks(struct origin *origin, const struct conn *conn)
 {

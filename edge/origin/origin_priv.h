@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_priv: what origin.c and origin_conn.c share.
+ * origin_priv: what origin.c and keepalive.c share.
  */
 #pragma once
 

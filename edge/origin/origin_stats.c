@@ -6,9 +6,9 @@
  */
 #include "edge/origin/origin_stats.h"
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "core/table.h"
+#include "core/base/error.h"
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
 
 #define TABLE_KIND OBJ_KIND('o', 's', 't', 't')
 

@@ -14,8 +14,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "core/clock.h"
-#include "edge/origin/origin_record.h"
+#include "core/base/clock.h"
+#include "edge/origin/origin_outcomes.h"
 
 enum { ORIGIN_STATS_LINE = 64 };
 

@@ -4,9 +4,9 @@
  */
 #include "edge/origin/origin_view.h"
 
-#include "core/hash.h"
-#include "core/net/crypto.h"
-#include "core/obj.h"
+#include "core/base/crypto.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
 
 enum { MAX_BYTES = 64 << 20 };
 

@@ -5,10 +5,10 @@
  */
 #pragma once
 
-#include "core/arena.h"
-#include "core/net/addr.h"
-#include "core/snapshot.h"
-#include "edge/health/health.h"
+#include "core/base/addr.h"
+#include "core/base/arena.h"
+#include "core/event/snapshot.h"
+#include "edge/health/rise_fall.h"
 #include "edge/origin/origin_stats.h"
 
 /* One address of one server. */

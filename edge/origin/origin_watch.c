@@ -6,8 +6,8 @@
  */
 #include "edge/origin/origin_watch.h"
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/origin/origin_watch_priv.h"
 
 void watch_change(struct origin_watch *watch)

@@ -6,9 +6,9 @@
  * overlap (discover_overlap()) and no listed server works yet. The overlap is bounded, because the
  * address may be given to another application.
  */
-#include "core/error.h"
-#include "core/log.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
 #include "edge/origin/origin_watch_priv.h"
 
 enum { OVERLAP_MAX_MS = 30000 };

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/table.h"
+#include "core/base/hash_table.h"
 #include "edge/discover/discover.h"
 #include "edge/origin/origin_watch.h"
 #include "edge/origin/resolve.h"

@@ -3,8 +3,8 @@
  * origin_watch_server: one server: a resolve for its name, and for each address a probe, if the
  * pool has a health check.
  */
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/origin/origin_watch_priv.h"
 
 /* ---- what an earlier watch knew ----------------------------------------------------------------

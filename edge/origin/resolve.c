@@ -7,9 +7,9 @@
 
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/log.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
 
 #define RESOLVE_KIND OBJ_KIND('r', 's', 'l', 'e')
 

@@ -4,7 +4,7 @@
  */
 #include "edge/outcome/path_times.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 enum { PEAK_MASK = 0xffff, DECAY = 64, SLOW_MS = 1000 };
 

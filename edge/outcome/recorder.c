@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 enum { FLUSH_MS = 200, MIN_SAMPLES_PER_S = 8 };
 

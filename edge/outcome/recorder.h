@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "core/mailbox.h"
-#include "core/rng.h"
+#include "core/base/rng.h"
+#include "core/event/mailbox.h"
 #include "edge/outcome/path_times.h"
 #include "edge/outcome/windows.h"
 

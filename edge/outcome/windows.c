@@ -4,8 +4,8 @@
  */
 #include "edge/outcome/windows.h"
 
-#include "core/obj.h"
-#include "core/table.h"
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
 
 enum { MAX_SAMPLES = 4096, RECENT_S = 10, PATTERN_BITS = 4096 };
 

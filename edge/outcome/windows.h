@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "cluster/error_report.h"
+#include "cluster/model/error_report.h"
 
 /* The two are sampled separately, so that cache hits do not hide failing origins. */
 enum outcome_class {

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * budget: buckets of core/limit_rate.h that hold a second's worth, each one atomic number.
+ * budget: buckets of core/base/gcra.h that hold a second's worth, each one atomic number.
  */
 #include "edge/rescue/budget.h"
 
-#include "core/error.h"
-#include "core/limit_rate.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/gcra.h"
+#include "core/base/obj.h"
 
 struct account {
 	_Atomic uint32_t excess, room_rps;

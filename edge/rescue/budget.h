@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "cluster/notes/rescue.h"
-#include "core/clock.h"
+#include "cluster/records/rescue_targets.h"
+#include "core/base/clock.h"
 
 enum { BUDGET_WHOLE = 1000 };
 

@@ -8,9 +8,9 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "edge/report/vars.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/log/variables.h"
 
 struct error_pages {
 	size_t n;

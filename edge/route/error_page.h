@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/var.h"
+#include "core/conf/variables.h"
 
 struct error_page_conf {
 	uint32_t *status;

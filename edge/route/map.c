@@ -8,11 +8,11 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "core/table.h"
-#include "edge/report/edge_metrics.h"
-#include "edge/report/vars.h"
+#include "core/base/error.h"
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/log/variables.h"
 
 #define SET_KIND OBJ_KIND('m', 'a', 'p', 's')
 

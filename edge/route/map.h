@@ -7,10 +7,10 @@
  */
 #pragma once
 
-#include "core/metrics.h"
-#include "core/var.h"
+#include "core/conf/variables.h"
+#include "core/metrics/metrics.h"
+#include "edge/log/request_info.h"
 #include "edge/match/regex.h"
-#include "edge/report/facts.h"
 
 struct map_entry_conf {
 	const char *key, *value;

@@ -4,10 +4,10 @@
  */
 #include "edge/route/rewrite.h"
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "edge/http/uri.h"
-#include "edge/report/vars.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/http/uri_escape.h"
+#include "edge/log/variables.h"
 
 struct rewrite {
 	const struct rewrite_conf *conf; /* borrowed */

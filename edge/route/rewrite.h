@@ -9,10 +9,10 @@
  */
 #pragma once
 
-#include "core/buf.h"
-#include "core/var.h"
+#include "core/base/buf.h"
+#include "core/conf/variables.h"
 #include "edge/http/message.h"
-#include "edge/report/facts.h"
+#include "edge/log/request_info.h"
 
 struct parameter_conf {
 	const char *name, *value; /* the value may hold variables */
@@ -28,7 +28,7 @@ struct rewrite_conf {
 		struct parameter_conf *set;
 		size_t n_set;
 	} query;
-	bool redirects; /* an origin's Location is turned round (turn_back.h) */
+	bool redirects; /* an origin's Location is turned round (location_rewrite.h) */
 };
 
 enum { REWRITE_TEXT = 160 }; /* of what is wrong with a template */

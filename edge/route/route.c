@@ -13,12 +13,12 @@
 
 #include <ctype.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "edge/cache/store.h"
 #include "edge/http/path.h"
-#include "edge/http/uri.h"
-#include "edge/report/vars.h"
+#include "edge/http/uri_escape.h"
+#include "edge/log/variables.h"
 
 enum { MAX_ALIASES = 3 };
 

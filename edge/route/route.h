@@ -7,16 +7,16 @@
  */
 #pragma once
 
-#include "edge/action/files.h"
 #include "edge/cache/rules.h"
-#include "edge/filter/compress.h"
-#include "edge/filter/polish.h"
+#include "edge/files/document_root.h"
+#include "edge/filter/compress_rules.h"
+#include "edge/filter/security_headers.h"
 #include "edge/guard/guard.h"
 #include "edge/match/match.h"
-#include "edge/route/answer.h"
-#include "edge/route/fields.h"
+#include "edge/route/direct_response.h"
+#include "edge/route/header_rules.h"
 #include "edge/route/rewrite.h"
-#include "edge/route/split.h"
+#include "edge/route/traffic_split.h"
 
 struct route_proxy_conf {
 	bool set;

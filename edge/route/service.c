@@ -7,12 +7,12 @@
 
 #include <ctype.h>
 
-#include "core/arena.h"
-#include "core/clock.h"
-#include "core/error.h"
-#include "core/obj.h"
-#include "core/table.h"
-#include "edge/report/vars.h"
+#include "core/base/arena.h"
+#include "core/base/clock.h"
+#include "core/base/error.h"
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
+#include "edge/log/variables.h"
 
 #define SERVICE_MAP_KIND OBJ_KIND('s', 'v', 'c', 'm')
 

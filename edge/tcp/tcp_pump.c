@@ -8,7 +8,7 @@
  */
 #include "edge/tcp/tcp_pump.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 enum {
 	TURN_BYTES = 256 * 1024,  /* of one call: then others have theirs */

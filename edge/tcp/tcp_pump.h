@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "core/chain.h"
+#include "core/base/chain.h"
 #include "core/net/conn.h"
 
 struct tcp_pump {

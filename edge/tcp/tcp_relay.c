@@ -8,13 +8,13 @@
  */
 #include "edge/tcp/tcp_relay.h"
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "edge/exchange/choice.h"
-#include "edge/report/edge_metrics.h"
-#include "edge/tcp/tcp_dial.h"
-#include "edge/tcp/tcp_ways.h"
-#include "edge/tcp/tls_hello.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/exchange/sticky.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/tcp/client_hello.h"
+#include "edge/tcp/tcp_connect.h"
+#include "edge/tcp/tcp_duplex.h"
 
 #define RELAY_KIND OBJ_KIND('r', 'e', 'l', 'y')
 

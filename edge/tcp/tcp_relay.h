@@ -11,8 +11,8 @@
 
 #include <bsd/sys/queue.h>
 
-#include "edge/fetch/env.h"
-#include "edge/tcp/tcp_routes.h"
+#include "edge/fetch/worker_context.h"
+#include "edge/tcp/sni_routes.h"
 
 struct tcp_relay;
 LIST_HEAD(tcp_relay_list, tcp_relay);

@@ -8,7 +8,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 enum { PIECE_BYTES = 8192 };
 

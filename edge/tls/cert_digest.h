@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/net/crypto.h"
+#include "core/base/crypto.h"
 #include "edge/tls/certs.h"
 
 struct cert_digest {

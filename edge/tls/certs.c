@@ -11,9 +11,9 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "core/table.h"
+#include "core/base/error.h"
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
 #include "edge/tls/cert_digest.h"
 
 #define CERT_SET_KIND OBJ_KIND('c', 'e', 'r', 't')

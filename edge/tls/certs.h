@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "core/net/tls.h"
+#include "core/tls/tls.h"
 
 enum { CERT_ERROR_TEXT = 256 };
 

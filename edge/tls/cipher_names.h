@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 /* The first entry of a TLS 1.2 cipher list, or of a TLS 1.3 cipher suite list, that selects
  * nothing; empty if there is none. Entries that remove or reorder ciphers are not checked. */

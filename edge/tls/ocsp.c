@@ -11,8 +11,8 @@
 
 #include <time.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 enum {
 	/* Clocks differ. */

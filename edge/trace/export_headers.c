@@ -7,10 +7,10 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "core/small_file.h"
-#include "edge/http/field_rules.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "edge/http/header_validation.h"
 
 const char *export_header_read(const char *path, struct buf *value)
 {

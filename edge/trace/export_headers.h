@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/buf.h"
+#include "core/base/buf.h"
 #include "edge/trace/trace_conf.h"
 
 enum { EXPORT_MAX_HEADERS = 32, EXPORT_MAX_VALUE_BYTES = 16384, EXPORT_ERROR_TEXT = 512 };

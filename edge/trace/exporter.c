@@ -5,11 +5,11 @@
  */
 #include "edge/trace/exporter.h"
 
-#include "core/error.h"
-#include "core/log.h"
-#include "core/loop_thread.h"
-#include "core/net/fetch.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/event/loop_thread.h"
+#include "core/log/log.h"
+#include "core/net/http_client.h"
 #include "edge/trace/export_headers.h"
 #include "edge/trace/otlp.h"
 

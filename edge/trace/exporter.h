@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "core/snapshot.h"
-#include "edge/trace/ring.h"
+#include "core/event/snapshot.h"
+#include "edge/trace/span_ring.h"
 #include "edge/trace/trace_conf.h"
 
 struct trace_exporter;

@@ -4,9 +4,9 @@
  */
 #include "edge/trace/otlp.h"
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "core/small_file.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
 #include "proto/otlp.pb-c.h"
 
 enum { MAX_ATTRIBUTES = 20, MAX_DRAFT_BYTES = 32 << 20 };

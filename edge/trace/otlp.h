@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/trace/record.h"
+#include "edge/trace/span_record.h"
 
 struct otlp_sender {
 	const char *service_name, *node, *region;

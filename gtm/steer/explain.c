@@ -3,8 +3,8 @@
  * explain: a steering decision told step by step. It walks the very
  * table that answers queries; the MMDB is opened for the numbers alone.
  */
-#include "core/obj.h"
-#include "gtm/decide/error_limit.h"
+#include "core/base/obj.h"
+#include "gtm/policy/error_limit.h"
 #include "gtm/steer/table.h"
 
 __attribute__((format(printf, 3, 4))) static void add_step(json_t *steps, const char *step,

@@ -2,7 +2,7 @@
  *
  * explain_unreachable: the steps of `explain` that name the addresses which fail their probes.
  */
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "gtm/steer/table.h"
 
 enum { MAX_STEPS = 20 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steer: see the header. The hot path: match, walk, hash. route.c finds the region.
+ * steer: see the header. The hot path: match, walk, hash. region_select.c finds the region.
  *
  * The ECS scope speaks of the region's choice: inside it every client is sent to the same region.
  * Which edge of the region answers is a matter of balance, by the client's /24 or /56; a resolver
@@ -8,7 +8,7 @@
  */
 #include "gtm/steer/steer.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "gtm/steer/table.h"
 
 static int choose_fallback(const struct steer_row *row, enum steer_family family,

@@ -3,15 +3,15 @@
  * steer: which region, and there which edge, a client is sent to.
  *
  * A steer table is an immutable snapshot: it is built on the control thread from each new course
- * (gtm/decide), and handed to each worker. It has the answers ready as wire images, so a choice is:
+ * (gtm/policy), and handed to each worker. It has the answers ready as wire images, so a choice is:
  * one longest-prefix match for the ranking of regions, a walk over it to the first that is up and
  * admits the client, a hash of the prefix for the edge inside.
  */
 #pragma once
 
-#include "core/json.h"
-#include "gtm/decide/course.h"
-#include "gtm/steer/overrides.h"
+#include "core/base/json.h"
+#include "gtm/policy/decision.h"
+#include "gtm/steer/static_routes.h"
 #include "gtm/zone/zone.h"
 
 struct steer_table;

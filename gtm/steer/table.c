@@ -8,10 +8,10 @@
 
 #include <math.h>
 
-#include "core/error.h"
-#include "core/hash.h"
-#include "core/obj.h"
-#include "gtm/decide/pilot.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "gtm/policy/planner.h"
 
 /* ---- who may answer ------------------------------------------------------------------------ */
 

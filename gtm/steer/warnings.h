@@ -5,9 +5,9 @@
  */
 #pragma once
 
-#include "cluster/view.h"
-#include "core/json.h"
-#include "gtm/decide/steer_conf.h"
+#include "cluster/model/view.h"
+#include "core/base/json.h"
+#include "gtm/policy/steer_conf.h"
 
 /* Of each kind. One more warning counts the rest. */
 enum { STEER_MAX_WARNINGS = 10 };

@@ -4,8 +4,8 @@
  */
 #include "gtm/zone/nsec3.h"
 
-#include "core/error.h"
-#include "core/net/crypto.h"
+#include "core/base/crypto.h"
+#include "core/base/error.h"
 #include "gtm/zone/wire.h"
 
 enum { SHA1 = 1, SALT_AT = 5, WORD_BYTES = 5, WORD_CHARS = 8, CHAR_BITS = 5 };

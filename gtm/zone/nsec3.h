@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 enum {
 	NSEC3_LABEL = 33, /* with its length */

@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "core/cursor.h"
-#include "gtm/zone/image.h"
+#include "core/base/cursor.h"
+#include "gtm/zone/rrset_wire.h"
 
 enum { WIRE_POINTER = 0xc000, WIRE_MAX_LABEL = 63, WIRE_MAX_NAME = 255 };
 

@@ -9,8 +9,8 @@
  */
 #pragma once
 
-#include "core/snapshot.h"
-#include "gtm/zone/image.h"
+#include "core/event/snapshot.h"
+#include "gtm/zone/rrset_wire.h"
 
 enum { ZONE_MAX_NAME = 255, ZONE_NO_STEER = -1 };
 

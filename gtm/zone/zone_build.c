@@ -6,7 +6,7 @@
 
 #include <sys/mman.h>
 
-#include "core/arena.h"
+#include "core/base/arena.h"
 #include "gtm/zone/zone_types.h"
 
 enum { FIRST_ITEMS = 64 };

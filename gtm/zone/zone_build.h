@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * zone_build: what the builder of a zone hands from one step to the next; for those who build zones
- * and gtm/sign/ alone.
+ * and gtm/dnssec/ alone.
  *
  *     records in any order -> sorted: canonical order, then type, signatures behind what they sign
  *     -> nodes and images (zone_nodes.c) -> the table, and what leads from node to node
  *
- * Who signs a zone (gtm/sign/) does it between the first two steps: there every set stands
+ * Who signs a zone (gtm/dnssec/) does it between the first two steps: there every set stands
  * together.
  */
 #pragma once
 
-#include "core/buf.h"
+#include "core/base/buf.h"
 #include "gtm/zone/zone_order.h"
 #include "gtm/zone/zone_priv.h"
 

@@ -7,9 +7,9 @@
 
 #include <stdatomic.h>
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "gtm/zone/image_read.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "gtm/zone/rrset_wire_read.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_order.h"
 

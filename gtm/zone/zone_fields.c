@@ -11,12 +11,12 @@
 
 #include <ldns/ldns.h>
 
-#include "core/net/addr.h"
-#include "core/net/crypto.h"
-#include "core/obj.h"
+#include "core/base/addr.h"
+#include "core/base/crypto.h"
+#include "core/base/obj.h"
 #include "gtm/zone/wire.h"
+#include "gtm/zone/zone_lexer.h"
 #include "gtm/zone/zone_svcb.h"
-#include "gtm/zone/zone_text.h"
 
 enum { BITMAP_BYTES = 65536 / 8, WINDOW_BYTES = 32 };
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/buf.h"
+#include "core/base/buf.h"
 #include "gtm/zone/zone_types.h"
 
 struct field_parser {

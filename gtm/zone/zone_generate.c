@@ -7,7 +7,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 enum { MAX_WIDTH = 64 };
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/buf.h"
+#include "core/base/buf.h"
 
 enum { ZONE_GENERATE_MAX = 1000000 };
 

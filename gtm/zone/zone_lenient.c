@@ -9,10 +9,10 @@
 
 #include <ldns/ldns.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "gtm/zone/zone.h"
-#include "gtm/zone/zone_text.h"
+#include "gtm/zone/zone_lexer.h"
 
 static bool is_number_field(const ldns_rdf *rdf)
 {

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/buf.h"
+#include "core/base/buf.h"
 
 /* Appends the wire form to `out`. Returns 1 on success, 0 if ldns rejects the text, or -ENOMEM. */
 int zone_lenient_read(struct span type, struct span text, struct span origin, struct buf *out,

@@ -11,15 +11,15 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "core/error.h"
-#include "core/format.h"
-#include "core/obj.h"
-#include "core/small_file.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "core/state/format_version.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_build.h"
 #include "gtm/zone/zone_generate.h"
+#include "gtm/zone/zone_lexer.h"
 #include "gtm/zone/zone_rdata.h"
-#include "gtm/zone/zone_text.h"
 #include "gtm/zone/zone_types.h"
 
 enum {

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/buf.h"
+#include "core/base/buf.h"
 #include "gtm/zone/zone.h"
 
 struct zone_steer_name {

@@ -4,7 +4,7 @@
  */
 #include "gtm/zone/zone_order.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "gtm/zone/wire.h"
 
 enum { ESCAPE = 1 };

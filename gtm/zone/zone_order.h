@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 enum { ZONE_KEY_MAX = 512 };
 

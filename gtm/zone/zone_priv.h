@@ -4,9 +4,9 @@
  */
 #pragma once
 
-#include "core/error.h"
-#include "core/hash.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
 #include "gtm/zone/nsec3.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
@@ -18,7 +18,7 @@ struct zone_slot {
 	uint32_t at;  /* of the node; 0: free */
 };
 
-struct zone_chain {      /* zone_chain.c */
+struct zone_chain {      /* zone_nsec_index.c */
 	uint16_t type;   /* DNS_TYPE_NSEC or DNS_TYPE_NSEC3; 0: none */
 	uint64_t *first; /* owned; of each node's key */
 	uint32_t *at;    /* owned; the nodes */

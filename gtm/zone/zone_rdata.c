@@ -7,12 +7,12 @@
 
 #include <ldns/ldns.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 #include "gtm/zone/zone.h"
 #include "gtm/zone/zone_fields.h"
 #include "gtm/zone/zone_lenient.h"
-#include "gtm/zone/zone_text.h"
+#include "gtm/zone/zone_lexer.h"
 
 struct zone_rdata {
 	struct field_parser parser;

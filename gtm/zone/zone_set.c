@@ -103,7 +103,7 @@ static int add(struct zone_set *set, struct zone *zone)
 		return err_pass(r);
 	if (atomic_fetch_add_explicit(&zone->n_sets, 1, memory_order_relaxed) == 0)
 		zone->index = (uint32_t)set->n_zones;
-	MUST(zone->index == set->n_zones); /* tally.c counts on it */
+	MUST(zone->index == set->n_zones); /* query_stats.c counts on it */
 	set->zones[set->n_zones] = zone;
 	put(set, set->n_zones++);
 	uint32_t *only = &set->by_length[zone->apex_len];

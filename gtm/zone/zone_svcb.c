@@ -7,9 +7,9 @@
 
 #include <stdlib.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "gtm/zone/wire.h"
-#include "gtm/zone/zone_text.h"
+#include "gtm/zone/zone_lexer.h"
 
 enum { KEY_MANDATORY, KEY_ALPN, KEY_NO_DEFAULT_ALPN, KEY_PORT, KEY_IPV4, KEY_ECH, KEY_IPV6 };
 enum { PARAM_HEAD = 4 };

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 enum zone_field_kind {
 	FIELD_END = 0,

@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "core/must.h"
-#include "core/rng.h"
-#include "tests/unit/gtm/server/dns_stage.h"
+#include "core/base/must.h"
+#include "core/base/rng.h"
+#include "tests/unit/gtm/answer/dns_stage.h"
 
 enum { BATCH = 64, BATCHES = 50, ROUNDS = 2000, QUERY_ROOM = 128 };
 

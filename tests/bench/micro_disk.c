@@ -13,8 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/obj.h"
-#include "core/rng.h"
+#include "core/base/obj.h"
+#include "core/base/rng.h"
 #include "edge/cache/disk/disk.h"
 #include "edge/cache/disk/disk_file.h"
 

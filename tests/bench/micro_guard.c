@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "core/must.h"
-#include "core/rng.h"
+#include "core/base/must.h"
+#include "core/base/rng.h"
 #include "edge/guard/guard.h"
 
 enum { ROUNDS = 10, REQUESTS = 200000, CLIENTS = 100000 };

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "core/clock.h"
-#include "core/must.h"
+#include "core/base/clock.h"
+#include "core/base/must.h"
 #include "edge/http1/h1_parse.h"
 
 enum { ROUNDS = 40, HEADS = 50000 };

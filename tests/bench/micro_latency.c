@@ -9,7 +9,7 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "cluster/latency/feed.h"
+#include "cluster/latency/rtt_feed.h"
 #include "tests/unit/edge/listen/sampler_stage.h"
 
 enum {

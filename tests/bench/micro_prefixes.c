@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "core/must.h"
-#include "core/net/prefix_set.h"
-#include "core/rng.h"
+#include "core/base/must.h"
+#include "core/base/prefix_set.h"
+#include "core/base/rng.h"
 
 enum { ROUNDS = 20, QUERIES = 100000, PREFIXES = 100000 };
 

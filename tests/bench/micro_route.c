@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "core/arena.h"
-#include "core/must.h"
-#include "core/rng.h"
+#include "core/base/arena.h"
+#include "core/base/must.h"
+#include "core/base/rng.h"
 #include "edge/route/service.h"
 
 enum { ROUNDS = 20, REQUESTS = 100000, TEXT_BYTES = 64 };

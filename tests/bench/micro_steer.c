@@ -5,8 +5,8 @@
  */
 #include <stdio.h>
 
-#include "core/rng.h"
-#include "tests/unit/gtm/decide/bridge.h"
+#include "core/base/rng.h"
+#include "tests/unit/gtm/policy/bridge.h"
 
 enum { N_QUESTIONS = 2000000, N_CHANGED = 1000 };
 

@@ -177,7 +177,7 @@ def test_the_log_says_what_was_purged(cache_edge):
         cache_edge.purge("--tag", "seen-in-the-log", "--soft")
         return "cache.purge kind=tag what=seen-in-the-log soft=true" in cache_edge.program.log()
 
-    # Of more than ten a second the log only says how many (core/log.h): the tests before may have used them up.
+    # Of more than ten a second the log only says how many (core/log/log.h): the tests before may have used them up.
     until(asked_and_logged, "it is logged", pause_s=0.2)
 
 

@@ -2,8 +2,8 @@
  *
  * fuzz: what members say of certificates, what an authority answers, and what is sent as a bundle.
  */
-#include "core/net/crypto.h"
-#include "edge/acme/bundle.h"
+#include "core/base/crypto.h"
+#include "edge/acme/cert_bundle.h"
 #include "edge/acme/eab_key.h"
 #include "edge/acme/objects.h"
 

@@ -2,9 +2,9 @@
  *
  * fuzz_addr: what is read as an address or a prefix is written and read again as the same.
  */
-#include "core/net/addr.h"
+#include "core/base/addr.h"
 
-#include "core/must.h"
+#include "core/base/must.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

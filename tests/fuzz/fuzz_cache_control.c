@@ -4,9 +4,9 @@
  * field. More lines never let more through, and what was understood, written out, is understood
  * alike.
  */
-#include "core/buf.h"
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/buf.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 #include "edge/cache/cache_control.h"
 
 #include <inttypes.h>

@@ -2,8 +2,8 @@
  *
  * fuzz: a letter of another member: what is understood can be said again, and is the same then.
  */
-#include "cluster/wire/call_wire.h"
-#include "core/must.h"
+#include "cluster/codec/rpc_codec.h"
+#include "core/base/must.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

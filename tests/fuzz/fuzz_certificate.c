@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "cluster/identity/certificate.h"
-#include "cluster/wire/door.h"
-#include "core/must.h"
+#include "cluster/identity/pb_decode.h"
+#include "core/base/must.h"
 #include "proto/cluster.pb-c.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,9 +3,9 @@
  * fuzz_client: whatever a client writes into X-Forwarded-For and Forwarded, on however many lines,
  * it is who the proxies behind it say. Each line of the input is a line of both fields.
  */
-#include "core/must.h"
-#include "core/obj.h"
-#include "edge/http/client.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
+#include "edge/http/client_address.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

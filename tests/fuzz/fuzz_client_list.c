@@ -3,7 +3,7 @@
  * fuzz_client_list: a list that was read has the client of each of its lines; one that was refused
  * says where.
  */
-#include "core/must.h"
+#include "core/base/must.h"
 #include "edge/guard/client_list.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,9 +3,9 @@
  * fuzz_conf: any text is bound or refused with sorted errors; what is bound without an error is
  * inside its ranges.
  */
-#include "core/change/diff.h"
-#include "core/conf_tree.h"
-#include "tests/unit/core/conf_sample.h"
+#include "core/conf/conf_diff.h"
+#include "core/conf/conf_json.h"
+#include "tests/unit/core/conf/conf_sample.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

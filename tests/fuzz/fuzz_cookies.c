@@ -3,10 +3,10 @@
  * fuzz_cookies: what clients send and what origins set. Each line of the input is a Cookie, all of
  * them of one request, and a Set-Cookie that is hardened in each way.
  */
-#include "core/must.h"
-#include "core/obj.h"
-#include "edge/filter/cookies.h"
-#include "edge/http/pairs.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
+#include "edge/filter/cookie_flags.h"
+#include "edge/http/query_cookies.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

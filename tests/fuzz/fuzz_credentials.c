@@ -3,9 +3,9 @@
  * fuzz_credentials: what a request shows of who sends it. Each line is one: as Authorization, as
  * cookies, and as a URL that may be signed. What is taken out is gone, and the rest is what it was.
  */
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/guard/credentials.h"
-#include "edge/guard/signature.h"
+#include "edge/guard/url_signature.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

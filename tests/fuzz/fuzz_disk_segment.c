@@ -7,7 +7,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/cache/disk/disk_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

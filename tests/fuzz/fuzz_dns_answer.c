@@ -2,7 +2,7 @@
  *
  * fuzz: a resolver's answer to whether a parent zone has a DS.
  */
-#include "core/must.h"
+#include "core/base/must.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
 

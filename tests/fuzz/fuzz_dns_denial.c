@@ -4,11 +4,11 @@
  * first byte says how they are, the second for which type; labels follow, each behind its length.
  * Who gets no data gets a proof, and what covers a name stands on both sides of it.
  */
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_order.h"
-#include "tests/unit/gtm/server/dns_stage.h"
-#include "tests/unit/gtm/sign/sign_stage.h"
+#include "tests/unit/gtm/answer/dns_stage.h"
+#include "tests/unit/gtm/dnssec/sign_stage.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -10,12 +10,12 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "core/obj.h"
-#include "gtm/pull.h"
-#include "gtm/server/query.h"
+#include "core/base/obj.h"
+#include "gtm/answer/query.h"
+#include "gtm/xfr/xfr_in.h"
+#include "gtm/zone/ixfr_apply.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_load.h"
-#include "gtm/zone/zone_patch.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

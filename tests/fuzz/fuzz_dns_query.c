@@ -3,9 +3,9 @@
  * fuzz_dns_query: any packet gets silence or a well-formed answer with its id that is not longer
  * than the asker takes.
  */
-#include "core/obj.h"
-#include "gtm/server/query.h"
-#include "tests/unit/gtm/server/dns_stage.h"
+#include "core/base/obj.h"
+#include "gtm/answer/query.h"
+#include "tests/unit/gtm/answer/dns_stage.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

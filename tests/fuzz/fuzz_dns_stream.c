@@ -11,11 +11,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "core/net/tls_priv.h"
-#include "core/obj.h"
-#include "gtm/server/tcp.h"
+#include "core/base/obj.h"
+#include "core/tls/tls_priv.h"
+#include "gtm/transport/tcp.h"
 #include "gtm/zone/wire.h"
-#include "tests/unit/gtm/server/dns_stage.h"
+#include "tests/unit/gtm/answer/dns_stage.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,8 +3,8 @@
  * fuzz_drill: a board that has heard any note can be said, and is heard as the same; a fault of any
  * parameters, which are a JSON object here, ends.
  */
-#include "core/must.h"
-#include "gtm/drill/board.h"
+#include "core/base/must.h"
+#include "gtm/drill/registry.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
  *
  * fuzz: a drill's file.
  */
-#include "ctl/drill/file.h"
+#include "ctl/drill/drill_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,9 +2,9 @@
  *
  * fuzz: the JSON of drills: a script for a member, a visit from one, a report from a file.
  */
-#include "cluster/clients/visit.h"
-#include "ctl/drill/page.h"
-#include "ctl/drill/text.h"
+#include "ctl/drill/report_html.h"
+#include "ctl/drill/report_text.h"
+#include "daemon/drill/synthetic_request.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,8 +2,8 @@
  *
  * Fuzzes core/format: the version fields of a stored file.
  */
-#include "core/format.h"
-#include "core/must.h"
+#include "core/base/must.h"
+#include "core/state/format_version.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,12 +2,12 @@
  *
  * fuzz: what members say in their facts, each decoder by turns, and the keyring's file.
  */
+#include "cluster/codec/service_codec.h"
+#include "cluster/codec/summary_codec.h"
 #include "cluster/identity/evictions.h"
 #include "cluster/swim/message.h"
-#include "cluster/wire/roster.h"
-#include "cluster/wire/service_pages.h"
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 #include "tests/fuzz/fuzz_member.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

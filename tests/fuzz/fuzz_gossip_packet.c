@@ -3,11 +3,11 @@
  * fuzz: a datagram of gossip: as it comes from a stranger, and what lies in an envelope that
  * opened.
  */
-#include "cluster/wire/events_wire.h"
-#include "cluster/wire/links.h"
-#include "cluster/wire/secrets_wire.h"
-#include "cluster/wire/wire.h"
-#include "core/must.h"
+#include "cluster/codec/event_codec.h"
+#include "cluster/codec/secrets_codec.h"
+#include "cluster/codec/swim_codec.h"
+#include "cluster/transport/udp_session.h"
+#include "core/base/must.h"
 #include "tests/fuzz/fuzz_member.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,9 +3,9 @@
  * fuzz: what lies behind the group's secret: greetings, resets, and frames of a line, from somebody
  * who has the secret and nothing else. The first byte is the kind, the rest what was sealed.
  */
-#include "cluster/wire/links.h"
-#include "core/must.h"
-#include "core/obj.h"
+#include "cluster/transport/udp_session.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 #include "tests/fuzz/fuzz_member.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

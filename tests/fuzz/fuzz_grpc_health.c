@@ -2,7 +2,7 @@
  *
  * fuzz_grpc_health: what an origin answers to a health check of gRPC.
  */
-#include "core/must.h"
+#include "core/base/must.h"
 #include "edge/health/grpc_health.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

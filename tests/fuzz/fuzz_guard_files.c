@@ -2,9 +2,9 @@
  *
  * fuzz_guard_files: a text as a users file, as an HMAC secret and as a file of WAF rules.
  */
-#include "core/must.h"
+#include "core/base/must.h"
+#include "edge/guard/htpasswd.h"
 #include "edge/guard/jwt_keys.h"
-#include "edge/guard/users.h"
 #include "edge/guard/waf_scan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -4,7 +4,7 @@
  */
 #include "edge/http1/h1_body.h"
 
-#include "core/must.h"
+#include "core/base/must.h"
 #include "edge/http1/h1_trailers.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

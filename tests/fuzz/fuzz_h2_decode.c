@@ -3,13 +3,13 @@
  * fuzz_h2_decode: a header block of any kind, at once and in pieces: the same must come of it, and
  * what is taken must be such that HTTP/1.1 reads the same request again.
  */
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 #include "edge/http/http_char.h"
 #include "edge/http1/h1_parse.h"
 #include "edge/http1/h1_write.h"
-#include "edge/http2/h2_decode.h"
-#include "edge/http2/h2_encode.h"
+#include "edge/http2/hpack_decode.h"
+#include "edge/http2/hpack_encode.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

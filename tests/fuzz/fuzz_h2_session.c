@@ -9,10 +9,10 @@
 #include <fcntl.h>
 #include <nghttp2/nghttp2.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/http/edge_metrics.h"
 #include "edge/http2/h2_server.h"
-#include "edge/report/edge_metrics.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,8 +4,8 @@
  * tells how long the representation is, the first line is its ETag; each line is read as a value of
  * each field. What was understood, written out, is understood alike.
  */
-#include "core/buf.h"
-#include "core/obj.h"
+#include "core/base/buf.h"
+#include "core/base/obj.h"
 #include "edge/http/accept_encoding.h"
 #include "edge/http/multipart.h"
 #include "edge/http/precondition.h"

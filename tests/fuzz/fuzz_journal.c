@@ -3,10 +3,10 @@
  * fuzz: a journal as a broken disk may give it back. Checksums keep random bytes out, so a second
  * look is taken at them as the text of a record whose checksum is right.
  */
-#include "cluster/journal.h"
+#include "cluster/agent/event_journal.h"
 
-#include "core/hash.h"
-#include "core/must.h"
+#include "core/base/hash.h"
+#include "core/base/must.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,9 +2,9 @@
  *
  * fuzz_json: what is read as JSON is written and read again as the same; any bytes become a string.
  */
-#include "core/json.h"
+#include "core/base/json.h"
 
-#include "core/must.h"
+#include "core/base/must.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

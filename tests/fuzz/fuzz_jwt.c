@@ -4,8 +4,8 @@
  * The first byte says whether the rest is the whole of it, or a head and a payload not yet in
  * base64url, a line each.
  */
-#include "core/net/crypto.h"
-#include "core/obj.h"
+#include "core/base/crypto.h"
+#include "core/base/obj.h"
 #include "edge/guard/jwt_token.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,7 +3,7 @@
  * fuzz_jwt_keys: what an issuer says its keys are: a JWK set, or PEM. No key that comes of it takes
  * a token that nobody has signed.
  */
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/guard/jwt_keys.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

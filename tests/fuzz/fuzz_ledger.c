@@ -3,9 +3,9 @@
  * fuzz_ledger: kept signatures. The input is a file, as it is; and the middle of one, whose ends
  * are made right.
  */
-#include "core/net/crypto.h"
-#include "core/obj.h"
-#include "gtm/sign/ledger.h"
+#include "core/base/crypto.h"
+#include "core/base/obj.h"
+#include "gtm/dnssec/sig_store.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/wire/handshake.h"
-#include "core/must.h"
+#include "cluster/transport/handshake.h"
+#include "core/base/must.h"
 
 static inline void fuzz_member_certify(struct identity *identity, const struct sign_key *authority)
 {

@@ -4,7 +4,7 @@
  */
 #include <openssl/pem.h>
 
-#include "core/must.h"
+#include "core/base/must.h"
 #include "edge/tls/ocsp.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

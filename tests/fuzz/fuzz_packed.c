@@ -3,8 +3,8 @@
  * fuzz_packed: a run of bytes that says it is a head. One that is sound can be read, what is read
  * lies within it, and written again it is the same.
  */
-#include "core/must.h"
-#include "edge/cache/packed.h"
+#include "core/base/must.h"
+#include "edge/cache/packed_headers.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -3,9 +3,9 @@
  * fuzz_path: the path of a request, on its way to a file's name. What is normal cannot lead out of
  * a folder, stays as it is, and survives being written as a URL.
  */
-#include "core/must.h"
+#include "core/base/must.h"
 #include "edge/http/path.h"
-#include "edge/http/uri.h"
+#include "edge/http/uri_escape.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,11 +2,11 @@
  *
  * fuzz: what GTMs ask to have looked at, and what members say they have seen.
  */
-#include "cluster/notes/asks.h"
-#include "cluster/notes/reach.h"
-#include "cluster/notes/sights.h"
-#include "core/net/status_set.h"
-#include "core/obj.h"
+#include "cluster/records/address_probe_result.h"
+#include "cluster/records/probe_request.h"
+#include "cluster/records/probe_result.h"
+#include "core/base/obj.h"
+#include "core/conf/status_set.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,8 +2,8 @@
  *
  * fuzz_proxy_protocol: any bytes; what is parsed is written and parsed again.
  */
-#include "core/obj.h"
-#include "edge/net/proxy_protocol.h"
+#include "core/base/obj.h"
+#include "edge/http/proxy_protocol.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

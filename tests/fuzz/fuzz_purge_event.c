@@ -2,8 +2,8 @@
  *
  * fuzz: a purge as another edge says it: what is understood is said in the same way again.
  */
-#include "core/must.h"
-#include "edge/purge_event.h"
+#include "core/base/must.h"
+#include "edge/control/purge_event.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

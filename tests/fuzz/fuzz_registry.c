@@ -5,7 +5,7 @@
  */
 #include <stdlib.h>
 
-#include "core/must.h"
+#include "core/base/must.h"
 #include "edge/discover/etcd.h"
 #include "edge/discover/kubernetes.h"
 

@@ -3,8 +3,8 @@
  * fuzz: what another edge says of a client: what is understood can be said again, and breaks no
  * head.
  */
-#include "core/net/crypto.h"
-#include "edge/rescue/marker.h"
+#include "core/base/crypto.h"
+#include "edge/rescue/rescue_header.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

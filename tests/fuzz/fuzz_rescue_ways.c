@@ -3,8 +3,8 @@
  * fuzz: what a speaker tells his wards, with a GTM's rows in it: what is understood can be said
  * again.
  */
-#include "core/must.h"
-#include "edge/rescue/chart.h"
+#include "core/base/must.h"
+#include "edge/rescue/target_snapshot.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

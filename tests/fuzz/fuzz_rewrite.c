@@ -3,15 +3,15 @@
  * fuzz_rewrite: a path, a query, a field, a line each, put into targets and into Location: whatever
  * they say, what comes out is a target, or a URL on one line, and names no host of theirs.
  */
-#include "core/arena.h"
-#include "core/must.h"
-#include "core/obj.h"
-#include "edge/http/field_rules.h"
+#include "core/base/arena.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
+#include "edge/http/header_validation.h"
 #include "edge/http/http_char.h"
-#include "edge/http/uri.h"
-#include "edge/route/answer.h"
+#include "edge/http/uri_escape.h"
+#include "edge/route/direct_response.h"
+#include "edge/route/location_rewrite.h"
 #include "edge/route/rewrite.h"
-#include "edge/route/turn_back.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,9 +4,9 @@
  * The search finds what a look at all routes would, captures lie within what they were found in,
  * and pairs lie within their query.
  */
-#include "core/obj.h"
-#include "edge/http/pairs.h"
-#include "edge/report/vars.h"
+#include "core/base/obj.h"
+#include "edge/http/query_cookies.h"
+#include "edge/log/variables.h"
 #include "edge/route/route.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

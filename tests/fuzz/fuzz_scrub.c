@@ -3,8 +3,8 @@
  * fuzz_scrub: what strangers write, on its way into a log. What was scrubbed is no longer than it
  * was, has nothing left to hide, and no secret that was put behind it comes through.
  */
-#include "core/must.h"
-#include "edge/report/scrub.h"
+#include "core/base/must.h"
+#include "edge/log/redact.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

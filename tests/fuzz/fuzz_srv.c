@@ -4,8 +4,8 @@
  */
 #include <stdlib.h>
 
-#include "core/must.h"
-#include "core/net/srv.h"
+#include "core/base/must.h"
+#include "core/net/srv_record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,9 +3,9 @@
  * fuzz_takeover: the messages of a take-over. What is read as a batch is written again to the same
  * bytes.
  */
-#include "core/net/sock_priv.h"
+#include "core/listen/sock_priv.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,8 +3,8 @@
  * fuzz_tls_hello: any bytes. What is found in a part of them is what is found in all: a client
  * cannot be sent to one server by how it cuts its hello.
  */
-#include "core/must.h"
-#include "edge/tcp/tls_hello.h"
+#include "core/base/must.h"
+#include "edge/tcp/client_hello.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,8 +2,8 @@
  *
  * fuzz_tsig: what a primary answers is believed with its signature alone, which nobody can guess.
  */
-#include "core/obj.h"
-#include "gtm/server/tsig.h"
+#include "core/base/obj.h"
+#include "gtm/answer/tsig.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,9 +2,9 @@
  *
  * fuzz_var: a template that compiles expands alike both ways, and never to more than its parts.
  */
-#include "core/var.h"
+#include "core/conf/variables.h"
 
-#include "core/must.h"
+#include "core/base/must.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
  *
  * fuzz_waf_match: lines of which a client has made parts.
  */
-#include "core/must.h"
+#include "core/base/must.h"
 #include "edge/guard/waf_match.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

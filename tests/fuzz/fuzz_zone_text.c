@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <sys/mman.h>
 
-#include "core/obj.h"
-#include "tests/unit/gtm/server/dns_stage.h"
+#include "core/base/obj.h"
+#include "tests/unit/gtm/answer/dns_stage.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

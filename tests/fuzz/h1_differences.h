@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/http/host.h"
 #include "edge/http/http_char.h"
 #include "edge/http1/h1_parse.h"

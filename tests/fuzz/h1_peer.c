@@ -7,7 +7,7 @@
 
 #include <http_parser.h>
 
-#include "core/must.h"
+#include "core/base/must.h"
 
 struct reading {
 	struct peer *peer;

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/span.h"
+#include "core/base/span.h"
 
 enum { PEER_MAX_BYTES = 4096, PEER_MAX_FIELDS = 256 };
 

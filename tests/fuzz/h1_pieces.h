@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/must.h"
+#include "core/base/must.h"
 #include "edge/http/http_char.h"
 #include "edge/http1/h1_parse.h"
 

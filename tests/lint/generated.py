@@ -20,24 +20,24 @@ ARGUMENTS = r'((?:"(?:\\.|[^"\\])*"|[^";])*);'
 EVENT = r'"(\w+\.[\w.-]+)"'
 LEVELS = ["error", "warn", "info", "debug"]
 FIXED_TIMEOUTS = [
-    ("core/net/fetch.c", "CONNECT_TIMEOUT_MS", "Connecting to an ACME CA, an OCSP responder, a JWKS URL, a trace collector, etcd or Kubernetes"),
-    ("edge/acme/session.c", "TIMEOUT_MS", "One request to an ACME CA"),
-    ("edge/acme/keeper_order.c", "ORDER_PATIENCE_MS", "A whole ACME order"),
-    ("edge/tls/stapler.c", "FETCH_TIMEOUT_MS", "Fetching an OCSP response"),
-    ("edge/guard/kept.c", "FETCH_TIMEOUT_MS", "Fetching a JWKS"),
+    ("core/net/http_client.c", "CONNECT_TIMEOUT_MS", "Connecting to an ACME CA, an OCSP responder, a JWKS URL, a trace collector, etcd or Kubernetes"),
+    ("edge/acme/client.c", "TIMEOUT_MS", "One request to an ACME CA"),
+    ("edge/acme/manager_order.c", "ORDER_PATIENCE_MS", "A whole ACME order"),
+    ("edge/tls/ocsp_stapling.c", "FETCH_TIMEOUT_MS", "Fetching an OCSP response"),
+    ("edge/guard/credential_source.c", "FETCH_TIMEOUT_MS", "Fetching a JWKS"),
     ("edge/discover/registry.c", "SILENCE_MS", "A watch of etcd or Kubernetes that sends nothing"),
-    ("edge/control.c", "RESOLVE_WAIT_MS", "Resolving and checking origins at start, before the edge serves without them"),
-    ("edge/rescue/havens.c", "CONNECT_MS", "Connecting to another region's edge for rescue"),
-    ("edge/rescue/havens.h", "HAVEN_IDLE_MS", "An idle rescue connection"),
-    ("core/syslog.h", "SYSLOG_PATIENCE_MS", "A syslog server or log pipe that accepts no data"),
-    ("cluster/notes/reach.h", "REACH_TIMEOUT_MS", "The default TCP probe of another region"),
-    ("gtm/pull.c", "PATIENCE_MS", "A primary that sends nothing during a zone transfer"),
-    ("gtm/parents.c", "DS_TIMEOUT_MS", "One query for the parent zone's DS record"),
-    ("core/admin.c", "IDLE_S", "An idle connection to the admin API"),
-    ("cluster/admin/calls.h", "CALL_TIMEOUT_MS", "An admin request that is relayed to another member (`--at`)"),
-    ("core/net/sock_takeover.c", "READY_MS", "The new process of a binary upgrade becoming ready, after it has received the sockets"),
-    ("ctl/ask.h", "ASK_TIMEOUT_MS", "One request of meridianctl"),
-    ("core/change/reload.h", "RELOAD_PATIENCE_MS", "`--reload` or `meridianctl config` waiting for a reload"),
+    ("edge/control/control.c", "RESOLVE_WAIT_MS", "Resolving and checking origins at start, before the edge serves without them"),
+    ("edge/rescue/targets.c", "CONNECT_MS", "Connecting to another region's edge for rescue"),
+    ("edge/rescue/targets.h", "HAVEN_IDLE_MS", "An idle rescue connection"),
+    ("core/log/syslog.h", "SYSLOG_PATIENCE_MS", "A syslog server or log pipe that accepts no data"),
+    ("cluster/records/address_probe_result.h", "REACH_TIMEOUT_MS", "The default TCP probe of another region"),
+    ("gtm/xfr/xfr_in.c", "PATIENCE_MS", "A primary that sends nothing during a zone transfer"),
+    ("gtm/keys/ds_check.c", "DS_TIMEOUT_MS", "One query for the parent zone's DS record"),
+    ("core/admin/admin.c", "IDLE_S", "An idle connection to the admin API"),
+    ("cluster/rpc/rpc_client.h", "CALL_TIMEOUT_MS", "An admin request that is relayed to another member (`--at`)"),
+    ("core/listen/sock_upgrade.c", "READY_MS", "The new process of a binary upgrade becoming ready, after it has received the sockets"),
+    ("ctl/lib/admin_client.h", "ASK_TIMEOUT_MS", "One request of meridianctl"),
+    ("core/process/reload.h", "RELOAD_PATIENCE_MS", "`--reload` or `meridianctl config` waiting for a reload"),
 ]
 
 
@@ -60,7 +60,7 @@ def sentence(message: str) -> str:
 
 
 def log_events() -> str:
-    rows = re.findall(r'^(\w+)\("([^"]+)", "(.*)"\)$', pathlib.Path("core/log_messages.def").read_text(), re.M)
+    rows = re.findall(r'^(\w+)\("([^"]+)", "(.*)"\)$', pathlib.Path("core/log/log_messages.def").read_text(), re.M)
     messages = {event: text for kind, event, text in rows if kind != "DESCRIPTION"}
     descriptions = {event: text for kind, event, text in rows if kind == "DESCRIPTION"}
     levels, texts = collections.defaultdict(set), collections.defaultdict(dict)
@@ -72,7 +72,7 @@ def log_events() -> str:
     for event, text in descriptions.items():
         texts[event][text] = None
     if unknown := levels.keys() ^ (texts.keys() | messages.keys()):
-        sys.exit(f"core/log_messages.def: add or remove the DESCRIPTION of {', '.join(sorted(unknown))}")
+        sys.exit(f"core/log/log_messages.def: add or remove the DESCRIPTION of {', '.join(sorted(unknown))}")
     return table(["Event", "Level", "Meaning"],
                  ([f"`{event}`", ", ".join(sorted(levels[event], key=LEVELS.index)), " Or: ".join(texts[event])]
                   for event in sorted(levels)))
@@ -87,7 +87,7 @@ def with_advice(message: str, arguments: str) -> str:
 
 
 def reasons() -> str:
-    text = pathlib.Path("edge/report/reasons.def").read_text()
+    text = pathlib.Path("edge/http/reasons.def").read_text()
     rows = re.findall(r'^X\(\w+, +"([\w-]+)", +(\d+), +"(.*)"\)\n(?:  /\* (.*) \*/)?', text, re.M)
     assert len(rows) == text.count("\nX("), "a row of reasons.def has an unexpected form"
     return table(["Reason", "Status", "Meaning", "What to check"],

@@ -12,19 +12,19 @@ INCLUDE = re.compile(r'^\s*#\s*include\s+(["<])([^">]+)[">]')
 
 # A library's headers, and the only places that may see them.
 HOMES = [
-    (re.compile(r"^(event2/|event\.h)"), ["core/loop.h", "core/loop.c", "core/admin.c", "core/admin_"]),
-    (re.compile(r"^openssl/"), ["core/net/", "edge/tls/", "edge/guard/jwt_key.c", "edge/acme/bundle.c", "edge/acme/jws.c"]),
-    (re.compile(r"^curl/"), ["core/net/fetch.c"]),
-    (re.compile(r"^ares"), ["core/net/resolver.c", "core/net/srv.c"]),
-    (re.compile(r"^ldns/"), ["gtm/zone/", "gtm/sign/", "gtm/incoming.c"]),
-    (re.compile(r"^maxminddb"), ["core/net/geo_db.c"]),
-    (re.compile(r"^fstrm"), ["gtm/server/dnstap.c"]),
+    (re.compile(r"^(event2/|event\.h)"), ["core/event/loop.h", "core/event/loop.c", "core/admin/admin.c", "core/admin_"]),
+    (re.compile(r"^openssl/"), ["core/net/", "edge/tls/", "edge/guard/jwt_key.c", "edge/acme/cert_bundle.c", "edge/acme/jws.c"]),
+    (re.compile(r"^curl/"), ["core/net/http_client.c"]),
+    (re.compile(r"^ares"), ["core/net/resolver.c", "core/net/srv_record.c"]),
+    (re.compile(r"^ldns/"), ["gtm/zone/", "gtm/dnssec/", "gtm/xfr/xfr_parse.c"]),
+    (re.compile(r"^maxminddb"), ["core/geo/geo_db.c"]),
+    (re.compile(r"^fstrm"), ["gtm/answer/dnstap.c"]),
     (re.compile(r"^yaml\.h"), ["core/conf"]),
     (re.compile(r"^jansson\.h"), ["core/json"]),
-    (re.compile(r"^xxhash\.h"), ["core/hash.c"]),
-    (re.compile(r"^uthash\.h"), ["core/table.h"]),
-    (re.compile(r"^(protobuf-c/|proto/)|\.pb-c\.h$"), ["cluster/wire/", "cluster/identity/", "cluster/notes/", "gtm/server/dnstap.c",
-                                                     "edge/trace/otlp.c", "gtm/decide/orders.c", "gtm/decide/pilot_gates.c", "gtm/decide/pilot_logbook.c"]),
+    (re.compile(r"^xxhash\.h"), ["core/base/hash.c"]),
+    (re.compile(r"^uthash\.h"), ["core/base/hash_table.h"]),
+    (re.compile(r"^(protobuf-c/|proto/)|\.pb-c\.h$"), ["cluster/codec/", "cluster/identity/", "cluster/records/", "gtm/answer/dnstap.c",
+                                                     "edge/trace/otlp.c", "gtm/policy/overrides.c", "gtm/policy/planner_admission.c", "gtm/policy/planner_state.c"]),
 ]
 
 

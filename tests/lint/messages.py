@@ -6,7 +6,7 @@ import re
 import subprocess
 import sys
 
-TABLE = "core/log_messages.def"
+TABLE = "core/log/log_messages.def"
 ROW = re.compile(r'^(?:MESSAGE|SUMMARY)\("([^"]+)", "(.*)"\)$', re.M)
 CALL = re.compile(r'\bLOG_(?:WARN|ERROR)\(\s*"([^"]+)"((?:"(?:\\.|[^"\\])*"|[^";])*);')
 BARE = [
@@ -14,7 +14,7 @@ BARE = [
     (re.compile(r"\badmin_fail\(\w+, \d+,\s*err_text\("), "say what failed before err_text()"),
 ]
 # These make err_text() and the `error` field, or a connection's short `reason`, which is never a whole message.
-MAY_USE_LIBC = {"core/error.c", "core/log_message.c", "core/net/conn.c", "core/net/tls.c", "core/net/tls_pipe.c"}
+MAY_USE_LIBC = {"core/base/error.c", "core/log/log_message.c", "core/net/conn.c", "core/tls/tls.c", "core/net/conn_tls.c"}
 
 
 def faults_in(path: str, text: str, table: dict[str, str]):

@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 HERE = pathlib.Path(__file__).parent
-ROOMS = ("core/", "cluster/", "gtm/", "edge/", "ctl/")
+ROOMS = ("core/", "cluster/", "daemon/", "gtm/", "edge/", "ctl/")
 
 
 def main() -> int:

@@ -7,8 +7,8 @@
 
 #include <stdarg.h>
 
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 
 enum {
 	/* After something befell a member, what is on its way may still say so for a while. */

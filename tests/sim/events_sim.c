@@ -12,8 +12,8 @@
 
 #include <stdlib.h>
 
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 
 enum { CONFIRM_BOUND_MS = 60000, MAX_SAMPLES = 100000 };
 

@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 #include "cluster/events/events.h"
-#include "core/rng.h"
+#include "core/base/rng.h"
 
 enum { MAX_HOSTS = 32, N_PAGES = 12, MAX_ISSUED = 4096 };
 

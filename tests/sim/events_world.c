@@ -8,9 +8,9 @@
 #include <stdarg.h>
 
 #include "cluster/groups/groups.h"
-#include "core/hash.h"
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/hash.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 
 enum { REGIONS = 3, MEMBERS_SEEN_MS = 3000, DO_US = 3000, WRITE_US = 2000 };
 

@@ -6,8 +6,8 @@
  */
 #include "sim.h"
 
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 
 static uint64_t secret_of(const struct member_id *id)
 {

@@ -7,10 +7,10 @@
 
 #include <math.h>
 
-#include "cluster/wire/handshake.h"
-#include "cluster/wire/wire.h"
-#include "core/must.h"
-#include "core/obj.h"
+#include "cluster/codec/swim_codec.h"
+#include "cluster/transport/handshake.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 
 enum { SESSION_MS = 600000, LINE_MS = 180000 }; /* idle for so long, they end */
 

@@ -6,7 +6,7 @@
  */
 #include "tests/sim/rtt.h"
 
-#include "core/must.h"
+#include "core/base/must.h"
 
 /* clang-format off */
 static const uint16_t rtt_ms[N_PLACES][N_PLACES] = {

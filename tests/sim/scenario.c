@@ -5,8 +5,8 @@
  */
 #include "sim.h"
 
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 
 enum {
 	JOIN_BOUND_MS = 30000,

@@ -5,8 +5,8 @@
  */
 #include "sim.h"
 
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 
 enum {
 	LOOK_MS = 10,

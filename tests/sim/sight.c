@@ -5,7 +5,7 @@
  */
 #include "sim.h"
 
-#include "core/must.h"
+#include "core/base/must.h"
 
 enum { SMALL_WORLD = 200 }; /* there the representatives' views are looked at, too */
 

@@ -22,8 +22,8 @@
 
 #include <stdlib.h>
 
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 
 struct options {
 	const struct scenario *scenario; /* NULL: any */

@@ -15,9 +15,9 @@
 
 #include <stdio.h>
 
+#include "cluster/codec/fact_codec.h"
 #include "cluster/groups/groups.h"
-#include "cluster/wire/content.h"
-#include "core/rng.h"
+#include "core/base/rng.h"
 #include "tests/sim/rtt.h"
 
 enum {

@@ -6,8 +6,8 @@
  */
 #include "sim.h"
 
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 
 enum { FALL_BACK_MS = 20000 };
 #define START_NS INT64_C(1000000000000)
@@ -315,7 +315,7 @@ static void take_event(struct world *world, size_t i, const struct swim_event *e
 	struct swim_message piece;
 
 	step.message = message;
-	if (message && message->kind == SWIM_SYNC_DATA) { /* as cluster/drive.c does it */
+	if (message && message->kind == SWIM_SYNC_DATA) { /* as cluster/agent/agent.c does it */
 		step.message = &piece;
 		do {
 			step.more = swim_message_piece(message, &rest, &piece);

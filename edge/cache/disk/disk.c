@@ -6,8 +6,8 @@
 
 #include <stdio.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 #define MIB (UINT64_C(1024) * 1024)
 

@@ -19,8 +19,8 @@
  */
 #pragma once
 
-#include "core/chain.h"
-#include "core/mailbox.h"
+#include "core/base/chain.h"
+#include "core/event/mailbox.h"
 
 enum {
 	DISK_ID_BYTES = 16,

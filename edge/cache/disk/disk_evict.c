@@ -12,8 +12,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 enum { COPY_BYTES_MAX = 4 * 1024 * 1024 }; /* a larger record gets no second chance */
 

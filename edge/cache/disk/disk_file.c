@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 enum {
 	WINDOW_BYTES = 64 * 1024,

@@ -7,8 +7,8 @@
 
 #include <endian.h>
 
-#include "core/hash.h"
-#include "core/must.h"
+#include "core/base/hash.h"
+#include "core/base/must.h"
 
 static const char header_magic[4] = "mDr1", trailer_magic[8] = "mDseal1\n",
 		  store_magic[8] = "mDisk1\n";

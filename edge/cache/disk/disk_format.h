@@ -13,7 +13,7 @@
  */
 #pragma once
 
-#include "core/buf.h"
+#include "core/base/buf.h"
 #include "edge/cache/disk/disk.h"
 
 enum {

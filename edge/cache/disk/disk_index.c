@@ -7,9 +7,9 @@
 
 #include <sys/mman.h>
 
-#include "core/error.h"
-#include "core/hash.h"
-#include "core/obj.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
 
 enum {
 	SHARD_BITS = 6,

@@ -13,8 +13,8 @@
 
 #include <stdatomic.h>
 
-#include "core/metrics.h"
-#include "core/table.h"
+#include "core/base/hash_table.h"
+#include "core/metrics/metrics.h"
 #include "edge/cache/disk/disk.h"
 #include "edge/cache/disk/disk_file.h"
 #include "edge/cache/disk/disk_index.h"
@@ -130,7 +130,7 @@ void disk_queue_drop(struct disk *disk, struct disk_op *op);
 /* disk_writer.c */
 void *disk_writer_run(void *arg);
 
-/* disk_folder.c: all on the writer's thread. */
+/* disk_directory.c: all on the writer's thread. */
 /* Locks the folder, reads or makes its store file, fills index and segments, and readies the log.
  * Errors: -errno; -EWOULDBLOCK: another has it; -ECANCELED: it is to stop. Close it then too. */
 int disk_folder_open(struct disk *disk);
@@ -149,7 +149,7 @@ void disk_segment_resize(struct disk *disk, struct disk_segment *segment, uint64
 void disk_segment_retire(struct disk *disk, struct disk_segment *segment, bool deleted);
 void disk_segment_unpin(struct disk *disk, struct disk_segment *segment);
 
-/* disk_log.c: the writer's. */
+/* disk_append.c: the writer's. */
 enum { DISK_LOG_FULL = 1 };
 /* Appends; it is in the file after disk_log_flush(). Errors: -errno; DISK_LOG_FULL. */
 int disk_log_put(struct disk *disk, const struct disk_record *record, uint64_t body_bytes,

@@ -6,7 +6,7 @@
  */
 #include "edge/cache/disk/disk_priv.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 static struct span key_of(const struct disk_segment *segment)
 {

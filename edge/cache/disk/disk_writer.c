@@ -12,10 +12,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/clock.h"
-#include "core/error.h"
-#include "core/log.h"
-#include "core/obj.h"
+#include "core/base/clock.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
 
 #define BATCH_BYTES (UINT64_C(8) * 1024 * 1024)
 enum {

@@ -9,9 +9,9 @@
 
 #include <bsd/sys/queue.h>
 
-#include "core/hash.h"
-#include "core/must.h"
-#include "core/obj.h"
+#include "core/base/hash.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
 #include "edge/cache/evict.h"
 
 struct policy_tuning policy_tuning;

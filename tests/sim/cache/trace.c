@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/must.h"
-#include "core/rng.h"
+#include "core/base/must.h"
+#include "core/base/rng.h"
 
 /* clang-format off */
 const struct trace_family trace_families[] = {

@@ -7,7 +7,7 @@
 
 #include <math.h>
 
-#include "core/hash.h"
+#include "core/base/hash.h"
 
 enum { SAMPLES_PER_S = 128, N_PATHS = 50, BROKEN_PATH = 1, HOSTILE_IP = 1 };
 

@@ -4,7 +4,7 @@
  */
 #include "traffic.h"
 
-#include "core/log.h"
+#include "core/log/log.h"
 
 static const char *const methods[] = { "meridian", "geo", "healthy", "round-robin", "weighted" };
 

@@ -6,7 +6,7 @@
 
 #include <math.h>
 
-#include "edge/report/demand.h"
+#include "edge/log/request_rate.h"
 
 enum {
 	REQUESTS_A_CONNECTION = 10,

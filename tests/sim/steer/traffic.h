@@ -9,9 +9,9 @@
 #include <stdio.h>
 
 #include "cluster/latency/rtt_table.h"
-#include "core/rng.h"
-#include "gtm/decide/pilot.h"
-#include "gtm/gtm_steering.h"
+#include "core/base/rng.h"
+#include "gtm/conf/steering.h"
+#include "gtm/policy/planner.h"
 #include "tests/sim/rtt.h"
 
 enum {

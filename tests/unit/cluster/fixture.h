@@ -17,10 +17,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/identity/authority.h"
-#include "core/error.h"
-#include "core/obj.h"
-#include "core/small_file.h"
+#include "cluster/identity/cluster_ca.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
 
 enum { FIXTURE_NOW_S = 1700000000, FIXTURE_DAYS = 36500 };
 

@@ -13,9 +13,9 @@
 
 #include <stdio.h>
 
-#include "core/loop.h"
-#include "core/net/addr.h"
-#include "core/obj.h"
+#include "core/base/addr.h"
+#include "core/base/obj.h"
+#include "core/event/loop.h"
 
 enum { EDGE_TEST_PATIENCE_MS = 10000 };
 

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "cluster/events/event.h"
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 static void each_field_is_signed_in_a_place_of_its_own(void **state)
 {

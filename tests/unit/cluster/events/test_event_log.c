@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "cluster/events/event_log.h"
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 static struct kept_event *put(struct event_log *log, uint64_t number, const char *text)
 {

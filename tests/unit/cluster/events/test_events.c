@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "cluster/events/events.h"
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 static const struct member_id me = { { 1 } }, other = { { 2 } }, third = { { 3 } };
 

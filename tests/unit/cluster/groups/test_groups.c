@@ -6,8 +6,8 @@
  */
 #include "tests/unit/cluster/fixture.h"
 
-#include "cluster/wire/roster.h"
-#include "cluster/wire/service_pages.h"
+#include "cluster/codec/service_codec.h"
+#include "cluster/codec/summary_codec.h"
 #include "tests/sim/sim.h"
 
 enum {

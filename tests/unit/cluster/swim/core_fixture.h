@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "cluster/swim/swim.h"
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 enum { CORE_SELF = 100 };
 

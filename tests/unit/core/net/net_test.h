@@ -17,8 +17,8 @@
 
 #include <stdio.h>
 
-#include "core/loop.h"
-#include "core/obj.h"
+#include "core/base/obj.h"
+#include "core/event/loop.h"
 
 enum { NET_TEST_PATIENCE_MS = 10000, NET_TEST_PATH = 128 };
 

@@ -4,7 +4,7 @@
  */
 #include "core/net/resolver.h"
 
-#include "core/cursor.h"
+#include "core/base/cursor.h"
 #include "tests/unit/core/net/net_test.h"
 
 enum { TYPE_A = 1, TYPE_AAAA = 28, TYPE_SRV = 33, MAX_PACKET = 512 };

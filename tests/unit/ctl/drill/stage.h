@@ -4,9 +4,9 @@
  */
 #pragma once
 
-#include "tests/unit/ctl/fixture.h"
+#include "tests/unit/ctl/cmd/fixture.h"
 
-#include "ctl/drill/sights.h"
+#include "ctl/drill/gtm_status.h"
 
 #define STAGE_HEAD "name: n\nowner: o\nhypothesis: <script>h\n"
 #define STAGE_KILL "target: {region: eu}\nfault: {kind: kill}\n"

@@ -10,9 +10,9 @@
 
 #include <cmocka.h>
 
-#include "core/hash.h"
-#include "core/obj.h"
-#include "edge/balance/key_table.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "edge/balance/consistent_hash.h"
 
 enum { KEY_STAGE_KEYS = 100000, KEY_STAGE_MAX = 100 };
 

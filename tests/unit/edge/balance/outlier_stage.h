@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
-#include "edge/balance/outlier.h"
+#include "core/base/obj.h"
+#include "edge/balance/outlier_detection.h"
 
 enum { OUTLIER_STAGE_MAX = 20, OUTLIER_STAGE_LOOK_MS = 200 };
 

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/balance/pool.h"
 
 enum { POOL_STAGE_MAX = 1000 };

@@ -2,7 +2,7 @@
  *
  * Tests of edge/balance/pick_hash: the same key, the same origin; and the bound on what one gets.
  */
-#include "core/hash.h"
+#include "core/base/hash.h"
 #include "tests/unit/edge/balance/pool_stage.h"
 
 enum { N_MEMBERS = 100, N_KEYS = 20000, MAX_OUT = 10000 };

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/http/message.h"
 
 /* "Name: value" each; the first NULL ends them. The lines are borrowed. */

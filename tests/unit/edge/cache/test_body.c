@@ -7,7 +7,7 @@
 
 #include <errno.h>
 
-#include "edge/cache/packed.h"
+#include "edge/cache/packed_headers.h"
 
 /* ---- both kinds --------------------------------------------------------------------------------
  */

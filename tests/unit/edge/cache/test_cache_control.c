@@ -12,7 +12,7 @@
 
 #include <stdio.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 /* What was understood, in words of one form. */
 static void describe(const struct cache_control *control, char *out, size_t size)

@@ -5,7 +5,7 @@
  */
 #include "tests/unit/edge/cache/cache_test.h"
 
-#include "core/rng.h"
+#include "core/base/rng.h"
 #include "edge/cache/evict.h"
 
 /* Hashes of different items in different sets of ghosts, and with different tags. */

@@ -8,8 +8,8 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "core/buf.h"
-#include "core/rng.h"
+#include "core/base/buf.h"
+#include "core/base/rng.h"
 #include "edge/cache/key.h"
 #include "edge/cache/purge.h"
 

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/cache/object_sample.h"
 
-#include "edge/cache/packed.h"
+#include "edge/cache/packed_headers.h"
 
 static struct arena arena;
 

@@ -12,9 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/format.h"
-#include "core/hash.h"
-#include "core/loop.h"
+#include "core/base/hash.h"
+#include "core/event/loop.h"
+#include "core/state/format_version.h"
 #include "edge/cache/purge_file.h"
 
 enum { NOW_S = 1000000 };

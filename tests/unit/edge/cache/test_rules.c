@@ -4,7 +4,7 @@
  * counts, and what is taken out.
  */
 #include "tests/unit/edge/cache/cache_test.h"
-#include "tests/unit/edge/report/facts_sample.h"
+#include "tests/unit/edge/route/facts_sample.h"
 
 #include <errno.h>
 

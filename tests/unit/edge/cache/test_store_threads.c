@@ -12,7 +12,7 @@
 #include <pthread.h>
 #include <time.h>
 
-#include "core/rng.h"
+#include "core/base/rng.h"
 
 enum {
 	THREADS = 4,

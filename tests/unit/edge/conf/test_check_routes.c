@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "edge/edge_plan.h"
+#include "edge/conf/compiled.h"
 
 static void check(const char *routes, struct buf *said, enum edge_plan_outcome expected)
 {

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/conf/edge_conf.h"
 
 #define TLS "tls: {certificates: [{acme: x}]}"

@@ -5,7 +5,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "edge/edge_plan.h"
+#include "edge/conf/compiled.h"
 
 /* clang-format off */
 #define POOL "pools: [{name: app, origins: [{address: '127.0.0.1:81'}]}]\n"

@@ -8,8 +8,8 @@
 #include <zlib.h>
 #include <zstd.h>
 
-#include "core/obj.h"
-#include "edge/filter/coder.h"
+#include "core/base/obj.h"
+#include "edge/filter/encoder.h"
 
 struct decoder {
 	enum coding coding;

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "core/net/crypto.h"
+#include "core/base/crypto.h"
 #include "edge/guard/jwt_token.h"
 
 static void url64(const char *text, struct buf *out)

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "core/net/country_map.h"
+#include "core/geo/country_map.h"
 #include "edge/guard/guard.h"
 #include "tests/unit/edge/edge_test.h"
 

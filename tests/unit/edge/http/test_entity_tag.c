@@ -12,7 +12,7 @@
 
 #include <stdio.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 static void tags_are_compared_as_the_clauses_say(void **state)
 {

@@ -10,9 +10,9 @@
 
 #include <cmocka.h>
 
-#include "core/buf.h"
-#include "core/error.h"
-#include "core/obj.h"
+#include "core/base/buf.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
 
 static const char content[] = "0123456789abcdefghij";
 enum { CONTENT_BYTES = sizeof(content) - 1 };

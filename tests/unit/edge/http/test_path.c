@@ -5,7 +5,7 @@
 #include "tests/unit/edge/edge_test.h"
 
 #include "edge/http/path.h"
-#include "edge/http/uri.h"
+#include "edge/http/uri_escape.h"
 
 static void path_has_one_normal_form(void **state)
 {

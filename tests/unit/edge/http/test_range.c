@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "core/error.h"
+#include "core/base/error.h"
 
 /* "0-4 7-9", or "whole", or "416". */
 static void describe(enum range_outcome r, const struct range_set *set, char *out, size_t size)

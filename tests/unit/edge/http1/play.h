@@ -4,8 +4,8 @@
  */
 #pragma once
 
+#include "edge/http/edge_metrics.h"
 #include "edge/http1/h1_server.h"
-#include "edge/report/edge_metrics.h"
 #include "tests/unit/edge/http1/wire.h"
 
 struct play {

@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "core/chain.h"
+#include "core/base/chain.h"
 #include "core/net/conn.h"
 #include "tests/unit/edge/edge_test.h"
 

@@ -8,9 +8,9 @@
 #include <nghttp2/nghttp2.h>
 #include <stdio.h>
 
-#include "edge/http2/h2_encode.h"
+#include "edge/http/edge_metrics.h"
 #include "edge/http2/h2_server.h"
-#include "edge/report/edge_metrics.h"
+#include "edge/http2/hpack_encode.h"
 #include "tests/unit/edge/http1/wire.h"
 
 enum { PLAY_STREAMS = 600, PLAY_LOG = 1 << 18 };

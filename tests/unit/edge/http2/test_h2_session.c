@@ -3,8 +3,9 @@
  * Tests of edge/http2/h2_session: the life of a connection.
  */
 #include "edge/http2/h2_session_priv.h"
-#include "tests/unit/edge/fsm.h"
 #include "tests/unit/edge/http2/h2_play.h"
+
+#include "tests/unit/edge/fsm.h"
 
 static void settings_and_window_come_first(void **state)
 {

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "core/net/conn_priv.h"
-#include "edge/listen/sampler.h"
-#include "edge/report/edge_metrics.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/listen/rtt_sampler.h"
 
 struct sampler_stage {
 	struct sampler_setup setup;

@@ -4,8 +4,8 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
+#include "edge/http/edge_metrics.h"
 #include "edge/origin/origin.h"
-#include "edge/report/edge_metrics.h"
 
 struct stage {
 	struct loop *loop;

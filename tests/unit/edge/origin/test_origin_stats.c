@@ -9,7 +9,7 @@
 #include <cmocka.h>
 #include <pthread.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/origin/origin_stats.h"
 
 static const mono_t begin = { 1000 * 1000 * NS_PER_MS };

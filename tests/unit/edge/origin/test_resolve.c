@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "core/error.h"
+#include "core/base/error.h"
 #include "edge/origin/resolve.h"
 
 static void server_is_split_into_host_and_port(void **state)

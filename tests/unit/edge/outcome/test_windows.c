@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 #define WINDOWS CLEANUP(outcome_windows_fini) struct outcome_windows
 

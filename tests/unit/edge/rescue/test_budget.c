@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 /* Of a thousand a second, for ten seconds. `row` NULL: they are brought to us. */
 static unsigned n_passing(struct budget *budget, const struct rescue_row *row, size_t i)

@@ -2,10 +2,10 @@
  *
  * Tests of edge/route/map: which entry a text finds, and what is kept of it.
  */
-#include "tests/unit/edge/report/facts_sample.h"
+#include "tests/unit/edge/route/facts_sample.h"
 
-#include "edge/report/edge_metrics.h"
-#include "edge/report/vars.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/log/variables.h"
 #include "edge/route/map.h"
 
 static struct map_entry_conf exact[] = { { "/a", "exact" } };

@@ -2,7 +2,7 @@
  *
  * Tests of edge/route/rewrite: what an origin is asked for instead.
  */
-#include "tests/unit/edge/report/facts_sample.h"
+#include "tests/unit/edge/route/facts_sample.h"
 
 #include "edge/route/rewrite.h"
 

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "core/rng.h"
+#include "core/base/rng.h"
 #include "edge/route/route.h"
 
 static const char *const pool_names[] = { "app", "files" };

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "edge/route/service.h"
 
 static const struct route_pools no_pools = { .n = 0 };

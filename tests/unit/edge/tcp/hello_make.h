@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#include "core/obj.h"
-#include "edge/tcp/tls_hello.h"
+#include "core/base/obj.h"
+#include "edge/tcp/client_hello.h"
 
 struct hello_bytes {
 	size_t len;

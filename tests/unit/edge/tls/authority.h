@@ -8,7 +8,7 @@
 
 #include <time.h>
 
-#include "core/buf.h"
+#include "core/base/buf.h"
 #include "tests/unit/core/net/net_test.h"
 
 struct authority_answer {

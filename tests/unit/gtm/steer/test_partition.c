@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "gtm/decide/pilot.h"
+#include "gtm/policy/planner.h"
 
 /* Indexes in the view: one edge per region, then this GTM, then its peer. */
 enum { EU, US, AP, SELF, PEER };

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "gtm/geo/geo.h"
+#include "gtm/proximity/geoip.h"
 #include "tests/unit/gtm/steer/world.h"
 
 static void the_nearest_region_answers(void **state)

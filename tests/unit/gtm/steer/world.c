@@ -6,8 +6,8 @@
 
 #include <stdio.h>
 
-#include "core/hash.h"
-#include "core/obj.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
 
 static const struct {
 	const char *name;

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "gtm/geo/geo.h"
+#include "gtm/proximity/geoip.h"
 #include "gtm/steer/steer.h"
 
 enum { WORLD_MAX_MEMBERS = 32 };

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "tests/unit/gtm/server/dns_stage.h"
+#include "tests/unit/gtm/answer/dns_stage.h"
 
 static struct span wire(const char *text, uint8_t *name)
 {

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
 

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
-#include "tests/unit/gtm/server/dns_stage.h"
+#include "core/base/obj.h"
+#include "tests/unit/gtm/answer/dns_stage.h"
 
 #define HEAD(serial) "$TTL 60\n@ SOA ns h " serial " 1 1 1 1\n@ NS ns\nns A 192.0.2.1\n"
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 static void a_dollar_is_the_number_in_any_form(void **state)
 {

@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
-#include "core/small_file.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
 
 /* `errors` also gets the warnings. */
 static int load(const char *text, struct buf *errors, struct zone **ret_zone)

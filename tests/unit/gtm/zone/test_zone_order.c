@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 static void keys_are_in_canonical_order_and_lead_back(void **state)
 {

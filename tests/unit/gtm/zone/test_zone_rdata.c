@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "core/obj.h"
-#include "core/small_file.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
 
 /* clang-format off */
 static const struct row {

@@ -19,9 +19,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "core/clock.h"
-#include "core/obj.h"
-#include "core/rng.h"
+#include "core/base/clock.h"
+#include "core/base/obj.h"
+#include "core/base/rng.h"
 #include "edge/cache/disk/disk.h"
 
 enum { STAGE_WAIT_MS = 30000, STAGE_SEGMENT = 256 * 1024 };

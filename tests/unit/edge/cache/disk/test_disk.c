@@ -8,7 +8,7 @@
 #include <signal.h>
 #include <sys/resource.h>
 
-#include "core/metrics.h"
+#include "core/metrics/metrics.h"
 
 static int begin(void **state)
 {

@@ -10,7 +10,7 @@
 
 #include "edge/cache/disk/disk_format.h"
 
-#include "core/obj.h"
+#include "core/base/obj.h"
 
 enum { SALT = 4711, SEGMENT = 3 };
 

@@ -10,9 +10,9 @@
 
 #include "edge/cache/disk/disk_index.h"
 
-#include "core/error.h"
-#include "core/obj.h"
-#include "core/rng.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/rng.h"
 
 enum { MANY = 20000 };
 

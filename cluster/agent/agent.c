@@ -1,0 +1,741 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * agent: gives the core what happens and does what it says. It is the only place where the core
+ * meets sockets and the clock. Nothing here takes long: large messages are worked through in
+ * pieces, and each turn is measured.
+ */
+#include "cluster/agent/cluster_priv.h"
+#include "cluster/agent/member_cache.h"
+#include "cluster/codec/fact_codec.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/event/thread_pool.h"
+#include "core/log/log.h"
+
+enum {
+	WORK_US = 2000, /* of the inbox, in one turn */
+	LATE_US = 5000, /* a turn that is longer is counted */
+	REFUSED_SAY_MS = 5000,
+	REJECT_SAY_MS = 10000,
+	REJECT_MANY = 100, /* in that time */
+	ALONE_FIRST_MS = 10000,
+	ALONE_SAY_MS = 60000,
+	SECOND_MS = 1000,
+};
+
+static void count(struct cluster *cluster, enum cluster_metric which, uint64_t n)
+{
+	metric_add(cluster->metrics.block, which, n);
+}
+
+/* --- how long turns take -------------------------------------------------------------------- */
+
+static void on_turn_end(void *arg)
+{
+	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
+	int64_t took_us = mono_diff_us(mono_read(), loop_now(cluster->thread.loop));
+
+	cluster->in_turn = false;
+	metric_observe_us(cluster->metrics.block, CLUSTER_METRIC_TURN_TIME,
+			  (uint64_t)MAX(took_us, INT64_C(0)));
+	if (took_us > LATE_US)
+		count(cluster, CLUSTER_METRIC_TURNS_LATE, 1);
+}
+
+struct cluster *drive_enter(void *arg)
+{
+	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
+
+	if (!cluster->in_turn)
+		loop_defer(cluster->thread.loop, &cluster->turn_task);
+	cluster->in_turn = true;
+	return cluster;
+}
+
+/* --- what the core says --------------------------------------------------------------------- */
+
+void drive_send_anyway(struct cluster *cluster, const struct member_id *to, const struct addr *addr,
+		       enum swim_transport via, size_t len)
+{
+	struct span plain = span_of(cluster->bytes, len);
+	int r = len == 0          ? err_new(-EMSGSIZE)
+		: via == SWIM_UDP ? links_send(cluster->links, loop_now(cluster->thread.loop), to,
+					       addr, plain)
+				  : tcp_send(cluster->tcp, to, addr, plain);
+
+	if (r < 0 || r == LINKS_DROPPED)
+		count(cluster, CLUSTER_METRIC_SEND_FAILURES, 1);
+	else
+		count(cluster, CLUSTER_METRIC_MESSAGES_OUT, 1);
+}
+
+void drive_send(struct cluster *cluster, const struct member_id *to, const struct addr *addr,
+		enum swim_transport via, size_t len)
+{
+	if (!cluster->cut.is_mute || !drive_is_beyond_cut(cluster, to))
+		drive_send_anyway(cluster, to, addr, via, len);
+}
+
+static void send_one(struct cluster *cluster, const struct swim_send *send)
+{
+	size_t max = send->via == SWIM_UDP ? (size_t)SWIM_MAX_DATAGRAM_BYTES
+					   : (size_t)SWIM_MAX_STREAM_BYTES;
+	size_t len = wire_encode(&cluster->out, &send->message, cluster->bytes, max);
+
+	drive_send(cluster, send->to_known ? &send->to : NULL, &send->addr, send->via, len);
+}
+
+static void keep_lines(struct cluster *cluster, const struct swim_actions *actions)
+{
+	struct tcp_keep keep[GROUPS_MAX_KEPT];
+
+	_Static_assert((int)GROUPS_MAX_KEPT <= (int)TCP_MAX_KEPT,
+		       "tcp keeps all that the core asks for");
+	for (size_t i = 0; i < actions->n_keep; i++)
+		keep[i] = (struct tcp_keep){ actions->keep[i].id, actions->keep[i].addr };
+	tcp_keep(cluster->tcp, keep, actions->n_keep);
+}
+
+const struct certificate *drive_certificate(const struct cluster *cluster,
+					    const struct member_id *id)
+{
+	const struct member *member = groups_member(cluster->groups, id);
+
+	return member ? proof_certificate(member->key) : NULL;
+}
+
+static void note_change(struct cluster *cluster, uint32_t group, const struct swim_change *change)
+{
+	const struct member *member = groups_member(cluster->groups, &change->id);
+	const struct certificate *certificate = drive_certificate(cluster, &change->id);
+
+	/* Whoever comes back has no session of ours any more: greet at once. */
+	if (!member || !member_is_live(member->state))
+		links_forget(cluster->links, &change->id);
+	/* TCP tries ever more seldom: the line would be mute for minutes after a cut has healed. */
+	if (member && member->state == MEMBER_DEAD && change->from != MEMBER_DEAD &&
+	    !change->is_new)
+		tcp_forget(cluster->tcp, &change->id);
+	LOG_INFO("cluster.member", kv_str("member", certificate ? certificate->name : "unknown"),
+		 kv_str("region", certificate ? certificate->region : "unknown"),
+		 kv_str("from", change->is_new ? "unknown" : member_state_name(change->from)),
+		 kv_str("to", member_state_name(change->to)),
+		 kv_str("group", group == SWIM_WAN ? "wan" : "region"));
+}
+
+static void say_clash(struct cluster *cluster)
+{
+	LOG_ERROR("cluster.identity_clash", kv_str("identity", cluster->conf->identity),
+		  kv_str("do",
+			 "stop one of the processes, and admit it with a new identity directory"));
+}
+
+static void publish_view(struct cluster *cluster)
+{
+	const struct subscriber *subscriber;
+
+	drive_keys_look(cluster);
+	struct view *view = view_build(cluster);
+	if (!view)
+		return; /* the next change tries again */
+	drive_stale_view(cluster, view);
+	view_unref(cluster->view);
+	cluster->view = view;
+	cluster->view_due = false;
+	drive_events_members(cluster);
+	drive_secrets_members(cluster);
+	drive_feed_members(cluster);
+	count(cluster, CLUSTER_METRIC_VIEWS, 1);
+	SLIST_FOREACH(subscriber, &cluster->subscribers, entry)
+	(void)view_give(view, subscriber);
+}
+
+static void on_view_timer(void *arg)
+{
+	struct cluster *cluster = drive_enter(arg);
+	size_t n_members = cluster->view ? cluster->view->n_members : 0;
+
+	loop_timer_set(&cluster->view_timer,
+		       mono_add_ms(loop_now(cluster->thread.loop),
+				   CLUSTER_VIEW_MS + (int64_t)n_members / 10));
+	if (cluster->view_due)
+		publish_view(cluster);
+	else
+		loop_timer_stop(&cluster->view_timer);
+}
+
+/* The first change is told at once, the next ones are gathered. */
+void drive_view_changed(struct cluster *cluster)
+{
+	cluster->view_due = true;
+	if (cluster->view_timer.at.ns == MONO_NEVER.ns)
+		loop_timer_set(&cluster->view_timer, loop_now(cluster->thread.loop));
+}
+
+static void on_act(void *arg, const struct swim_actions *actions)
+{
+	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
+
+	if (actions->incarnation_raised &&
+	    identity_raise_incarnation(cluster->identity, actions->incarnation) < 0)
+		LOG_ERROR("cluster.incarnation_unsaved",
+			  kv_str("file", cluster->identity->incarnation_path));
+	for (size_t i = 0; i < actions->n_sends; i++)
+		send_one(cluster, &actions->sends[i]);
+	if (actions->keep_changed)
+		keep_lines(cluster, actions);
+	for (size_t i = 0; i < actions->n_changes; i++)
+		note_change(cluster, actions->group, &actions->changes[i]);
+	if (actions->identity_clash)
+		say_clash(cluster);
+	if (actions->view_changed)
+		drive_view_changed(cluster);
+}
+
+/* A message is overdue three probe periods after our next probe. on_tick() counts the time down,
+ * so that a stall of this process does not look like silence of the other members. */
+static void reset_deaf_timer(struct cluster *cluster)
+{
+	enum { OVERDUE_PERIODS = 3 };
+	const struct swim *wan = groups_swim(cluster->groups, LEVEL_WAN);
+	int64_t period_ms = cluster->groups_conf.numbers[LEVEL_WAN].probe_period_ms;
+	int64_t probe_in_ms =
+		wan ? mono_diff_ms(swim_next_probe_at(wan), loop_now(cluster->thread.loop)) : 0;
+
+	cluster->deaf_in_ms = MAX(probe_in_ms, period_ms) + OVERDUE_PERIODS * period_ms;
+}
+
+void drive_step(struct cluster *cluster, const struct swim_event *event)
+{
+	loop_timer_set(&cluster->swim_timer,
+		       groups_step(cluster->groups, loop_now(cluster->thread.loop), event));
+	if (event->kind == SWIM_RECEIVED)
+		reset_deaf_timer(cluster);
+}
+
+bool drive_is_deaf(const struct cluster *cluster)
+{
+	return cluster->deaf_in_ms <= 0;
+}
+
+void drive_publish(struct cluster *cluster, uint32_t key, struct span bytes)
+{
+	const struct swim_event event = { .kind = SWIM_PUBLISH, .key = key, .bytes = bytes };
+
+	drive_step(cluster, &event);
+}
+
+/* --- what comes in -------------------------------------------------------------------------- */
+
+/* Networks repeat packets and members restart: these are worth a line when there are many. */
+static bool is_routine(enum reject why)
+{
+	return why == REJECT_REPLAYED || why == REJECT_NO_SESSION || why == REJECT_UNASKED ||
+	       why == REJECT_OURSELVES;
+}
+
+/* Once in a while for each reason. */
+static bool is_worth_a_line(struct cluster *cluster, enum reject why)
+{
+	struct rejections *seen = &cluster->rejections[why];
+	mono_t now = loop_now(cluster->thread.loop);
+
+	if (!mono_before(now, seen->until))
+		*seen = (struct rejections){ .until = mono_add_ms(now, REJECT_SAY_MS) };
+	return ++seen->n == (is_routine(why) ? REJECT_MANY : 1);
+}
+
+static void on_rejected(void *arg, const struct addr *from, enum reject why)
+{
+	struct cluster *cluster = drive_enter(arg);
+
+	cluster_metrics_rejected(&cluster->metrics, why);
+	if (is_worth_a_line(cluster, why))
+		LOG_WARN("cluster.rejected", kv_addr("from", from),
+			 kv_str("reason", reject_word(why)));
+}
+
+static const char *refusal_text(enum seal_hint why)
+{
+	switch (why) {
+	case SEAL_HINT_GROUP:
+		return "it belongs to another cluster: copy that cluster's cluster.keys here, and "
+		       "admit this member to it";
+	case SEAL_HINT_SECRET:
+		return "the keyrings share no secret: replace this member's keyring with "
+		       "cluster.keys from a working member's identity directory (no restart is "
+		       "needed)";
+	case SEAL_HINT_VERSION:
+		return "the members share no protocol version: upgrade the older one, one release "
+		       "at a time";
+	case SEAL_HINT_CERTIFICATE:
+		return "this member's certificate is invalid or evicted: check both clocks, then "
+		       "admit the member again with meridianctl cluster admit";
+	}
+	UNREACHABLE();
+}
+
+static void on_refused(void *arg, const struct addr *by, enum seal_hint why)
+{
+	struct cluster *cluster = drive_enter(arg);
+	mono_t now = loop_now(cluster->thread.loop);
+
+	if (mono_before(now, cluster->refused_at))
+		return;
+	cluster->refused_at = mono_add_ms(now, REFUSED_SAY_MS);
+	LOG_ERROR("cluster.refused", kv_addr("by", by), kv_str("keyring", cluster->conf->keyring),
+		  kv_str("do", refusal_text(why)));
+}
+
+static void on_met(void *arg, const struct proven_member *other, const struct addr *addr)
+{
+	struct cluster *cluster = drive_enter(arg);
+
+	cluster->has_met = true;
+	count(cluster, CLUSTER_METRIC_GREETINGS, 1);
+	LOG_DEBUG("cluster.session", kv_str("member", other->certificate.name),
+		  kv_addr("addr", addr));
+}
+
+/* Facts that their owner's roles do not allow are left out before the core would pass them on. */
+static void drop_disallowed(struct cluster *cluster, struct door *door,
+			    struct swim_message *message, const struct addr *from)
+{
+	struct swim_fact *allowed = door_take(door, message->n_facts, sizeof(*allowed));
+	size_t n = 0;
+
+	for (size_t i = 0; allowed && i < message->n_facts; i++) {
+		const struct swim_fact *fact = &message->facts[i];
+		const struct certificate *certificate = drive_certificate(cluster, &fact->owner);
+
+		if (certificate && !content_allowed(fact->key, certificate->roles))
+			on_rejected(cluster, from, REJECT_FACT);
+		else
+			allowed[n++] = *fact;
+	}
+	message->facts = allowed;
+	message->n_facts = n;
+}
+
+/* False: it is not for the core of membership. */
+static bool decode(struct cluster *cluster, struct door *door, const struct member_id *from,
+		   const struct addr *addr, struct span plain, struct swim_message *message)
+{
+	int r = wire_decode(door, plain, message);
+
+	if (cluster->cut.is_deaf && drive_is_beyond_cut(cluster, from)) {
+		(void)drive_letters_hear(cluster, from, addr, plain);
+		return false;
+	}
+	if (r == WIRE_UNKNOWN && (drive_events_hear(cluster, from, addr, plain) ||
+				  drive_secrets_hear(cluster, from, addr, plain) ||
+				  drive_feed_hear(cluster, from, plain) ||
+				  drive_letters_hear(cluster, from, addr, plain)))
+		return false;
+	if (r != WIRE_OK) {
+		on_rejected(cluster, addr, REJECT_CONTENT);
+		return false;
+	}
+	drop_disallowed(cluster, door, message, addr);
+	count(cluster, CLUSTER_METRIC_MESSAGES_IN, 1);
+	return true;
+}
+
+static void on_datagram_message(void *arg, const struct member_id *from, const struct addr *addr,
+				struct span plain)
+{
+	struct cluster *cluster = drive_enter(arg);
+	struct swim_message message;
+
+	if (!decode(cluster, &cluster->in, from, addr, plain, &message))
+		return;
+	const struct swim_event event = { .kind = SWIM_RECEIVED,
+					  .from = *from,
+					  .addr = *addr,
+					  .via = SWIM_UDP,
+					  .message = &message };
+	drive_step(cluster, &event);
+}
+
+static void on_datagram(void *arg, const struct addr *from, struct span packet, int64_t waited_ms)
+{
+	struct cluster *cluster = drive_enter(arg);
+
+	count(cluster, CLUSTER_METRIC_PACKETS_IN, 1);
+	count(cluster, CLUSTER_METRIC_BYTES_IN, packet.len);
+	if (links_is_overdue(packet, waited_ms)) {
+		on_rejected(cluster, from, REJECT_BUSY);
+		return;
+	}
+	links_receive(cluster->links, loop_now(cluster->thread.loop),
+		      loop_wall_s(cluster->thread.loop), from, packet);
+}
+
+static void send_packet(void *arg, const struct addr *to, struct span packet)
+{
+	struct cluster *cluster = drive_enter(arg);
+
+	if (udp_send(cluster->udp, to, packet) < 0) {
+		count(cluster, CLUSTER_METRIC_SEND_FAILURES, 1);
+		return;
+	}
+	count(cluster, CLUSTER_METRIC_PACKETS_OUT, 1);
+	count(cluster, CLUSTER_METRIC_BYTES_OUT, packet.len);
+}
+
+/* --- the inbox ------------------------------------------------------------------------------ */
+
+static void inbox_drop_first(struct cluster *cluster)
+{
+	struct inbox_item *item = STAILQ_FIRST(&cluster->inbox);
+
+	STAILQ_REMOVE_HEAD(&cluster->inbox, entry);
+	MUST(cluster->n_inbox > 0);
+	cluster->n_inbox--;
+	door_fini(&item->door);
+	free(item);
+}
+
+static void on_line_message(void *arg, const struct member_id *from, const struct addr *addr,
+			    struct span plain)
+{
+	struct cluster *cluster = drive_enter(arg);
+	struct inbox_item *item =
+		cluster->n_inbox < CLUSTER_MAX_INBOX ? calloc(1, sizeof(*item)) : NULL;
+
+	if (!item) {
+		on_rejected(cluster, addr, REJECT_BUSY);
+		return;
+	}
+	item->from = *from;
+	item->addr = *addr;
+	door_init(&item->door, plain.len);
+	STAILQ_INSERT_TAIL(&cluster->inbox, item, entry);
+	cluster->n_inbox++;
+	if (decode(cluster, &item->door, from, addr, plain, &item->message)) {
+		loop_defer(cluster->thread.loop, &cluster->work_task);
+		return;
+	}
+	STAILQ_REMOVE(&cluster->inbox, item, inbox_item, entry);
+	cluster->n_inbox--;
+	door_fini(&item->door);
+	free(item);
+}
+
+/* The next piece of the first message. */
+static void inbox_step(struct cluster *cluster)
+{
+	struct inbox_item *item = STAILQ_FIRST(&cluster->inbox);
+	struct swim_message piece = item->message;
+	bool more = piece.kind == SWIM_SYNC_DATA &&
+		    swim_message_piece(&item->message, &item->rest, &piece);
+	const struct swim_event event = { .kind = SWIM_RECEIVED,
+					  .from = item->from,
+					  .addr = item->addr,
+					  .via = SWIM_TCP,
+					  .message = &piece,
+					  .more = more };
+
+	drive_step(cluster, &event);
+	if (!more)
+		inbox_drop_first(cluster);
+}
+
+static void tell_evidence(struct cluster *cluster)
+{
+	size_t n = cluster->n_evidence;
+	struct evidence evidence[CLUSTER_MAX_EVIDENCE];
+
+	memcpy(evidence, cluster->evidence, n * sizeof(evidence[0]));
+	cluster->n_evidence = 0;
+	for (size_t i = 0; i < n; i++) {
+		const struct swim_event event = { .kind = SWIM_EVIDENCE,
+						  .from = evidence[i].id,
+						  .addr = evidence[i].addr,
+						  .evidence = evidence[i].what };
+		drive_step(cluster, &event);
+	}
+}
+
+static void on_work(void *arg)
+{
+	struct cluster *cluster = drive_enter(arg);
+	mono_t begun = mono_read();
+
+	tell_evidence(cluster);
+	while (!STAILQ_EMPTY(&cluster->inbox) && mono_diff_us(mono_read(), begun) < WORK_US)
+		inbox_step(cluster);
+	if (!STAILQ_EMPTY(&cluster->inbox) || cluster->n_evidence > 0)
+		loop_defer(cluster->thread.loop, &cluster->work_task);
+}
+
+/* It may be told from inside a step, so it waits for the end of the turn. */
+static void on_lost(void *arg, const struct member_id *id, const struct addr *addr,
+		    enum tcp_loss why)
+{
+	struct cluster *cluster = drive_enter(arg);
+
+	count(cluster, CLUSTER_METRIC_LINES_LOST, 1);
+	if (why == TCP_REJECTED || cluster->n_evidence == CLUSTER_MAX_EVIDENCE)
+		return;
+	cluster->evidence[cluster->n_evidence++] = (struct evidence){
+		.id = *id,
+		.addr = *addr,
+		.what = why == TCP_REFUSED ? SWIM_REFUSED : SWIM_LINE_LOST,
+	};
+	loop_defer(cluster->thread.loop, &cluster->work_task);
+}
+
+/* --- time ----------------------------------------------------------------------------------- */
+
+static void on_swim_timer(void *arg)
+{
+	const struct swim_event event = { .kind = SWIM_TICK };
+
+	drive_step(drive_enter(arg), &event);
+}
+
+static void on_tick(void *arg)
+{
+	struct cluster *cluster = drive_enter(arg);
+	mono_t now = loop_now(cluster->thread.loop);
+
+	loop_timer_set(&cluster->tick_timer, mono_add_ms(now, LINKS_TICK_MS));
+	cluster->deaf_in_ms -= LINKS_TICK_MS;
+	links_tick(cluster->links, now);
+	tcp_tick(cluster->tcp);
+}
+
+static void count_members(struct cluster *cluster)
+{
+	int64_t n[MEMBER_LEFT + 1] = { 0 };
+	const struct view *view = cluster->view;
+
+	for (size_t i = 0; view && i < view->n_members; i++)
+		n[view->members[i].state] += !view->members[i].remembered;
+	for (int state = MEMBER_ALIVE; state <= MEMBER_LEFT; state++)
+		metric_set(cluster->metrics.block,
+			   (size_t)CLUSTER_METRIC_MEMBERS_ALIVE + (size_t)state, n[state]);
+}
+
+static void say_post(struct cluster *cluster)
+{
+	enum member_post post = groups_post(cluster->groups);
+	size_t n_untold = groups_n_untold(cluster->groups);
+
+	if (post != cluster->post)
+		LOG_INFO("cluster.post", kv_str("from", member_post_name(cluster->post)),
+			 kv_str("to", member_post_name(post)));
+	if (n_untold > cluster->n_untold)
+		LOG_ERROR("cluster.roster_full", kv_uint("edges", n_untold),
+			  kv_str("do", "split the region"));
+	cluster->post = post;
+	cluster->n_untold = n_untold;
+}
+
+static void say_when_alone(struct cluster *cluster)
+{
+	mono_t now = loop_now(cluster->thread.loop);
+
+	if (cluster->has_met || cluster->conf->n_join == 0 ||
+	    mono_diff_ms(now, cluster->started_at) < ALONE_FIRST_MS ||
+	    mono_before(now, cluster->alone_at))
+		return;
+	cluster->alone_at = mono_add_ms(now, ALONE_SAY_MS);
+	LOG_WARN("cluster.alone", kv_uint("seeds", cluster->conf->n_join),
+		 kv_str("first", cluster->conf->join[0]),
+		 kv_str("do", "check cluster.join, the firewall (UDP and TCP) and the keyring"));
+}
+
+static void on_second(void *arg)
+{
+	struct cluster *cluster = drive_enter(arg);
+
+	loop_timer_set(&cluster->second_timer,
+		       mono_add_ms(loop_now(cluster->thread.loop), SECOND_MS));
+	cluster_metrics_take(&cluster->metrics, cluster->groups);
+	say_post(cluster);
+	count_members(cluster);
+	drive_keys_second(cluster);
+	drive_stale_second(cluster);
+	say_when_alone(cluster);
+	remembered_second(cluster);
+	if (cluster->view && cluster->view->is_deaf != drive_is_deaf(cluster))
+		drive_view_changed(cluster);
+}
+
+static void on_seeds(const struct addr *addrs, size_t n, void *arg)
+{
+	struct cluster *cluster = drive_enter(arg);
+	const struct swim_event event = { .kind = SWIM_SEEDS, .seeds = addrs, .n_seeds = n };
+
+	_Static_assert((int)SEEDS_MAX_ADDRS <= (int)SWIM_MAX_SEEDS, "the core takes all seeds");
+	cluster->is_only_seed = n == 1 && addr_eq(&addrs[0], &cluster->addr);
+	if (cluster->is_only_seed)
+		drive_view_changed(cluster);
+	drive_step(cluster, &event);
+}
+
+/* --- start and stop ------------------------------------------------------------------------- */
+
+static const struct udp_out udp_out = { .received = on_datagram };
+static const struct links_out links_out = {
+	.send = send_packet,
+	.deliver = on_datagram_message,
+	.met = on_met,
+	.refused = on_refused,
+	.rejected = on_rejected,
+};
+static const struct tcp_out tcp_out = {
+	.deliver = on_line_message,
+	.met = on_met,
+	.lost = on_lost,
+	.refused = on_refused,
+	.rejected = on_rejected,
+};
+
+struct swim_self drive_self(const struct cluster *cluster)
+{
+	return (struct swim_self){
+		.id = cluster->identity->certificate.id,
+		.addr = cluster->addr,
+		.certificate = identity_certificate(cluster->identity),
+		.incarnation = cluster->identity->incarnation,
+	};
+}
+
+static bool is_evicted(void *arg, const struct member_id *id)
+{
+	return evictions_has(&OBJ_CAST(struct cluster, arg, CLUSTER_KIND)->evictions, id);
+}
+
+static int start_core(struct cluster *cluster)
+{
+	struct groups_conf *conf = &cluster->groups_conf;
+	const struct swim_self self = drive_self(cluster);
+	uint64_t seed;
+	int r = crypto_random(&seed, sizeof(seed));
+
+	if (r < 0)
+		return err_pass(r);
+	proof_init(&cluster->proof, cluster->identity, cluster->thread.loop);
+	*conf = (struct groups_conf){ .env = &cluster->proof.env,
+				      .certificate = proof_certificate,
+				      .act = on_act,
+				      .is_evicted = is_evicted,
+				      .arg = cluster,
+				      .role = cluster->role };
+	if (timing_resolve(&cluster->conf->timing, &conf->numbers[LEVEL_WAN]))
+		return err_new(-EINVAL);
+	conf->numbers[LEVEL_REGION] = timing_in_region(&cluster->conf->timing);
+	return err_pass(groups_new(conf, &self, seed, &cluster->groups));
+}
+
+static int start_transport(struct cluster *cluster)
+{
+	struct loop *loop = cluster->thread.loop;
+	int r = udp_new(loop, cluster->udp_fd, &udp_out, cluster, &cluster->udp);
+
+	if (r == 0)
+		r = links_new(&cluster->self, &links_out, cluster, &cluster->links);
+	if (r == 0)
+		r = tcp_new(loop, &cluster->self, cluster->tcp_fd, &tcp_out, cluster,
+			    &cluster->tcp);
+	if (r == 0)
+		r = seeds_new(loop, cluster->conf->join, cluster->conf->n_join, on_seeds, cluster,
+			      &cluster->seeds);
+	return r < 0 ? err_pass(r) : 0;
+}
+
+struct span drive_pack_node(const struct cluster *cluster, const struct public_ports *ports,
+			    uint8_t *at)
+{
+	const struct node_conf *conf = cluster->node;
+	struct content_node node = { .has_location = conf->location.set,
+				     .latitude = conf->location.latitude,
+				     .longitude = conf->location.longitude,
+				     .capacity_rps = conf->capacity.requests_per_second,
+				     .rescue_addr = cluster->rescue_addr,
+				     .ports = *ports,
+				     .version = MERIDIAN_VERSION };
+
+	node.n_addresses = MIN(conf->n_addresses, (size_t)MEMBER_MAX_ADDRESSES);
+	if (node.n_addresses > 0)
+		memcpy(node.addresses, conf->addresses, node.n_addresses * sizeof(struct addr));
+	return span_of(at, content_pack_node(&node, at));
+}
+
+static void say_who_we_are(struct cluster *cluster)
+{
+	uint8_t bytes[CONTENT_MAX_BYTES];
+
+	drive_publish(cluster, CONTENT_NODE,
+		      drive_pack_node(cluster, &cluster->first_ports, bytes));
+	drive_publish(
+		cluster, CONTENT_DRAIN,
+		span_of(bytes, content_pack_drain(cluster->is_draining, REPORT_FRESH, bytes)));
+	drive_keys_say(cluster);
+}
+
+int drive_start(struct cluster *cluster)
+{
+	struct loop *loop = cluster->thread.loop;
+	mono_t now = loop_now(loop);
+
+	STAILQ_INIT(&cluster->inbox);
+	door_init(&cluster->in, SWIM_MAX_DATAGRAM_BYTES + CONTENT_MAX_BYTES);
+	door_init(&cluster->out, SWIM_MAX_STREAM_BYTES);
+	loop_timer_init(&cluster->swim_timer, loop, on_swim_timer, cluster);
+	loop_timer_init(&cluster->tick_timer, loop, on_tick, cluster);
+	loop_timer_init(&cluster->second_timer, loop, on_second, cluster);
+	loop_timer_init(&cluster->view_timer, loop, on_view_timer, cluster);
+	cluster->work_task = (struct loop_task){ .fn = on_work, .arg = cluster };
+	cluster->turn_task = (struct loop_task){ .fn = on_turn_end, .arg = cluster };
+	cluster->started_at = cluster->refused_at = cluster->alone_at = now;
+	cluster->bytes = malloc(SWIM_MAX_STREAM_BYTES);
+	int r = cluster->bytes ? errands_new(&cluster->thread.mailbox, &cluster->errands)
+			       : err_new(-ENOMEM);
+	if (r == 0)
+		r = start_core(cluster);
+	if (r == 0)
+		r = start_transport(cluster);
+	if (r < 0)
+		return err_pass(r);
+	loop_timer_set(&cluster->swim_timer, now);
+	loop_timer_set(&cluster->tick_timer, now);
+	loop_timer_set(&cluster->second_timer, now);
+	say_who_we_are(cluster);
+	remembered_load(cluster);
+	r = drive_events_start(cluster);
+	if (r == 0)
+		r = drive_secrets_start(cluster);
+	if (r == 0)
+		r = drive_feed_start(cluster);
+	publish_view(cluster);
+	return err_pass(r);
+}
+
+void drive_stop(struct cluster *cluster)
+{
+	loop_timer_stop(&cluster->swim_timer);
+	loop_timer_stop(&cluster->tick_timer);
+	loop_timer_stop(&cluster->second_timer);
+	loop_timer_stop(&cluster->view_timer);
+	loop_undefer(cluster->thread.loop, &cluster->work_task);
+	drive_events_stop(cluster);
+	drive_secrets_stop(cluster);
+	drive_feed_stop(cluster);
+	drive_stale_stop(cluster);
+	seeds_free(cluster->seeds);
+	tcp_free(cluster->tcp);
+	links_free(cluster->links);
+	udp_free(cluster->udp);
+	remembered_end(cluster);
+	groups_free(cluster->groups);
+	loop_undefer(cluster->thread.loop, &cluster->turn_task);
+	while (cluster->n_inbox > 0)
+		inbox_drop_first(cluster);
+	door_fini(&cluster->in);
+	door_fini(&cluster->out);
+	free(cluster->bytes);
+}

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cluster_metrics: one block for what has no label, and one for each reason.
+ */
+#include "cluster/agent/cluster_metrics.h"
+
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/log/log.h"
+
+/* clang-format off */
+static const struct metric_def defs[CLUSTER_METRIC_N] = {
+#define X(ID, kind_, name_, help_) { .name = (name_), .kind = METRIC_##kind_, .help = (help_) },
+#include "cluster/agent/cluster_metrics.def"
+#undef X
+#define X(ID, word, help_) { .name = "meridian_cluster_" word "_total", .kind = METRIC_COUNTER, .help = (help_) },
+#include "cluster/swim/counters.def"
+#undef X
+};
+/* clang-format on */
+
+static const struct metric_def reject_def = {
+	.name = "meridian_cluster_rejected_total",
+	.kind = METRIC_COUNTER,
+	.help = "Counts cluster packets, TCP streams and signed records that this member rejected, "
+		"by reason.",
+};
+
+int cluster_metrics_init(struct cluster_metrics *metrics)
+{
+	*metrics = (struct cluster_metrics){ .block = NULL };
+	int r = metric_block_new(defs, CLUSTER_METRIC_N, NULL, &metrics->block);
+
+	for (int i = 0; r == 0 && i < N_REJECTS; i++) {
+		char labels[64];
+
+		snprintf(labels, sizeof(labels), "reason=\"%s\"", reject_word((enum reject)i));
+		r = metric_block_new(&reject_def, 1, labels, &metrics->rejects[i]);
+	}
+	if (r < 0)
+		cluster_metrics_fini(metrics);
+	return r < 0 ? err_pass(r) : 0;
+}
+
+void cluster_metrics_fini(struct cluster_metrics *metrics)
+{
+	metric_block_free(metrics->block);
+	for (int i = 0; i < N_REJECTS; i++)
+		metric_block_free(metrics->rejects[i]);
+	*metrics = (struct cluster_metrics){ .block = NULL };
+}
+
+void cluster_metrics_rejected(struct cluster_metrics *metrics, enum reject why)
+{
+	metric_add(metrics->rejects[why], 0, 1);
+}
+
+/* Once per process; the counters show whether it continues. */
+static void warn_of_first_drop(enum swim_counter counter)
+{
+	if (counter == SWIM_N_FACTS_FULL)
+		LOG_WARN("cluster.state_full",
+			 kv_str("msg",
+				"reports of other members are dropped, so their health may be "
+				"stale; raise `max_state` in cluster.timing"));
+	if (counter == SWIM_N_MEMBERS_FULL)
+		LOG_WARN("cluster.members_full",
+			 kv_str("msg",
+				"the member table is full and new members are ignored; lower "
+				"`tombstone` in cluster.timing to forget dead members sooner"),
+			 kv_uint("limit", SWIM_MAX_MEMBERS));
+}
+
+void cluster_metrics_take(struct cluster_metrics *metrics, const struct groups *groups)
+{
+	for (int i = 0; i < SWIM_N_COUNTERS; i++) {
+		uint64_t now = groups_counter(groups, (enum swim_counter)i);
+
+		metric_add(metrics->block, (size_t)CLUSTER_METRIC_SWIM + (size_t)i,
+			   now - metrics->swim_seen[i]);
+		if (now > 0 && metrics->swim_seen[i] == 0)
+			warn_of_first_drop((enum swim_counter)i);
+		metrics->swim_seen[i] = now;
+	}
+}

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * edge_tls: the voucher is the member's certificate. Certificates are no secret, so it counts only
+ * beside the key that it names.
+ */
+#include "cluster/agent/edge_tls.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "cluster/agent/cluster_priv.h"
+#include "core/base/error.h"
+#include "core/base/small_file.h"
+#include "core/tls/tls_member.h"
+
+void edge_tls_name(const struct member_id *id, const char *region, char ret_name[EDGE_TLS_NAME_MAX])
+{
+	char hex[2 * MEMBER_ID_BYTES + 1];
+
+	hex_write(span_of(id->bytes, MEMBER_ID_BYTES), hex);
+	snprintf(ret_name, EDGE_TLS_NAME_MAX, "%s.%s", hex, region);
+}
+
+static void *judge(const struct tls_shown *shown)
+{
+	char name[EDGE_TLS_NAME_MAX];
+	struct verify_key *authority;
+	struct certificate seen;
+
+	if (verify_key_new(shown->authority, &authority) < 0)
+		return NULL;
+	int r = certificate_check(authority, shown->voucher, time(NULL), &seen);
+	verify_key_free(authority);
+	if (r != CERTIFICATE_OK || !(seen.roles & ROLE_EDGE) ||
+	    memcmp(seen.public_key, shown->key, CRYPTO_KEY_BYTES) != 0)
+		return NULL;
+	edge_tls_name(&seen.id, seen.region, name);
+	if (shown->expected && strcmp(shown->expected, name) != 0)
+		return NULL;
+	struct edge_peer *peer = malloc(sizeof(*peer));
+	if (!peer)
+		return NULL;
+	*peer = (struct edge_peer){ .id = seen.id, .until_s = seen.not_after_s };
+	memcpy(peer->name, seen.name, sizeof(peer->name));
+	return peer;
+}
+
+int edge_tls_new(const struct cluster *cluster, bool is_server, struct tls_context **ret_tls)
+{
+	const struct tls_vouch_conf conf = {
+		.is_server = is_server,
+		.key = cluster->identity->key,
+		.voucher = identity_certificate(cluster->identity),
+		.authority = cluster->authority,
+		.judge = judge,
+	};
+
+	return err_pass(tls_vouch_new(&conf, ret_tls));
+}

@@ -1,0 +1,327 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * event_journal: a record is a head with a checksum, and the message that others get.
+ */
+#include "cluster/agent/event_journal.h"
+
+#include <fcntl.h>
+
+#include "cluster/codec/event_codec.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "core/event/loop_thread.h"
+#include "core/log/log.h"
+#include "core/state/format_version.h"
+#include "core/state/save_retry.h"
+
+#define JOURNAL_KIND OBJ_KIND('j', 'r', 'n', 'l')
+
+enum { LONG_BYTES = 16 * 1024 * 1024, RECORD_MAX_BYTES = EVENT_MAX_BYTES + 512 };
+
+struct record {
+	uint64_t checksum;
+	uint32_t len, version;
+};
+_Static_assert(sizeof(struct record) == 16, "a record has no holes");
+enum { RECORD_VERSION = 1 };
+
+struct journal {
+	uint32_t kind;
+	char *path; /* owned */
+	struct journal_out out;
+	struct loop_thread thread;
+	/* Who writes: */
+	size_t n_bytes; /* in the file, once all is written that waits */
+	size_t long_bytes;
+	/* Atomic: what came could not be written, and the file is empty. */
+	bool is_cut;
+	bool lacks_space; /* atomic: the last write failed on a full or read-only disk */
+	/* The thread's, once it runs: */
+	int fd;
+	STAILQ_HEAD(, mail) written; /* and not synced */
+	struct loop_task task;
+	int r; /* why it was cut: what comes one by one is not for it, until all has come */
+};
+
+/* Goes there with records, and comes back as the word that they are written. */
+struct order {
+	struct mail mail;
+	struct journal *journal;
+	struct journal_out out;
+	struct buf records;
+	bool is_whole;
+	uint64_t number;
+};
+
+/* ---- records -----------------------------------------------------------------------------------
+ */
+
+void journal_put(struct buf *out, struct door *door, const struct signed_event *event)
+{
+	const struct events_message message = { .kind = EVENTS_PUSH,
+						.events = event,
+						.n_events = 1 };
+	uint8_t bytes[RECORD_MAX_BYTES];
+	size_t len = events_encode(door, &message, bytes, sizeof(bytes));
+	struct record record = { .len = (uint32_t)len, .version = RECORD_VERSION };
+
+	record.checksum = hash_fixed(span_of(bytes, len), RECORD_VERSION);
+	buf_add(out, span_of(&record, sizeof(record)));
+	buf_add(out, span_of(bytes, len));
+	out->failed |= len == 0;
+}
+
+/* Cuts off one record of any version. False: the checksum fails, as after a crash. */
+static bool record_cut(struct span *rest, uint32_t *ret_version, struct span *ret_bytes)
+{
+	struct record record;
+
+	if (rest->len < sizeof(record))
+		return false;
+	memcpy(&record, rest->at, sizeof(record));
+	struct span bytes = span_from(*rest, sizeof(record));
+	if (record.len > bytes.len)
+		return false;
+	bytes = span_first(bytes, record.len);
+	if (record.checksum != hash_fixed(bytes, record.version))
+		return false;
+	*ret_version = record.version;
+	*ret_bytes = bytes;
+	*rest = span_from(*rest, sizeof(record) + record.len);
+	return true;
+}
+
+static uint32_t newest_version(struct span file)
+{
+	uint32_t newest = RECORD_VERSION, version;
+	struct span bytes;
+
+	while (record_cut(&file, &version, &bytes))
+		newest = MAX(newest, version);
+	return newest;
+}
+
+size_t journal_read(struct span file, void (*fn)(void *arg, const struct signed_event *event),
+		    void *arg)
+{
+	struct events_message message;
+	struct span rest = file, bytes;
+	size_t n_bytes = 0;
+	uint32_t version;
+	struct door door;
+
+	door_init(&door, RECORD_MAX_BYTES);
+	while (record_cut(&rest, &version, &bytes) && version == RECORD_VERSION) {
+		int outcome = events_decode(&door, bytes, &message);
+		if (outcome == WIRE_OK && message.n_events == 1)
+			fn(arg, &message.events[0]);
+		else if (outcome != WIRE_UNKNOWN)
+			break;
+		n_bytes = file.len - rest.len;
+	}
+	door_fini(&door);
+	return n_bytes;
+}
+
+static int file_load(struct journal *journal,
+		     void (*fn)(void *arg, const struct signed_event *event), void *arg)
+{
+	struct buf all;
+
+	buf_init(&all, JOURNAL_MAX_BYTES);
+	int r = format_read(&format_plain, journal->path, &all);
+	if (r == 0)
+		r = format_check_version(journal->path, newest_version(buf_span(&all)));
+	if (r == 0)
+		journal->n_bytes = journal_read(buf_span(&all), fn, arg);
+	if (r == 0 && journal->fd >= 0 && journal->n_bytes < all.len &&
+	    ftruncate(journal->fd, (off_t)journal->n_bytes) < 0)
+		r = err_new(-errno);
+	buf_fini(&all);
+	return r == -ENOENT ? 0 : err_pass(r);
+}
+
+/* ---- the thread --------------------------------------------------------------------------------
+ */
+
+static int file_renew(struct journal *journal, struct span records)
+{
+	int r = small_file_write(journal->path, records, 0600);
+
+	if (r < 0)
+		return err_pass(r);
+	int fd = open(journal->path, O_WRONLY | O_APPEND | O_CLOEXEC);
+	if (fd < 0)
+		return err_new(-errno);
+	fd_drop(&journal->fd);
+	journal->fd = fd;
+	return 0;
+}
+
+static void on_word(struct mail *mail, bool dropped)
+{
+	struct order *order = CONTAINER_OF(mail, struct order, mail);
+
+	if (!dropped)
+		order->out.written(order->out.arg, order->number);
+	free(order);
+}
+
+/* Purges go on without a disk. One that is missing between others would be missed by nobody; an
+ * empty file says to the next life that it does not know what we said, and so all will doubt. */
+static void file_cut(struct journal *journal)
+{
+	bool is_empty =
+		truncate(journal->path, 0) == 0 ? fdatasync(journal->fd) == 0 : errno == ENOENT;
+
+	if (!__atomic_exchange_n(&journal->is_cut, true, __ATOMIC_RELEASE))
+		LOG_ERROR("cluster.events_unsaved", kv_str("file", journal->path),
+			  kv_err(journal->r),
+			  kv_str("then", is_empty ? "after a restart, this edge's next purge makes "
+						    "all edges revalidate their caches"
+						  : "after a restart a purge may be missed"));
+}
+
+static void on_turn_end(void *arg)
+{
+	struct journal *journal = OBJ_CAST(struct journal, arg, JOURNAL_KIND);
+	struct mail *mail;
+
+	if (journal->r == 0 && fdatasync(journal->fd) < 0)
+		journal->r = err_new(-errno);
+	if (journal->r < 0)
+		file_cut(journal);
+	__atomic_store_n(&journal->lacks_space, storage_is_unwritable(journal->r),
+			 __ATOMIC_RELEASE);
+	while ((mail = STAILQ_FIRST(&journal->written))) {
+		STAILQ_REMOVE_HEAD(&journal->written, link);
+		mail->fn = on_word;
+		mailbox_post(CONTAINER_OF(mail, struct order, mail)->out.mailbox, mail);
+	}
+}
+
+static int order_write(struct journal *journal, const struct order *order)
+{
+	if (order->records.failed)
+		return err_new(-ENOMEM);
+	if (order->is_whole)
+		return err_pass(file_renew(journal, buf_span(&order->records)));
+	return journal->r < 0 ? journal->r
+			      : err_pass(fd_write_all(journal->fd, buf_span(&order->records)));
+}
+
+/* The mailbox closes when the thread has ended, and then nobody posts. */
+static void on_order(struct mail *mail, bool dropped)
+{
+	struct order *order = CONTAINER_OF(mail, struct order, mail);
+	struct journal *journal = order->journal;
+
+	MUST(!dropped);
+	journal->r = order_write(journal, order);
+	buf_fini(&order->records);
+	STAILQ_INSERT_TAIL(&journal->written, &order->mail, link);
+	loop_defer(journal->thread.loop, &journal->task);
+}
+
+/* ---- who writes --------------------------------------------------------------------------------
+ */
+
+/* Purge numbers start at the clock, so they are not reused even if none of them is saved. */
+static int file_open(struct journal *journal)
+{
+	journal->fd = open(journal->path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+	int r = journal->fd < 0 ? err_new(-errno) : 0;
+
+	if (!storage_is_unwritable(r))
+		return r;
+	LOG_WARN("cluster.events_unsaved", kv_str("file", journal->path), kv_err(r));
+	journal->r = r;
+	journal->is_cut = journal->lacks_space = true;
+	return 0;
+}
+
+int journal_open(const char *folder, void (*fn)(void *arg, const struct signed_event *event),
+		 void *arg, const struct journal_out *out, struct journal **ret_journal)
+{
+	struct journal *journal = OBJ_NEW(struct journal, JOURNAL_KIND);
+	char path[SMALL_FILE_PATH_MAX];
+
+	if (!journal)
+		return err_new(-ENOMEM);
+	journal->out = *out;
+	journal->fd = -1;
+	journal->long_bytes = LONG_BYTES;
+	STAILQ_INIT(&journal->written);
+	journal->task = (struct loop_task){ .fn = on_turn_end, .arg = journal };
+	int r = small_file_path(folder, JOURNAL_FILE, path);
+	journal->path = r == 0 ? strdup(path) : NULL;
+	if (r == 0 && !journal->path)
+		r = err_new(-ENOMEM);
+	if (r == 0)
+		r = file_open(journal);
+	if (r == 0)
+		r = file_load(journal, fn, arg);
+	if (r == 0)
+		r = loop_thread_init(&journal->thread, "events", NULL, NULL);
+	if (r == 0)
+		r = loop_thread_start(&journal->thread);
+	if (r < 0) {
+		LOG_ERROR("cluster.journal", kv_str("file", path), kv_err(r),
+			  kv_str("msg", "cannot open the purge journal in cluster.identity"));
+		journal_close(journal);
+		return err_pass(r);
+	}
+	*ret_journal = journal;
+	return 0;
+}
+
+void journal_close(struct journal *journal)
+{
+	if (!journal)
+		return;
+	loop_thread_stop(&journal->thread);
+	loop_thread_fini(&journal->thread);
+	fd_drop(&journal->fd);
+	free(journal->path);
+	OBJ_FREE(journal);
+}
+
+bool journal_wants_all(const struct journal *journal)
+{
+	return journal->n_bytes > journal->long_bytes ||
+	       __atomic_load_n(&journal->is_cut, __ATOMIC_ACQUIRE);
+}
+
+bool journal_can_recover(const struct journal *journal)
+{
+	return __atomic_load_n(&journal->lacks_space, __ATOMIC_ACQUIRE) &&
+	       storage_has_space(journal->path);
+}
+
+int journal_write(struct journal *journal, struct buf *records, bool is_whole, uint64_t number)
+{
+	struct order *order = calloc(1, sizeof(*order));
+
+	MUST(journal->kind == JOURNAL_KIND);
+	if (!order) {
+		buf_fini(records);
+		return err_new(-ENOMEM);
+	}
+	*order = (struct order){ .mail = { .fn = on_order },
+				 .journal = journal,
+				 .out = journal->out,
+				 .records = *records,
+				 .is_whole = is_whole,
+				 .number = number };
+	if (is_whole) {
+		journal->n_bytes = 0;
+		journal->long_bytes = MAX(2 * records->len, (size_t)LONG_BYTES);
+		__atomic_store_n(&journal->is_cut, false, __ATOMIC_RELEASE);
+		__atomic_store_n(&journal->lacks_space, false, __ATOMIC_RELEASE);
+	}
+	journal->n_bytes += records->len;
+	mailbox_post(&journal->thread.mailbox, &order->mail);
+	return 0;
+}

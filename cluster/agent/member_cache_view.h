@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * member_cache_view: the members that this member last saved (see member_cache.h), read without
+ * joining the cluster and without writing anything. For --check. Any thread; it blocks.
+ */
+#pragma once
+
+#include "cluster/agent/cluster.h"
+
+/* Members have only their name, region, roles, addresses, version and services. The caller owns one
+ * reference. NULL: nothing is saved, or it cannot be read. */
+struct view *remembered_view_read(const struct cluster_conf *conf);

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * view_build: a view is what the groups know, and what the other parts of the cluster's thread add.
+ */
+#include "cluster/agent/cluster_priv.h"
+#include "cluster/codec/fact_codec.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "core/log/log.h"
+
+static void add_keyring(const struct keyring *keyring, struct view *view)
+{
+	uint8_t hash[CRYPTO_HASH_BYTES] = { 0 };
+
+	_Static_assert((int)VIEW_MAX_SECRETS == (int)KEYRING_MAX_SECRETS, "a view shows all");
+	view->keyring_revision = keyring->revision;
+	view->n_secrets = keyring->n_secrets;
+	for (size_t i = 0; i < keyring->n_secrets; i++) {
+		const struct keyring_secret *secret = &keyring->secrets[i];
+
+		(void)crypto_sha256(span_of(secret->bytes, CRYPTO_KEY_BYTES), hash);
+		view->secrets[i].id = secret->id;
+		view->secrets[i].in_use = i == keyring->in_use;
+		hex_write(span_of(hash, 4), view->secrets[i].mark);
+	}
+}
+
+static void keep_node(struct view_member *edge, const struct view_member *before)
+{
+	memcpy(edge->addresses, before->addresses, sizeof(edge->addresses));
+	edge->n_addresses = before->n_addresses;
+	edge->ports = before->ports;
+	edge->rescue_addr = before->rescue_addr;
+	edge->capacity_rps = before->capacity_rps;
+}
+
+/* While an edge's report is incomplete, the services that it lacks keep their previous state. */
+static void bridge_services(const struct view *last, struct view *view, struct view_member *edge)
+{
+	if (!edge->services_incomplete || !member_is_known_live(edge))
+		return;
+	const struct view_member *before = view_member_by_id(last, &edge->id);
+	if (!before || !member_is_live(before->state))
+		return;
+	struct view_service *all = view_services(view, edge->n_services + before->n_services);
+	size_t n = 0, next = 0;
+
+	if (!all)
+		return;
+	for (size_t i = 0; i < before->n_services; i++) {
+		struct view_service service = before->services[i];
+
+		while (next < edge->n_services &&
+		       strcmp(edge->services[next].name, service.name) <= 0)
+			all[n++] = edge->services[next++];
+		if (n > 0 && strcmp(all[n - 1].name, service.name) == 0)
+			continue;
+		service.name = view_str(view, service.name);
+		if (service.name)
+			all[n++] = service;
+	}
+	while (next < edge->n_services)
+		all[n++] = edge->services[next++];
+	edge->services = all;
+	edge->n_services = n;
+}
+
+/* The first fact of an edge's successor ends all that the edge had said, and the others follow one
+ * by one. Until each is here, what the last view had stands: nobody has stopped serving. */
+static void bridge_succession(const struct cluster *cluster, struct view_member *edge)
+{
+	if (!(edge->roles & ROLE_EDGE) || edge->is_told || !member_is_known_live(edge))
+		return;
+	const struct view_member *before = view_member_by_id(cluster->view, &edge->id);
+	const struct member *member = groups_member(cluster->groups, &edge->id);
+	if (!member || !before || before->is_told || !member_is_known_live(before))
+		return;
+	if (!facts_find(&member->facts, CONTENT_NODE))
+		keep_node(edge, before);
+	if (!facts_find(&member->facts, CONTENT_DRAIN))
+		edge->draining = before->draining;
+}
+
+/* Logs once each time that the cluster gets both a large report and a member that cannot read it.
+ */
+static void warn_of_old_members(struct cluster *cluster, const struct view *view)
+{
+	const struct view_member *large = NULL, *old = NULL;
+
+	for (size_t i = 0; !large && i < view->n_members; i++) {
+		if (member_is_known_live(&view->members[i]) &&
+		    view->members[i].n_services > CONTENT_MAX_SERVICES)
+			large = &view->members[i];
+	}
+	for (size_t i = 0; large && !old && i < view->n_members; i++) {
+		const struct member *member = groups_member(cluster->groups, &view->members[i].id);
+
+		if (member && member_is_live(member->state) &&
+		    member->alive.protocol_max < SWIM_PROTOCOL_LARGE_REPORTS)
+			old = &view->members[i];
+	}
+	if (old && !cluster->has_warned_of_old_members)
+		LOG_WARN("cluster.services_truncated",
+			 kv_str("msg",
+				"a member runs a release that reads only `limit` services of "
+				"an edge and cannot steer the others; upgrade that member"),
+			 kv_str("member", old->name), kv_str("edge", large->name),
+			 kv_uint("services", large->n_services),
+			 kv_uint("limit", CONTENT_MAX_SERVICES));
+	cluster->has_warned_of_old_members = old != NULL;
+}
+
+struct view *view_build(struct cluster *cluster)
+{
+	struct view *view = groups_view(cluster->groups, cluster->past);
+
+	if (!view)
+		return NULL;
+	view->evicted = view_bytes(
+		view, span_of(cluster->evictions.ids, cluster->evictions.n * MEMBER_ID_BYTES));
+	if (cluster->evictions.n && !view->evicted.len) {
+		view_unref(view);
+		return NULL;
+	}
+	for (size_t i = 0; cluster->view && i < view->n_members; i++) {
+		bridge_succession(cluster, &view->members[i]);
+		bridge_services(cluster->view, view, &view->members[i]);
+	}
+	warn_of_old_members(cluster, view);
+	for (size_t i = 0; cluster->events && i < view->n_members; i++)
+		view->members[i].confirmed =
+			events_confirmed(cluster->events, &view->members[i].id);
+	if (cluster->events)
+		view->beyond = *events_beyond(cluster->events);
+	add_keyring(&cluster->keyring, view);
+	if ((cluster->conf->n_join == 0 || cluster->is_only_seed) && groups_alone(cluster->groups))
+		view->is_joining = false; /* there is nobody to be joined */
+	view->is_deaf = drive_is_deaf(cluster);
+	view->number = ++cluster->view_number;
+	return view;
+}
+
+struct view_mail {
+	struct mail mail;
+	struct view *view; /* one reference */
+	cluster_view_fn fn;
+	void *arg;
+};
+
+static void on_view_mail(struct mail *mail, bool dropped)
+{
+	struct view_mail *view_mail = CONTAINER_OF(mail, struct view_mail, mail);
+
+	if (dropped)
+		view_unref(view_mail->view);
+	else
+		view_mail->fn(view_mail->view, view_mail->arg);
+	free(view_mail);
+}
+
+int view_give(struct view *view, const struct subscriber *to)
+{
+	struct view_mail *mail = calloc(1, sizeof(*mail));
+
+	if (!mail)
+		return err_new(-ENOMEM);
+	mail->mail.fn = on_view_mail;
+	mail->view = view_ref(view);
+	mail->fn = to->fn;
+	mail->arg = to->arg;
+	mailbox_post(to->mailbox, &mail->mail);
+	return 0;
+}

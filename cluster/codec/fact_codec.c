@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * fact_codec: packs and unpacks. Each number that comes in is held against its limits again, for a
+ * signature says who wrote it, not that it makes sense.
+ */
+#include "cluster/codec/fact_codec.h"
+
+#include <math.h>
+
+#include "cluster/codec/error_report_codec.h"
+#include "core/base/obj.h"
+#include "proto/cluster.pb-c.h"
+
+bool content_is_urgent(uint32_t key)
+{
+	return key == CONTENT_DRAIN || key == CONTENT_POST || content_is_services(key) ||
+	       key == CONTENT_NOTES + NOTE_SIGHTS || key == CONTENT_NOTES + NOTE_ORDERS ||
+	       key == CONTENT_NOTES + NOTE_DRILLS || key == CONTENT_NOTES + NOTE_REACH;
+}
+
+bool content_allowed(uint32_t key, unsigned roles)
+{
+	bool is_of_edges = key == CONTENT_LOAD || key == CONTENT_POST || content_is_services(key) ||
+			   content_is_roster(key);
+
+	if (key == CONTENT_NOTES + NOTE_ACME || key == CONTENT_NOTES + NOTE_REACH)
+		return true;
+	if (key == CONTENT_NOTES + NOTE_WAYS)
+		return (roles & ROLE_EDGE) != 0;
+	if (content_is_note(key))
+		return key == CONTENT_NOTES + NOTE_SIGHTS || (roles & ROLE_GTM) != 0;
+	return !is_of_edges || (roles & ROLE_EDGE) != 0;
+}
+
+size_t content_pack_node(const struct content_node *node, uint8_t *at)
+{
+	Meridian__NodeFact fact = MERIDIAN__NODE_FACT__INIT;
+	ProtobufCBinaryData addresses[MEMBER_MAX_ADDRESSES];
+	uint8_t rescue[DOOR_ADDR_BYTES], ports[3 * MAX_PUBLIC_PORTS];
+
+	MUST(node->n_addresses <= MEMBER_MAX_ADDRESSES);
+	for (size_t i = 0; i < node->n_addresses; i++)
+		addresses[i] = door_lend(addr_ip(&node->addresses[i]));
+	fact.addresses = addresses;
+	fact.n_addresses = node->n_addresses;
+	fact.has_latitude = fact.has_longitude = node->has_location;
+	fact.latitude = node->latitude;
+	fact.longitude = node->longitude;
+	fact.has_capacity_rps = node->capacity_rps != 0;
+	fact.capacity_rps = node->capacity_rps;
+	fact.has_rescue_addr = node->rescue_addr.len != 0;
+	if (fact.has_rescue_addr)
+		fact.rescue_addr = door_lend_addr(&node->rescue_addr, rescue);
+	for (size_t i = 0; i < node->ports.n; i++) {
+		ports[3 * i] = (uint8_t)(node->ports.at[i].port >> 8);
+		ports[3 * i + 1] = (uint8_t)node->ports.at[i].port;
+		ports[3 * i + 2] = node->ports.at[i].addresses;
+	}
+	fact.has_public_ports = node->ports.is_published;
+	fact.public_ports = door_lend(span_of(ports, 3 * (size_t)node->ports.n));
+	fact.has_version = true;
+	fact.version = door_lend(span_str(node->version));
+	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
+}
+
+static bool location_ok(const Meridian__NodeFact *fact)
+{
+	if (!fact->has_latitude && !fact->has_longitude)
+		return true;
+	/* Written so that NaN fails too. */
+	return fact->has_latitude && fact->has_longitude && fabs(fact->latitude) <= 90 &&
+	       fabs(fact->longitude) <= 180;
+}
+
+bool content_unpack_node(struct door *door, struct span bytes, struct content_node *ret_node)
+{
+	const Meridian__NodeFact *fact =
+		(void *)door_unpack(door, &meridian__node_fact__descriptor, bytes);
+	struct content_node node = { .n_addresses = 0 };
+
+	if (!fact || !location_ok(fact) || fact->n_addresses > MEMBER_MAX_ADDRESSES ||
+	    !door_read_text(fact->version, node.version, sizeof(node.version)))
+		return false;
+	for (size_t i = 0; i < fact->n_addresses; i++) {
+		node.addresses[i] = addr_from_ip(door_bytes(&fact->addresses[i]), 0);
+		if (node.addresses[i].len == 0)
+			return false;
+	}
+	if (fact->has_rescue_addr && !door_read_addr(fact->rescue_addr, &node.rescue_addr))
+		return false;
+	node.ports.is_published = fact->has_public_ports;
+	for (struct span left = door_bytes(&fact->public_ports);
+	     left.len >= 3 && node.ports.n < MAX_PUBLIC_PORTS; left = span_from(left, 3))
+		node.ports.at[node.ports.n++] =
+			(struct public_port){ (uint16_t)(left.at[0] << 8 | left.at[1]),
+					      left.at[2] };
+	node.n_addresses = fact->n_addresses;
+	node.has_location = fact->has_latitude;
+	node.latitude = fact->latitude;
+	node.longitude = fact->longitude;
+	node.capacity_rps = fact->capacity_rps;
+	*ret_node = node;
+	return true;
+}
+
+size_t content_pack_services(const struct view_service *services, size_t n, uint8_t *at)
+{
+	Meridian__ServiceRow rows[CONTENT_PAGE_SERVICES];
+	Meridian__ServiceRow *pointers[CONTENT_PAGE_SERVICES];
+	Meridian__ServicesFact fact = MERIDIAN__SERVICES_FACT__INIT;
+
+	if (n > CONTENT_PAGE_SERVICES)
+		return 0;
+	for (size_t i = 0; i < n; i++) {
+		const struct view_service *service = &services[i];
+
+		meridian__service_row__init(&rows[i]);
+		rows[i].name = door_lend(span_str(service->name));
+		rows[i].health = (uint32_t)service->health;
+		rows[i].share_pct = service->share_pct;
+		rows[i].n_origins = service->n_origins;
+		rows[i].n_origins_up = service->n_origins_up;
+		rows[i].has_capacity_rps = service->capacity_rps != 0;
+		rows[i].capacity_rps = service->capacity_rps;
+		pointers[i] = &rows[i];
+	}
+	fact.services = pointers;
+	fact.n_services = n;
+	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
+}
+
+static bool row_ok(const Meridian__ServiceRow *row)
+{
+	return row->name.len > 0 && row->health <= HEALTH_DOWN && row->share_pct <= 100 &&
+	       row->n_origins <= UINT16_MAX && row->n_origins_up <= row->n_origins;
+}
+
+bool content_unpack_services(struct door *door, struct span bytes, struct view *view,
+			     struct view_service *services, size_t *ret_n)
+{
+	const Meridian__ServicesFact *fact =
+		(void *)door_unpack(door, &meridian__services_fact__descriptor, bytes);
+
+	if (!fact || fact->n_services > CONTENT_PAGE_SERVICES)
+		return false;
+	for (size_t i = 0; i < fact->n_services; i++) {
+		const Meridian__ServiceRow *row = fact->services[i];
+		char name[CONTENT_NAME_MAX + 1];
+
+		if (!row_ok(row) || !door_read_text(row->name, name, sizeof(name)))
+			return false;
+		services[i] = (struct view_service){
+			.name = view_str(view, name),
+			.health = (enum health_state)row->health,
+			.share_pct = (uint16_t)row->share_pct,
+			.n_origins = (uint16_t)row->n_origins,
+			.n_origins_up = (uint16_t)row->n_origins_up,
+			.capacity_rps = row->capacity_rps,
+		};
+		if (!services[i].name)
+			return false;
+	}
+	*ret_n = fact->n_services;
+	return true;
+}
+
+static void add_up(uint32_t *sum, uint32_t more)
+{
+	*sum += MIN(more, UINT32_MAX - *sum);
+}
+
+static size_t place_of(const struct content_load *load, uint32_t mark)
+{
+	size_t at = 0;
+
+	while (at < load->n_services && load->services[at] != mark)
+		at++;
+	return at;
+}
+
+static void add_service(struct content_load *load, uint32_t mark, uint32_t rps)
+{
+	size_t at = place_of(load, mark), least = 0;
+
+	if (at < load->n_services) {
+		add_up(&load->services_rps[at], rps);
+		return;
+	}
+	for (size_t i = 0; i < load->n_services; i++)
+		least = load->services_rps[i] < load->services_rps[least] ? i : least;
+	bool is_full = load->n_services == CONTENT_LOAD_SERVICES;
+	if (rps <= (is_full ? load->services_rps[least] : 0))
+		return;
+	at = is_full ? least : load->n_services++;
+	load->services[at] = mark;
+	load->services_rps[at] = rps;
+}
+
+void content_add_service_load(struct content_load *load, const char *service, uint32_t rps)
+{
+	add_service(load, error_service_key(service), rps);
+}
+
+size_t content_find_service_load(const struct content_load *load, const char *service)
+{
+	return load->n_services > 0 ? place_of(load, error_service_key(service)) : 0;
+}
+
+void content_add_load(struct content_load *sum, const struct content_load *more)
+{
+	add_up(&sum->requests_per_second, more->requests_per_second);
+	add_up(&sum->open_connections, more->open_connections);
+	traffic_add(&sum->traffic, &more->traffic);
+	error_report_add(&sum->errors, &more->errors);
+	for (size_t i = 0; i < more->n_services; i++)
+		add_service(sum, more->services[i], more->services_rps[i]);
+}
+
+size_t content_pack_load(const struct content_load *load, uint8_t *at)
+{
+	Meridian__LoadFact fact = MERIDIAN__LOAD_FACT__INIT;
+	struct content_load lent = *load;
+	struct errors_wire errors;
+
+	fact.requests_per_second = load->requests_per_second;
+	fact.open_connections = load->open_connections;
+	fact.has_busy_permille = load->busy_permille != 0;
+	fact.busy_permille = load->busy_permille;
+	fact.n_services = fact.n_services_rps = lent.n_services;
+	fact.services = lent.services;
+	fact.services_rps = lent.services_rps;
+	fact.traffic = lent.traffic.counts;
+	fact.n_traffic = N_TRAFFIC_COUNTS;
+	while (fact.n_traffic > 0 && fact.traffic[fact.n_traffic - 1] == 0)
+		fact.n_traffic--;
+	fact.errors = errors_wire_write(&load->errors, &errors);
+	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
+}
+
+bool content_unpack_load(struct door *door, struct span bytes, struct content_load *ret_load)
+{
+	const Meridian__LoadFact *fact =
+		(void *)door_unpack(door, &meridian__load_fact__descriptor, bytes);
+
+	if (!fact || fact->n_services > CONTENT_LOAD_SERVICES ||
+	    fact->n_services_rps != fact->n_services)
+		return false;
+	*ret_load = (struct content_load){ .requests_per_second = fact->requests_per_second,
+					   .open_connections = fact->open_connections,
+					   .n_services = (uint32_t)fact->n_services };
+	ret_load->busy_permille = MIN(fact->busy_permille, (uint32_t)MEMBER_MAX_BUSY_PERMILLE);
+	for (size_t i = 0; i < fact->n_services; i++) {
+		ret_load->services[i] = fact->services[i];
+		ret_load->services_rps[i] = fact->services_rps[i];
+	}
+	for (size_t i = 0; i < fact->n_traffic && i < N_TRAFFIC_COUNTS; i++)
+		ret_load->traffic.counts[i] = fact->traffic[i];
+	return errors_wire_read(fact->errors, &ret_load->errors);
+}
+
+size_t content_pack_drain(bool draining, enum staleness staleness, uint8_t *at)
+{
+	Meridian__DrainFact fact = MERIDIAN__DRAIN_FACT__INIT;
+
+	fact.draining = draining;
+	fact.has_staleness = staleness != REPORT_FRESH;
+	fact.staleness = staleness;
+	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
+}
+
+bool content_unpack_drain(struct door *door, struct span bytes, bool *ret_draining,
+			  enum staleness *ret_staleness)
+{
+	const Meridian__DrainFact *fact =
+		(void *)door_unpack(door, &meridian__drain_fact__descriptor, bytes);
+
+	if (!fact)
+		return false;
+	*ret_draining = fact->draining;
+	*ret_staleness = fact->staleness > REPORT_WITHDRAWN ? REPORT_STALE : fact->staleness;
+	return true;
+}
+
+enum { SECRET_BYTES = 1 + CRYPTO_KEY_BYTES };
+
+size_t content_pack_keyring(const struct keyring *keyring, uint8_t *at)
+{
+	Meridian__KeyringFact fact = MERIDIAN__KEYRING_FACT__INIT;
+	uint8_t bytes[KEYRING_MAX_SECRETS][SECRET_BYTES];
+	ProtobufCBinaryData secrets[KEYRING_MAX_SECRETS];
+
+	MUST(keyring->n_secrets <= KEYRING_MAX_SECRETS);
+	for (size_t i = 0; i < keyring->n_secrets; i++) {
+		bytes[i][0] = keyring->secrets[i].id;
+		memcpy(bytes[i] + 1, keyring->secrets[i].bytes, CRYPTO_KEY_BYTES);
+		secrets[i] = door_lend(span_of(bytes[i], SECRET_BYTES));
+	}
+	fact.revision = keyring->revision;
+	fact.use = keyring_nth(keyring, 0)->id;
+	fact.secrets = secrets;
+	fact.n_secrets = keyring->n_secrets;
+	size_t len = door_pack(&fact.base, at, CONTENT_MAX_BYTES);
+	crypto_wipe(bytes, sizeof(bytes));
+	return len;
+}
+
+bool content_unpack_keyring(struct door *door, struct span bytes, struct keyring *ret_keyring)
+{
+	const Meridian__KeyringFact *fact =
+		(void *)door_unpack(door, &meridian__keyring_fact__descriptor, bytes);
+
+	if (!fact || fact->n_secrets > KEYRING_MAX_SECRETS || fact->use > UINT8_MAX)
+		return false;
+	struct keyring keyring = { .revision = fact->revision };
+	for (size_t i = 0; i < fact->n_secrets; i++) {
+		struct span secret = door_bytes(&fact->secrets[i]);
+
+		if (secret.len != SECRET_BYTES || secret.at[0] == 0 ||
+		    keyring_find(&keyring, secret.at[0]))
+			return false;
+		keyring.secrets[i].id = secret.at[0];
+		memcpy(keyring.secrets[i].bytes, secret.at + 1, CRYPTO_KEY_BYTES);
+		keyring.n_secrets++;
+	}
+	const struct keyring_secret *used = keyring_find(&keyring, (uint8_t)fact->use);
+	if (!used)
+		return false;
+	keyring.in_use = (size_t)(used - keyring.secrets);
+	*ret_keyring = keyring;
+	return true;
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cluster_conf: the sections `node` and `cluster`, which are the same in all programs, bound to
+ * struct node_conf and struct cluster_conf.
+ */
+#pragma once
+
+#include "cluster/conf/timing.h"
+#include "cluster/model/view.h"
+#include "core/conf/conf.h"
+
+struct node_conf {
+	const char *name;
+	const char *region;
+	const char *zone; /* within the region; NULL: none */
+	struct node_location {
+		double latitude, longitude;
+		bool set;
+	} location;
+	struct addr *addresses;
+	size_t n_addresses;
+	struct node_capacity {
+		uint32_t requests_per_second, connections, cpu_pct; /* 0: no limit */
+		struct node_metric {
+			bool set;
+			const char *name, *labels, *file; /* a name or a file */
+			double limit;
+		} metric;
+	} capacity;
+};
+
+struct cluster_conf {
+	struct addr listen;    /* UDP and TCP */
+	struct addr advertise; /* len 0: as listen */
+	const char **join;     /* "host:port" */
+	size_t n_join;
+	const char *keyring;  /* file: the group's secrets and the cluster's public key */
+	const char *identity; /* folder: this member's key and certificate, and its incarnation */
+	struct cluster_timing timing;
+	uint64_t latency_bytes_per_s;
+};
+
+extern const struct conf_section node_section;    /* struct node_conf */
+extern const struct conf_section cluster_section; /* struct cluster_conf */
+
+struct drills_conf {
+	bool allow, supervised;
+};
+extern const struct conf_section drills_section;
+
+/* What a table cannot say: names of members and regions, addresses that others cannot reach. Adds
+ * to conf's errors. */
+void node_section_check(struct conf *conf, const struct node_conf *node);
+void cluster_section_check(struct conf *conf, const struct cluster_conf *cluster);
+/* Warns if the keyring or the identity would fail the start. These are not errors, because a file
+ * may be checked on a machine that has no keys. */
+void cluster_credentials_check(struct conf *conf, const struct node_conf *node,
+			       const struct cluster_conf *cluster, enum member_role role);
+void drills_section_check(struct conf *conf, const struct drills_conf *drills, bool has_cluster);
+
+struct certificate;
+/* If not, `reterr` (IDENTITY_ERROR_MAX) has the difference. */
+bool node_matches_certificate(const struct node_conf *node, enum member_role role,
+			      const struct certificate *certificate, char *reterr);

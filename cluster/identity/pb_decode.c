@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * pb_decode: an allocator for protobuf-c over an arena. Nothing is freed piece by piece: the next
+ * message, or the end, empties the arena; that also makes protobuf-c's own clean-up after a bad
+ * message cheap.
+ */
+#include "cluster/identity/pb_decode.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+
+static void *take_piece(void *arg, size_t size)
+{
+	struct door *door = arg;
+
+	return arena_take(&door->arena, MAX(size, (size_t)1));
+}
+
+static void give_piece(void *arg, void *piece)
+{
+	(void)arg;
+	(void)piece;
+}
+
+void door_init(struct door *door, size_t max_bytes)
+{
+	*door = (struct door){ .allocator = { .alloc = take_piece, .free = give_piece } };
+	door->allocator.allocator_data = door;
+	arena_init(&door->arena, max_bytes * DOOR_COST_FACTOR + DOOR_COST_BASE);
+}
+
+void door_fini(struct door *door)
+{
+	arena_fini(&door->arena);
+}
+
+ProtobufCMessage *door_unpack(struct door *door, const ProtobufCMessageDescriptor *schema,
+			      struct span bytes)
+{
+	MUST(door->allocator.allocator_data == door);
+	arena_empty(&door->arena);
+	return protobuf_c_message_unpack(schema, &door->allocator, bytes.len, bytes.at);
+}
+
+void *door_take(struct door *door, size_t n, size_t size)
+{
+	size_t len;
+
+	if (__builtin_mul_overflow(n, size, &len))
+		return NULL;
+	void *at = arena_take(&door->arena, MAX(len, (size_t)1));
+	if (at)
+		memset(at, 0, len);
+	return at;
+}
+
+void door_empty(struct door *door)
+{
+	arena_empty(&door->arena);
+}
+
+size_t door_pack(const ProtobufCMessage *message, uint8_t *at, size_t max)
+{
+	size_t len = protobuf_c_message_get_packed_size(message);
+
+	return len > max ? 0 : protobuf_c_message_pack(message, at);
+}
+
+int door_pack_note(const ProtobufCMessage *message, struct buf *out)
+{
+	size_t len = protobuf_c_message_get_packed_size(message);
+
+	if (len > NOTE_MAX_BYTES || len > out->max_bytes - out->len)
+		return -EMSGSIZE;
+	if (len == 0)
+		return 0;
+	uint8_t *at = buf_room(out, len);
+	if (!at)
+		return err_new(-ENOMEM);
+	buf_grew(out, protobuf_c_message_pack(message, at));
+	return 0;
+}
+
+ProtobufCBinaryData door_lend_addr(const struct addr *addr, uint8_t *at)
+{
+	struct span ip = addr_ip(addr);
+	uint16_t port = addr_port(addr);
+
+	MUST(ip.len == 4 || ip.len == 16);
+	memcpy(at, ip.at, ip.len);
+	at[ip.len] = (uint8_t)(port >> 8);
+	at[ip.len + 1] = (uint8_t)port;
+	return door_lend(span_of(at, ip.len + 2));
+}
+
+bool door_read_addr(ProtobufCBinaryData from, struct addr *ret_addr)
+{
+	if (from.len != 6 && from.len != DOOR_ADDR_BYTES)
+		return false;
+	size_t n = from.len - 2;
+	uint16_t port = (uint16_t)(from.data[n] << 8 | from.data[n + 1]);
+	*ret_addr = addr_from_ip(span_of(from.data, n), port);
+	return ret_addr->len != 0;
+}
+
+bool door_read_text(ProtobufCBinaryData from, char *ret_text, size_t size)
+{
+	if (from.len >= size)
+		return false;
+	for (size_t i = 0; i < from.len; i++) {
+		if (from.data[i] < 0x20 || from.data[i] > 0x7e)
+			return false;
+		ret_text[i] = (char)from.data[i];
+	}
+	ret_text[from.len] = '\0';
+	return true;
+}

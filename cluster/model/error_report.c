@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * error_report: see the header. When two edges name different worst groups, the sum keeps the one
+ * with more failures.
+ */
+#include "cluster/model/error_report.h"
+
+#include <stdlib.h>
+
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+
+enum { MAX_REQUESTS = 1 << 30 }; /* so that two rows add up without overflow */
+
+uint32_t error_service_key(const char *service)
+{
+	return (uint32_t)hash_fixed(span_str(service), 0);
+}
+
+/* ---- from samples --------------------------------------------------------------------------- */
+
+enum group_by { BY_NETWORK, BY_PATH, BY_PATTERN };
+
+static uint32_t key_of(const struct error_sample *sample, enum group_by by)
+{
+	if (by == BY_NETWORK)
+		return sample->network;
+	return by == BY_PATH ? sample->path : sample->pattern;
+}
+
+static int compare_keys(const void *a, const void *b, void *by)
+{
+	uint32_t x = key_of(a, *(enum group_by *)by), y = key_of(b, *(enum group_by *)by);
+
+	return (x > y) - (x < y);
+}
+
+static struct error_group find_worst(struct error_sample *samples, size_t n, enum group_by by)
+{
+	struct error_group worst = { 0 }, group = { 0 };
+
+	qsort_r(samples, n, sizeof(*samples), compare_keys, &by);
+	for (size_t i = 0; i < n; i++) {
+		if (key_of(&samples[i], by) != group.key)
+			group = (struct error_group){ .key = key_of(&samples[i], by) };
+		group.tally.requests++;
+		group.tally.failures += samples[i].failed;
+		if (group.key == worst.key || group.tally.failures > worst.tally.failures)
+			worst = group;
+	}
+	return worst;
+}
+
+/* True: the failures are confined to the worst path. */
+static bool count_paths(struct error_sample *samples, size_t n, enum group_by by,
+			struct error_counts *counts)
+{
+	const struct error_tally *worst = &counts->worst_path.tally;
+	struct error_tally *others = &counts->other_paths;
+
+	counts->worst_path = find_worst(samples, n, by);
+	*others = (struct error_tally){ 0 };
+	for (size_t i = 0; i < n; i++) {
+		if (!samples[i].path || key_of(&samples[i], by) == counts->worst_path.key ||
+		    (samples[i].failed && samples[i].network == counts->worst_network.key))
+			continue;
+		others->requests++;
+		others->failures += samples[i].failed;
+	}
+	return error_is_one_path((double)worst->failures / MAX(worst->requests, 1U),
+				 others->requests, others->failures);
+}
+
+struct error_counts error_counts_of(struct error_sample *samples, size_t n)
+{
+	struct error_counts counts = { .all.requests = (uint32_t)n };
+
+	for (size_t i = 0; i < n; i++) {
+		uint64_t bit = UINT64_C(1) << samples[i].network % 64;
+
+		counts.all.failures += samples[i].failed;
+		counts.networks |= bit;
+		counts.failed_networks |= samples[i].failed ? bit : 0;
+	}
+	if (!counts.all.failures)
+		return counts;
+	counts.worst_network = find_worst(samples, n, BY_NETWORK);
+
+	/* /orders/1 and /orders/2 count as one path if that accounts for more of the failures. */
+	struct error_counts by_pattern = counts;
+	(void)count_paths(samples, n, BY_PATH, &counts);
+	return counts.other_paths.failures && count_paths(samples, n, BY_PATTERN, &by_pattern)
+		       ? by_pattern
+		       : counts;
+}
+
+static bool is_part_of(struct error_tally part, struct error_tally all)
+{
+	return part.failures <= part.requests && part.requests <= all.requests &&
+	       part.failures <= all.failures;
+}
+
+bool error_counts_valid(const struct error_counts *counts)
+{
+	const struct error_tally most = { MAX_REQUESTS, MAX_REQUESTS };
+
+	return is_part_of(counts->all, most) && is_part_of(counts->other_paths, most) &&
+	       is_part_of(counts->worst_network.tally, counts->all) &&
+	       is_part_of(counts->worst_path.tally, counts->all) &&
+	       counts->load_rps <= MAX_REQUESTS && !(counts->failed_networks & ~counts->networks);
+}
+
+/* ---- sums ----------------------------------------------------------------------------------- */
+
+static void add_tally(struct error_tally *sum, struct error_tally more)
+{
+	sum->requests += more.requests;
+	sum->failures += more.failures;
+}
+
+/* Returns the tally of the group that is no longer the worst. */
+static struct error_tally add_group(struct error_group *worst, struct error_group more)
+{
+	struct error_tally lesser = { 0 };
+
+	if (worst->key == more.key) {
+		add_tally(&worst->tally, more.tally);
+	} else if (more.tally.failures > worst->tally.failures) {
+		lesser = worst->tally;
+		*worst = more;
+	} else {
+		lesser = more.tally;
+	}
+	return lesser;
+}
+
+static void add_counts(struct error_counts *counts, const struct error_counts *more)
+{
+	struct error_counts sum = *counts;
+
+	sum.load_rps += more->load_rps;
+	add_tally(&sum.all, more->all);
+	(void)add_group(&sum.worst_network, more->worst_network);
+	add_tally(&sum.other_paths, add_group(&sum.worst_path, more->worst_path));
+	add_tally(&sum.other_paths, more->other_paths);
+	sum.networks |= more->networks;
+	sum.failed_networks |= more->failed_networks;
+	if (error_counts_valid(&sum))
+		*counts = sum;
+}
+
+const struct error_counts *error_report_find(const struct error_report *report, uint32_t service)
+{
+	for (size_t i = 0; i < report->n_rows; i++) {
+		if (report->rows[i].service == service)
+			return &report->rows[i];
+	}
+	return NULL;
+}
+
+void error_report_add_row(struct error_report *report, const struct error_counts *counts)
+{
+	const struct error_counts *found = error_report_find(report, counts->service);
+	struct error_counts row = found ? *found : *counts;
+	size_t at = ERROR_MAX_SERVICES - 1;
+
+	if (found) {
+		add_counts(&row, counts);
+		at = (size_t)(found - report->rows);
+	} else if (report->n_rows < ERROR_MAX_SERVICES) {
+		at = report->n_rows++;
+	} else {
+		report->is_truncated = true;
+		if (row.all.failures <= report->rows[at].all.failures)
+			return;
+	}
+	for (; at > 0 && report->rows[at - 1].all.failures < row.all.failures; at--)
+		report->rows[at] = report->rows[at - 1];
+	report->rows[at] = row;
+}
+
+void error_report_add(struct error_report *report, const struct error_report *more)
+{
+	report->is_present |= more->is_present;
+	report->is_truncated |= more->is_truncated;
+	for (size_t i = 0; i < more->n_rows; i++)
+		error_report_add_row(report, &more->rows[i]);
+}

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * stale: edges that stall together do not notice it in the same instant, and do not recover in the
+ * same instant. REPORT_LATE covers both gaps: a late edge keeps its clients, but does not count as
+ * a replacement for a stale one.
+ */
+#include "cluster/model/stale.h"
+
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
+
+enum { MAX_EDGES_PER_FRESH = 3 };
+
+static bool is_working(const struct view_service *service)
+{
+	return service->health == HEALTH_UP || service->health == HEALTH_DEGRADED;
+}
+
+/* ---- this member ---- */
+
+static bool is_replaced(const struct view_member *self)
+{
+	bool any = false;
+
+	for (size_t i = 0; self && i < self->n_services; i++) {
+		if (is_working(&self->services[i]))
+			return false;
+		any |= self->services[i].is_stale;
+	}
+	return any;
+}
+
+void stale_watch_step(struct stale_watch *watch, bool is_answered, const struct view_member *self)
+{
+	watch->n_missed = is_answered ? 0 : MIN(watch->n_missed + 1, (unsigned)STALE_AFTER);
+	watch->n_answered =
+		is_answered ? MIN(watch->n_answered + 1, (unsigned)STALE_FRESH_AFTER) : 0;
+	if (watch->n_missed == STALE_AFTER)
+		watch->staleness = is_replaced(self) ? REPORT_WITHDRAWN : REPORT_STALE;
+	else if (watch->n_answered == STALE_FRESH_AFTER)
+		watch->staleness = REPORT_FRESH;
+	else if (watch->n_missed >= STALE_LATE_AFTER || watch->staleness != REPORT_FRESH)
+		watch->staleness = REPORT_LATE;
+}
+
+/* ---- views ---- */
+
+/* The edges at which one service works. */
+struct tally {
+	UT_hash_handle hh;
+	size_t n_edges, n_fresh;
+};
+
+static bool takes_clients(const struct view_member *member)
+{
+	return member_is_known_live(member) && !member->draining;
+}
+
+static struct tally *tally_find(struct tally *table, const char *service)
+{
+	struct tally *tally;
+
+	TABLE_FIND(table, span_str(service), tally);
+	return tally;
+}
+
+/* NULL: out of memory. */
+static struct tally *tally_get(struct tally **table, const char *service)
+{
+	struct tally *tally = tally_find(*table, service);
+
+	if (tally)
+		return tally;
+	tally = calloc(1, sizeof(*tally));
+	if (tally && !TABLE_ADD(*table, span_str(service), tally))
+		free(TAKE(tally));
+	return tally;
+}
+
+static void count_services(struct tally **table, const struct view_member *edge)
+{
+	for (size_t i = 0; takes_clients(edge) && i < edge->n_services; i++) {
+		const struct view_service *service = &edge->services[i];
+		struct tally *tally = is_working(service) ? tally_get(table, service->name) : NULL;
+
+		if (!tally)
+			continue;
+		tally->n_edges++;
+		tally->n_fresh += edge->staleness == REPORT_FRESH;
+	}
+}
+
+static void mark_services(struct tally *table, struct view_member *edge)
+{
+	for (size_t i = 0; i < edge->n_services; i++) {
+		struct view_service *service = &edge->services[i];
+		const struct tally *tally = tally_find(table, service->name);
+
+		if (!tally || !is_working(service) ||
+		    tally->n_fresh * MAX_EDGES_PER_FRESH < tally->n_edges)
+			continue;
+		service->health = HEALTH_DOWN;
+		service->is_stale = true;
+	}
+}
+
+static void mark_all_services(struct view *view)
+{
+	struct tally *table = NULL, *tally, *next;
+
+	for (size_t i = 0; i < view->n_members; i++)
+		count_services(&table, &view->members[i]);
+	for (size_t i = 0; i < view->n_members; i++) {
+		if (member_is_stale(&view->members[i]))
+			mark_services(table, &view->members[i]);
+	}
+	TABLE_FOREACH (table, tally, next) {
+		TABLE_DELETE(table, tally);
+		free(tally);
+	}
+}
+
+void stale_apply(struct view *view)
+{
+	bool any = false;
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		struct view_member *member = &view->members[i];
+
+		if (member->staleness == REPORT_WITHDRAWN)
+			member->draining = false; /* only set for release 0.1.0 */
+		if (!member_is_stale(member))
+			continue;
+		any = true;
+		member->notes[NOTE_SIGHTS] = SPAN_NONE;
+		if (member->roles & ROLE_EDGE)
+			member->notes[NOTE_REACH] = SPAN_NONE;
+		member->notes[NOTE_RESCUE] = SPAN_NONE;
+		member->notes[NOTE_WAYS] = SPAN_NONE;
+	}
+	if (any)
+		mark_all_services(view);
+}

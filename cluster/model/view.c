@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * view: built once by the cluster's thread (or a test), then only read. Its members are one array;
+ * strings and services lie in an arena of its own.
+ */
+#include "cluster/model/view.h"
+
+#include <stdlib.h>
+
+#include "cluster/model/error_report.h"
+#include "core/base/arena.h"
+#include "core/base/must.h"
+#include "core/base/obj.h"
+
+/* Some hundred bytes a member, some more a service: room for the largest cluster we mean to run. */
+enum { VIEW_MAX_BYTES = 256 * 1024 * 1024 };
+
+struct held_view {
+	struct held_view *next;
+	struct view *view;
+};
+
+struct view_whole {
+	struct view view;
+	struct arena arena;
+	struct held_view *held;
+	struct view_member members[];
+};
+
+static struct view_whole *whole_of(struct view *view)
+{
+	return CONTAINER_OF(view, struct view_whole, view);
+}
+
+static void free_view(struct snapshot *snapshot)
+{
+	struct view_whole *whole = whole_of(CONTAINER_OF(snapshot, struct view, snapshot));
+
+	for (const struct held_view *held = whole->held; held; held = held->next)
+		view_unref(held->view);
+	arena_fini(&whole->arena);
+	free(whole);
+}
+
+struct view *view_new(size_t n_members)
+{
+	size_t len;
+
+	if (__builtin_mul_overflow(n_members, sizeof(struct view_member), &len) ||
+	    __builtin_add_overflow(len, sizeof(struct view_whole), &len))
+		return NULL;
+	struct view_whole *whole = calloc(1, len);
+	if (!whole)
+		return NULL;
+	snapshot_init(&whole->view.snapshot, free_view);
+	arena_init(&whole->arena, VIEW_MAX_BYTES);
+	whole->view.members = whole->members;
+	whole->view.n_members = n_members;
+	return &whole->view;
+}
+
+bool member_ids_have(struct span ids, const struct member_id *id)
+{
+	for (; ids.len; ids = span_from(ids, MEMBER_ID_BYTES)) {
+		if (span_starts(ids, span_of(id->bytes, MEMBER_ID_BYTES)))
+			return true;
+	}
+	return false;
+}
+
+const char *view_str(struct view *view, const char *s)
+{
+	return arena_copy_str(&whole_of(view)->arena, span_str(s));
+}
+
+struct span view_bytes(struct view *view, struct span bytes)
+{
+	return bytes.len ? arena_copy(&whole_of(view)->arena, bytes) : SPAN_NONE;
+}
+
+struct view_service *view_services(struct view *view, size_t n)
+{
+	size_t len;
+
+	if (__builtin_mul_overflow(n, sizeof(struct view_service), &len))
+		return NULL;
+	struct view_service *services = arena_take(&whole_of(view)->arena, MAX(len, (size_t)1));
+	if (services)
+		memset(services, 0, len);
+	return services;
+}
+
+const struct error_report *view_errors(struct view *view, const struct error_report *report)
+{
+	static const struct error_report no_failures = { .is_present = true };
+
+	if (!report->is_present)
+		return NULL;
+	if (!report->n_rows && !report->is_truncated)
+		return &no_failures;
+	struct error_report *copy = arena_take(&whole_of(view)->arena, sizeof(*copy));
+	if (copy)
+		*copy = *report;
+	return copy;
+}
+
+bool view_hold(struct view *view, struct view *other)
+{
+	struct view_whole *whole = whole_of(view);
+	struct held_view *held = ARENA_NEW(&whole->arena, struct held_view);
+
+	if (held) {
+		*held = (struct held_view){ whole->held, view_ref(other) };
+		whole->held = held;
+	}
+	return held != NULL;
+}
+
+static int compare_id(const void *a, const void *b)
+{
+	const struct member_id *id = a;
+	const struct view_member *member = b;
+
+	return memcmp(id->bytes, member->id.bytes, MEMBER_ID_BYTES);
+}
+
+const struct view_member *view_member_by_id(const struct view *view, const struct member_id *id)
+{
+	return view->n_members == 0 ? NULL
+				    : bsearch(id, view->members, view->n_members,
+					      sizeof(view->members[0]), compare_id);
+}
+
+static int compare_name(const void *a, const void *b)
+{
+	const struct view_service *service = b;
+
+	return strcmp(a, service->name);
+}
+
+const struct view_service *view_service_by_name(const struct view_member *member, const char *name)
+{
+	return member->n_services == 0 ? NULL
+				       : bsearch(name, member->services, member->n_services,
+						 sizeof(member->services[0]), compare_name);
+}
+
+const char *member_state_name(enum member_state state)
+{
+	switch (state) {
+	case MEMBER_ALIVE:
+		return "alive";
+	case MEMBER_SUSPECT:
+		return "suspect";
+	case MEMBER_DEAD:
+		return "dead";
+	case MEMBER_LEFT:
+		return "left";
+	}
+	UNREACHABLE();
+}
+
+const char *member_post_name(enum member_post post)
+{
+	switch (post) {
+	case POST_NONE:
+		return "none";
+	case POST_WARD:
+		return "ward";
+	case POST_REPRESENTS:
+		return "representative";
+	case POST_SPEAKS:
+		return "speaker";
+	}
+	UNREACHABLE();
+}
+
+const char *health_state_name(enum health_state state)
+{
+	switch (state) {
+	case HEALTH_UNKNOWN:
+		return "unknown";
+	case HEALTH_UP:
+		return "up";
+	case HEALTH_DEGRADED:
+		return "degraded";
+	case HEALTH_DOWN:
+		return "down";
+	}
+	UNREACHABLE();
+}

@@ -1,0 +1,274 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * address_probe_result: encodes and decodes requests and results.
+ */
+#include "cluster/records/address_probe_result.h"
+
+#include "cluster/codec/fact_codec.h"
+#include "cluster/records/probe_request.h"
+#include "core/base/cursor.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "proto/probes.pb-c.h"
+
+enum {
+	KEY_BYTES = 5,
+	RESULT_BYTES = KEY_BYTES + 1,
+	OUTCOME_MASK = 0x0f,
+	FLAG_HAS_WORKED = 0x10,
+	FLAG_CONFIRMED = 0x20,
+	NOTE_HEAD_BYTES = 16, /* tags and lengths */
+};
+_Static_assert(NOTE_HEAD_BYTES + REACH_MAX_RESULTS * RESULT_BYTES <= NOTE_MAX_BYTES,
+	       "all results of an edge fit its note");
+
+const char *reach_outcome_text(enum reach_outcome outcome)
+{
+	static const char *const texts[N_REACH_OUTCOMES] = {
+		[REACH_OK] = "ok",
+		[REACH_TIMEOUT] = "timeout",
+		[REACH_REFUSED] = "connection refused",
+		[REACH_NO_ROUTE] = "no route to host",
+		[REACH_HTTP_FAILED] = "connection, TLS or HTTP error",
+		[REACH_BAD_STATUS] = "unexpected HTTP status",
+	};
+
+	return texts[outcome];
+}
+
+/* ---- encoding a request --------------------------------------------------------------------- */
+
+static Meridian__ReachRegion *put_region(struct door *door, const struct reach_region *region)
+{
+	Meridian__ReachRegion *to = door_take(door, 1, sizeof(*to));
+	size_t n = region->n_prefixes;
+	ProtobufCBinaryData *lists =
+		door_take(door, n + region->n_static_addresses, sizeof(*lists));
+	uint8_t *bytes = door_take(door, n, sizeof(struct prefix));
+
+	if (!to || !lists || !bytes)
+		return NULL;
+	meridian__reach_region__init(to);
+	to->name = door_lend(span_str(region->name));
+	to->has_default_static_probe = region->has_default_static_probe;
+	to->prefixes = lists;
+	to->static_addresses = lists + n;
+	for (size_t i = 0; i < n; i++, bytes += sizeof(struct prefix)) {
+		const struct prefix *prefix = &region->prefixes[i];
+
+		memcpy(bytes, prefix->ip, prefix->len);
+		bytes[prefix->len] = prefix->bits;
+		to->prefixes[to->n_prefixes++] = door_lend(span_of(bytes, prefix->len + 1U));
+	}
+	for (size_t i = 0; i < region->n_static_addresses; i++)
+		to->static_addresses[to->n_static_addresses++] =
+			door_lend(addr_ip(&region->static_addresses[i]));
+	return to;
+}
+
+static Meridian__ReachCheck *put_check(struct door *door, const struct reach_check *check)
+{
+	Meridian__ReachCheck *to = door_take(door, 1, sizeof(*to));
+
+	if (!to)
+		return NULL;
+	meridian__reach_check__init(to);
+	to->service = door_lend(span_str(check->service));
+	to->port = check->port;
+	to->is_http = check->is_http;
+	to->interval_ms = check->interval_ms;
+	to->timeout_ms = check->timeout_ms;
+	to->n_vantage_points = check->n_vantage_points;
+	to->regions = check->regions;
+	return to;
+}
+
+int reach_request_pack(const struct reach_request *request, struct buf *out)
+{
+	Meridian__ReachRequest to = MERIDIAN__REACH_REQUEST__INIT;
+	Meridian__ReachRegion *regions[REACH_MAX_REGIONS];
+	Meridian__ReachCheck *checks[REACH_MAX_CHECKS];
+	uint32_t ports[MAX_PUBLIC_PORTS];
+	CLEANUP(door_fini) struct door door;
+	bool fits = true;
+
+	door_init(&door, NOTE_MAX_BYTES);
+	for (; fits && to.n_regions < request->n_regions; to.n_regions++)
+		fits = (regions[to.n_regions] = put_region(&door, &request->regions[to.n_regions]));
+	for (; fits && to.n_checks < request->n_checks; to.n_checks++)
+		fits = (checks[to.n_checks] = put_check(&door, &request->checks[to.n_checks]));
+	for (; to.n_default_ports < request->n_default_ports; to.n_default_ports++)
+		ports[to.n_default_ports] = request->default_ports[to.n_default_ports];
+	to.regions = regions;
+	to.checks = checks;
+	to.default_ports = ports;
+	if (!fits || meridian__reach_request__get_packed_size(&to) > REACH_MAX_REQUEST_BYTES)
+		return err_new(-EMSGSIZE);
+	return err_pass(door_pack_note(&to.base, out));
+}
+
+/* ---- decoding a request --------------------------------------------------------------------- */
+
+static const char *get_text(ProtobufCBinaryData from, size_t max_bytes, struct arena *arena)
+{
+	char *text = from.len <= max_bytes ? (char *)arena_take_bytes(arena, from.len + 1) : NULL;
+
+	return text && door_read_text(from, text, from.len + 1) ? text : NULL;
+}
+
+static bool get_region(const Meridian__ReachRegion *from, struct arena *arena,
+		       struct reach_region *region)
+{
+	struct prefix *prefixes = arena_take(arena, (from->n_prefixes + 1) * sizeof(*prefixes));
+	struct addr *addrs = arena_take(arena, (from->n_static_addresses + 1) * sizeof(*addrs));
+	bool ok = prefixes && addrs;
+
+	for (size_t i = 0; ok && i < from->n_prefixes; i++) {
+		struct span bytes = door_bytes(&from->prefixes[i]);
+		const struct addr addr =
+			addr_from_ip(span_of(bytes.at, bytes.len ? bytes.len - 1 : 0), 0);
+
+		ok = addr.len != 0;
+		if (ok)
+			prefixes[i] = prefix_of(&addr, bytes.at[bytes.len - 1]);
+	}
+	for (size_t i = 0; ok && i < from->n_static_addresses; i++) {
+		addrs[i] = addr_from_ip(door_bytes(&from->static_addresses[i]), 0);
+		ok = addrs[i].len != 0;
+	}
+	*region = (struct reach_region){
+		.name = get_text(from->name, VIEW_NAME_MAX - 1, arena),
+		.prefixes = prefixes,
+		.n_prefixes = from->n_prefixes,
+		.static_addresses = addrs,
+		.n_static_addresses = from->n_static_addresses,
+		.has_default_static_probe = from->has_default_static_probe,
+	};
+	return ok && region->name;
+}
+
+static bool is_port(uint32_t port)
+{
+	return port > 0 && port <= UINT16_MAX;
+}
+
+static bool get_check(const Meridian__ReachCheck *from, struct arena *arena,
+		      struct reach_check *check)
+{
+	*check = (struct reach_check){
+		.service = get_text(from->service, CONTENT_NAME_MAX, arena),
+		.port = (uint16_t)from->port,
+		.is_http = from->is_http,
+		.interval_ms = from->interval_ms,
+		.timeout_ms = from->timeout_ms,
+		.n_vantage_points = from->n_vantage_points,
+		.regions = from->regions,
+	};
+	return check->service && is_port(from->port) &&
+	       MIN(from->interval_ms, from->timeout_ms) >= ASK_MIN_MS &&
+	       MAX(from->interval_ms, from->timeout_ms) <= ASK_MAX_MS &&
+	       from->n_vantage_points <= ASK_MAX_VANTAGE_POINTS;
+}
+
+const struct reach_request *reach_request_read(struct span bytes, struct arena *arena)
+{
+	CLEANUP(door_fini) struct door door;
+
+	door_init(&door, NOTE_MAX_BYTES);
+	if (bytes.len == 0 || bytes.len > REACH_MAX_REQUEST_BYTES)
+		return NULL;
+	const Meridian__ReachRequest *from =
+		(void *)door_unpack(&door, &meridian__reach_request__descriptor, bytes);
+	struct reach_request *request = ARENA_NEW(arena, struct reach_request);
+	bool ok = from && request && from->n_regions <= REACH_MAX_REGIONS &&
+		  from->n_checks <= REACH_MAX_CHECKS && from->n_default_ports <= MAX_PUBLIC_PORTS;
+
+	for (size_t i = 0; ok && i < from->n_regions; i++)
+		ok = get_region(from->regions[i], arena, &request->regions[request->n_regions++]);
+	for (size_t i = 0; ok && i < from->n_default_ports; i++) {
+		ok = is_port(from->default_ports[i]);
+		request->default_ports[request->n_default_ports++] =
+			(uint16_t)from->default_ports[i];
+	}
+	/* An invalid check does not stop the others. */
+	for (size_t i = 0; ok && i < from->n_checks; i++)
+		request->n_checks +=
+			get_check(from->checks[i], arena, &request->checks[request->n_checks]);
+	return ok ? request : NULL;
+}
+
+/* ---- the note ------------------------------------------------------------------------------- */
+
+static int compare_results(const void *a, const void *b)
+{
+	const struct reach_result *x = a, *y = b;
+
+	return (x->key > y->key) - (x->key < y->key);
+}
+
+int reach_note_pack(bool has_ipv6, struct span request, struct reach_result *results, size_t n,
+		    struct buf *out)
+{
+	Meridian__ReachNote note = MERIDIAN__REACH_NOTE__INIT;
+	CLEANUP(buf_fini) struct buf bytes;
+
+	buf_init(&bytes, NOTE_MAX_BYTES);
+	MUST(request.len <= REACH_MAX_REQUEST_BYTES);
+	size_t n_packed = MIN(n, (NOTE_MAX_BYTES - NOTE_HEAD_BYTES - request.len) / RESULT_BYTES);
+	if (n_packed > 0)
+		qsort(results, n_packed, sizeof(*results), compare_results);
+	for (size_t i = 0; i < n_packed; i++) {
+		for (int shift = 8 * (KEY_BYTES - 1); shift >= 0; shift -= 8)
+			buf_add_byte(&bytes, (uint8_t)(results[i].key >> shift));
+		buf_add_byte(&bytes, (uint8_t)(results[i].outcome |
+					       (results[i].has_worked ? FLAG_HAS_WORKED : 0) |
+					       (results[i].is_confirmed ? FLAG_CONFIRMED : 0)));
+	}
+	note.has_ipv6 = has_ipv6;
+	note.has_request = request.len > 0;
+	note.request = door_lend(request);
+	note.has_results = bytes.len > 0;
+	note.results = door_lend(buf_span(&bytes));
+	int r = bytes.failed ? err_new(-ENOMEM) : door_pack_note(&note.base, out);
+	return r < 0 ? err_pass(r) : (int)(n - n_packed);
+}
+
+bool reach_note_read(struct span bytes, struct arena *arena, struct reach_note *ret_note)
+{
+	CLEANUP(door_fini) struct door door;
+
+	door_init(&door, NOTE_MAX_BYTES);
+	if (bytes.len == 0 || bytes.len > NOTE_MAX_BYTES)
+		return false;
+	const Meridian__ReachNote *from =
+		(void *)door_unpack(&door, &meridian__reach_note__descriptor, bytes);
+	if (!from)
+		return false;
+	const struct reach_note note = { from->has_ipv6,
+					 arena_copy(arena, door_bytes(&from->request)),
+					 arena_copy(arena, door_bytes(&from->results)) };
+	if (!note.request.at || !note.results.at)
+		return false;
+	*ret_note = note;
+	return true;
+}
+
+void reach_results_each(struct span results, reach_result_fn fn, void *arg)
+{
+	struct cursor cursor = cursor_over(results);
+
+	for (uint64_t least_key = 0;;) {
+		uint64_t key = cursor_uint(&cursor, KEY_BYTES);
+		uint8_t flags = cursor_u8(&cursor);
+		const struct reach_result result = { key, flags & OUTCOME_MASK,
+						     flags & FLAG_HAS_WORKED,
+						     flags & FLAG_CONFIRMED };
+
+		if (cursor.failed)
+			return;
+		if (key < least_key || result.outcome >= N_REACH_OUTCOMES)
+			continue;
+		least_key = key + 1;
+		fn(&result, arg);
+	}
+}

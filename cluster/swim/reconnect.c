@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * reconnect: calling those whom we do not hear: the seeds that are not among the living, and the
+ * dead, for as long as their tombstone stands. This alone is what heals a split, so it never gives
+ * up. All who live share the work: each of the dead is called every redial_ms, whatever the group's
+ * size.
+ */
+#include "cluster/swim/swim_priv.h"
+
+#include "core/base/obj.h"
+
+void redial_set_seeds(struct swim *swim, const struct addr *seeds, size_t n)
+{
+	swim->n_seeds = 0;
+	for (size_t i = 0; i < MIN(n, (size_t)SWIM_MAX_SEEDS); i++) {
+		if (addr_eq(&seeds[i], &swim->me->alive.addr))
+			continue;
+		swim->seeds[swim->n_seeds++] = (struct seed){
+			.addr = seeds[i],
+			.redial_at = swim->now,
+		};
+	}
+}
+
+static size_t n_dead(const struct swim *swim)
+{
+	const struct member *member;
+	size_t n = 0;
+
+	LIST_FOREACH (member, &swim->members.gone, by_state)
+		n += member->state == MEMBER_DEAD;
+	return n;
+}
+
+/* Our share of the calls. Half to three halves of it, so that all do not call at one time. */
+static mono_t next_call(struct swim *swim, size_t n)
+{
+	double share_ms = (double)swim->conf->redial_ms * (double)swim_n_live(swim) / (double)n;
+	double wait_ms = share_ms * (0.5 + rng_unit(&swim->rng));
+
+	return mono_add_ms(swim->now, (int64_t)MAX(wait_ms, swim->conf->redial_spacing_ms));
+}
+
+void redial_sooner(struct swim *swim)
+{
+	size_t n = n_dead(swim);
+
+	if (n == 0)
+		return;
+	mono_t at = next_call(swim, n);
+	swim->redial_at = due(swim, swim->redial_at) ? at : mono_min(swim->redial_at, at);
+}
+
+/* Says who we are and what it is accused of: if it lives, it refutes. */
+static void call_dead(struct swim *swim, struct member *member)
+{
+	struct packet packet;
+
+	packet_begin(&packet, swim, SWIM_PING, SWIM_UDP);
+	packet.send.message.seq = swim->next_seq++;
+	packet.send.message.target = member->id;
+	packet_add_member(&packet, swim->me, true);
+	packet_add_member(&packet, member, true);
+	packet_send(&packet, &member->id, &member->alive.addr);
+	count(swim, SWIM_N_REDIALS);
+}
+
+static mono_t run_dead(struct swim *swim)
+{
+	struct member *member;
+
+	if (LIST_EMPTY(&swim->members.gone))
+		return MONO_NEVER;
+	if (!due(swim, swim->redial_at))
+		return swim->redial_at;
+	size_t n = n_dead(swim), lot = rng_below(&swim->rng, MAX(n, (size_t)1));
+	LIST_FOREACH (member, &swim->members.gone, by_state)
+		if (member->state == MEMBER_DEAD && lot-- == 0)
+			call_dead(swim, member);
+	swim->redial_at = next_call(swim, MAX(n, (size_t)1));
+	return swim->redial_at;
+}
+
+static bool lives_there(const struct swim *swim, const struct addr *addr)
+{
+	for (size_t i = 0; i < swim->members.n_live; i++)
+		if (addr_eq(&swim->members.live[i]->alive.addr, addr))
+			return true;
+	return false;
+}
+
+void redial_call(struct swim *swim, const struct addr *addr)
+{
+	if (swim->leaving || addr_eq(addr, &swim->me->alive.addr) || lives_there(swim, addr))
+		return;
+	sync_open_seed(swim, addr);
+	count(swim, SWIM_N_REDIALS);
+}
+
+static mono_t run_seed(struct swim *swim, struct seed *seed)
+{
+	bool alone = swim->members.n_live == 0;
+
+	if (alone &&
+	    mono_diff_ms(seed->redial_at, swim->now) > 2 * (int64_t)swim->conf->join_retry_ms)
+		seed->redial_at = jittered(swim, swim->conf->join_retry_ms);
+	if (!due(swim, seed->redial_at))
+		return seed->redial_at;
+	redial_call(swim, &seed->addr);
+	seed->redial_at = jittered(swim, alone ? swim->conf->join_retry_ms : swim->conf->redial_ms);
+	return seed->redial_at;
+}
+
+mono_t redial_run(struct swim *swim)
+{
+	mono_t next = MONO_NEVER;
+
+	if (swim->leaving)
+		return MONO_NEVER;
+	for (size_t i = 0; i < swim->n_seeds; i++)
+		next = mono_min(next, run_seed(swim, &swim->seeds[i]));
+	return mono_min(next, run_dead(swim));
+}

@@ -1,0 +1,421 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * admin: evhttp behind each door.
+ *
+ * evhttp has no limit of connections, and says nothing when one ends. So we hold a reference to
+ * each, and see by it which are still evhttp's. The descriptor is closed with the last reference,
+ * which is ours: closed any earlier, libevent would go on to think that it watches it, and whoever
+ * got that number next would hear nothing. evhttp cannot refuse either: one too many is accepted,
+ * and shut down at the end of the turn.
+ */
+#include "core/admin/admin_priv.h"
+
+#include <event2/buffer.h>
+#include <event2/bufferevent_ssl.h>
+#include <event2/listener.h>
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/log/log.h"
+#include "core/state/save_retry.h"
+#include "core/tls/tls_priv.h"
+
+enum {
+	MAX_HEAD_BYTES = 8 << 10,
+	MAX_OVERHEAD_BYTES = 64 << 10,
+	IDLE_S = 30,
+	SWEEP_MS = 500,
+	TLS_FRESH_MS = 10000,
+};
+
+/* ---- connections ---- */
+
+static void bufferevent_drop(struct bufferevent **bev)
+{
+	if (*bev)
+		bufferevent_decref(*bev);
+}
+
+/* evhttp closed it: it has taken its calls from it, and the reference left is ours. */
+static bool conn_is_gone(struct bufferevent *bev)
+{
+	bufferevent_event_cb on_event = NULL;
+
+	bufferevent_getcb(bev, NULL, NULL, &on_event, NULL);
+	return !on_event;
+}
+
+static void conns_sweep(struct admin_door *door)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < door->n_conns; i++) {
+		if (conn_is_gone(door->conns[i]))
+			bufferevent_decref(door->conns[i]);
+		else
+			door->conns[n++] = door->conns[i];
+	}
+	door->n_conns = n;
+	if (n)
+		loop_timer_set(&door->sweep, mono_add_ms(loop_now(door->admin->loop), SWEEP_MS));
+}
+
+static void on_sweep(void *arg)
+{
+	conns_sweep(arg);
+}
+
+/* Counts the connection that was accepted last, which has its socket by now. One too many is shut
+ * down: evhttp reads its end in the next turn, and closes. */
+static void conn_admit(struct admin_door *door)
+{
+	CLEANUP(bufferevent_drop) struct bufferevent *bev = TAKE(door->accepted);
+
+	if (!bev)
+		return;
+	if (door->n_conns == ADMIN_MAX_CONNS)
+		conns_sweep(door);
+	if (conn_is_gone(bev))
+		return;
+	if (door->n_conns < ADMIN_MAX_CONNS) {
+		door->conns[door->n_conns++] = TAKE(bev);
+		loop_timer_set(&door->sweep, mono_add_ms(loop_now(door->admin->loop), SWEEP_MS));
+		return;
+	}
+	LOG_WARN("admin.full", kv_uint("connections", door->n_conns));
+	shutdown(bufferevent_getfd(bev), SHUT_RDWR);
+}
+
+static void on_turn_end(void *arg)
+{
+	conn_admit(arg);
+}
+
+/* Its files are read again now and then, so a renewed certificate or list needs no word. */
+static int tls_renew(struct admin *admin)
+{
+	const struct admin_tls_conf *conf = &admin->conf.tls;
+	const struct tls_server_conf server = { .certificate_file = conf->certificate,
+						.key_file = conf->key,
+						.client_ca_file = conf->client_ca,
+						.client_crl_file = conf->client_crl,
+						.min_version = TLS1_2_VERSION,
+						.max_version = TLS1_3_VERSION };
+	char reterr[TLS_ERROR_TEXT] = "";
+	struct tls_context *tls;
+
+	if (mono_before(loop_now(admin->loop), admin->tls_fresh_until))
+		return 0;
+	admin->tls_fresh_until = mono_add_ms(loop_now(admin->loop), TLS_FRESH_MS);
+	int r = tls_server_new(&server, &tls, reterr);
+	if (r < 0) {
+		LOG_ERROR("admin.tls", kv_str("reason", reterr));
+		return err_pass(r);
+	}
+	tls_unref(admin->tls);
+	admin->tls = tls;
+	return 0;
+}
+
+static struct bufferevent *tls_accept(struct admin *admin, struct event_base *base)
+{
+	(void)tls_renew(admin); /* else what we have */
+	SSL *ssl = tls_ssl_new(admin->tls, NULL);
+	if (!ssl)
+		return NULL;
+	SSL_set_read_ahead(ssl, 0); /* libevent would wait for what has come already */
+	return bufferevent_openssl_socket_new(base, -1, ssl, BUFFEREVENT_SSL_ACCEPTING,
+					      BEV_OPT_CLOSE_ON_FREE);
+}
+
+/* evhttp reads on while an answer waits, and looks for the end of a chunk's size for ever: anybody
+ * who can connect could fill our memory. */
+static void limit_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev,
+			size_t max_body_bytes)
+{
+	static const struct linger reset = { .l_onoff = 1 };
+
+	if (!info->n_added || evbuffer_get_length(input) <= max_body_bytes + MAX_OVERHEAD_BYTES)
+		return;
+	(void)setsockopt(bufferevent_getfd(bev), SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+	shutdown(bufferevent_getfd(bev), SHUT_RDWR);
+}
+
+static void on_port_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev)
+{
+	limit_input(input, info, bev, ADMIN_MAX_BODY_BYTES);
+}
+
+static void on_socket_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev)
+{
+	limit_input(input, info, bev, ADMIN_MAX_SOCKET_BODY_BYTES);
+}
+
+/* evhttp has accepted a connection and wants its bufferevent; the socket is put into it when we
+ * have returned. Until we have seen it we hold a reference. NULL: evhttp makes one by itself, which
+ * is then not counted: so it is without memory. */
+static struct bufferevent *on_accepted(struct event_base *base, void *arg)
+{
+	struct admin_door *door = arg;
+
+	conn_admit(door);
+	door->accepted = door->kind == ADMIN_DOOR_TLS
+				 ? tls_accept(door->admin, base)
+				 : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+	if (door->accepted) {
+		evbuffer_add_cb(bufferevent_get_input(door->accepted),
+				door->kind == ADMIN_DOOR_SOCKET ? on_socket_input : on_port_input,
+				door->accepted);
+		bufferevent_incref(door->accepted);
+		loop_defer(door->admin->loop, &door->turn_end);
+	}
+	return door->accepted;
+}
+
+/* ---- requests ---- */
+
+static unsigned method_of(const struct evhttp_request *req)
+{
+	unsigned command = evhttp_request_get_command(req);
+
+	return command & (EVHTTP_REQ_GET | EVHTTP_REQ_HEAD) ? ADMIN_GET
+	       : command & EVHTTP_REQ_POST                  ? ADMIN_POST
+	       : command & EVHTTP_REQ_PUT                   ? ADMIN_PUT
+	       : command & EVHTTP_REQ_DELETE                ? ADMIN_DELETE
+							    : 0;
+}
+
+const char *admin_header(const struct admin_request *request, const char *name)
+{
+	return request->http
+		       ? evhttp_find_header(evhttp_request_get_input_headers(request->http), name)
+		       : NULL;
+}
+
+/* In a browser, a page of ours loads nothing from elsewhere, makes no markup of text, and stands in
+ * nobody's frame. */
+void admin_add_headers(struct evhttp_request *req, const char *content_type)
+{
+	struct evkeyvalq *headers = evhttp_request_get_output_headers(req);
+
+	evhttp_add_header(headers, "Content-Type",
+			  content_type ? content_type : "text/plain; charset=utf-8");
+	evhttp_add_header(headers, "Cache-Control", "no-store");
+	evhttp_add_header(headers, "X-Content-Type-Options", "nosniff");
+	evhttp_add_header(headers, "Content-Security-Policy",
+			  "default-src 'self'; base-uri 'none'; form-action 'none'; "
+			  "frame-ancestors 'none'; require-trusted-types-for 'script'");
+}
+
+/* evhttp keeps a request that waits, also when its connection has gone. */
+static void request_answer(struct admin_request *request, void *arg)
+{
+	struct evhttp_request *req = arg;
+	struct evkeyvalq *headers = evhttp_request_get_output_headers(req);
+	struct evbuffer *body = evbuffer_new();
+	char length[24];
+
+	admin_add_headers(req, request->content_type);
+	if (evhttp_request_get_command(req) == EVHTTP_REQ_HEAD) { /* evhttp would send the body */
+		snprintf(length, sizeof(length), "%zu", request->out->len);
+		evhttp_add_header(headers, "Content-Length", length);
+		buf_empty(request->out);
+	}
+	if (!body || evbuffer_add(body, request->out->at, request->out->len) < 0)
+		evhttp_send_error(req, 500, NULL);
+	else
+		evhttp_send_reply(req, request->status, NULL, body);
+	if (body)
+		evbuffer_free(body);
+}
+
+/* evhttp closes the socket next. It drops the bufferevent then, but we hold it until the next
+ * sweep: its events would go on with a descriptor that is somebody else's. */
+static void on_closed(struct evhttp_connection *conn, void *arg)
+{
+	(void)arg;
+	bufferevent_disable(evhttp_connection_get_bufferevent(conn), EV_READ | EV_WRITE);
+}
+
+static void on_request(struct evhttp_request *req, void *arg)
+{
+	const struct admin_door *door = arg;
+	struct evbuffer *body = evhttp_request_get_input_buffer(req);
+	size_t len = evbuffer_get_length(body);
+	char who[ADMIN_WHO_MAX];
+	struct admin_request request = {
+		.method = (enum admin_method)method_of(req),
+		.target = evhttp_request_get_uri(req),
+		.body = span_of(len ? evbuffer_pullup(body, -1) : (uint8_t *)"", len),
+		.http = req,
+		.admin = OBJ_CAST(struct admin, door->admin, ADMIN_KIND),
+		.reply = request_answer,
+		.reply_arg = req,
+	};
+
+	evhttp_connection_set_closecb(evhttp_request_get_connection(req), on_closed, NULL);
+	const char *refusal = admin_admit(door, &request, who);
+	if (!request.body.at)
+		evhttp_send_error(req, 500, NULL);
+	else if (refusal)
+		admin_refuse(&request, refusal);
+	else
+		admin_serve(door->admin, &request);
+}
+
+const struct addr *admin_addr(const struct admin *admin)
+{
+	return &admin->doors[ADMIN_DOOR_PLAIN].addr;
+}
+
+/* ---- opening ---- */
+
+static int door_bind(struct admin_door *door, struct event_base *base, int fd)
+{
+	/* Without LEV_OPT_CLOSE_ON_FREE: the descriptor is the registry's. No backlog: it listens
+	 * already. */
+	struct evconnlistener *listener =
+		evconnlistener_new(base, NULL, NULL, LEV_OPT_CLOSE_ON_EXEC, 0, fd);
+
+	if (!listener)
+		return err_new(-ENOMEM);
+	if (!evhttp_bind_listener(door->http, listener)) {
+		evconnlistener_free(listener);
+		return err_new(-ENOMEM);
+	}
+	return 0;
+}
+
+static int door_open(struct admin_door *door, struct sock_registry *socks, const struct addr *addr)
+{
+	struct event_base *base = loop_base(door->admin->loop);
+	const struct sock_wish wish = {
+		.purpose = "admin",
+		.type = SOCK_TYPE_STREAM,
+		.addr = *addr,
+	};
+	int fd;
+	int r = sock_get(socks, &wish, &fd, &door->addr);
+
+	if (storage_is_unwritable(r) && door->kind == ADMIN_DOOR_SOCKET) {
+		LOG_WARN("admin.socket", kv_str("path", addr->un.sun_path), kv_err(r),
+			 kv_str("msg",
+				"cannot create the admin socket; it is retried every second"));
+		loop_timer_set(&door->admin->socket_retry,
+			       mono_add_ms(loop_now(door->admin->loop), STORAGE_RETRY_MS));
+		return 0;
+	}
+	if (r < 0) {
+		sock_error_log(&wish, r);
+		return err_pass(r);
+	}
+	door->http = evhttp_new(base);
+	if (!door->http)
+		return err_new(-ENOMEM);
+	evhttp_set_max_headers_size(door->http, MAX_HEAD_BYTES);
+	evhttp_set_max_body_size(door->http, door->kind == ADMIN_DOOR_SOCKET
+						     ? ADMIN_MAX_SOCKET_BODY_BYTES
+						     : ADMIN_MAX_BODY_BYTES);
+	evhttp_set_timeout(door->http, IDLE_S);
+	evhttp_set_allowed_methods(door->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_POST |
+						       EVHTTP_REQ_PUT | EVHTTP_REQ_DELETE);
+	evhttp_set_gencb(door->http, on_request, door);
+	evhttp_set_bevcb(door->http, on_accepted, door);
+	return err_pass(door_bind(door, base, fd));
+}
+
+static int socket_open(struct admin *admin, struct sock_registry *socks, const char *path)
+{
+	struct addr addr = { .len = sizeof(addr.un), .un.sun_family = AF_UNIX };
+
+	if (strlen(path) >= sizeof(addr.un.sun_path))
+		return err_new(-ENAMETOOLONG);
+	memcpy(addr.un.sun_path, path, strlen(path));
+	return err_pass(door_open(&admin->doors[ADMIN_DOOR_SOCKET], socks, &addr));
+}
+
+static void on_socket_retry(void *arg)
+{
+	struct admin *admin = OBJ_CAST(struct admin, arg, ADMIN_KIND);
+
+	(void)socket_open(admin, admin->socks, admin->conf.socket); /* it logs its errors */
+}
+
+static int files_open(struct admin *admin)
+{
+	const struct admin_section *conf = &admin->conf;
+	int r = conf->token_file ? admin_token_read(admin, conf->token_file) : 0;
+
+	if (r < 0)
+		return err_pass(r);
+	r = audit_open(conf->audit_log, &admin->audit);
+	if (r < 0) {
+		LOG_ERROR("admin.audit", kv_str("file", conf->audit_log), kv_err(r));
+		return err_pass(r);
+	}
+	return conf->tls.set ? err_pass(tls_renew(admin)) : 0;
+}
+
+static void door_close(struct admin_door *door)
+{
+	conn_admit(door);
+	loop_undefer(door->admin->loop, &door->turn_end);
+	if (door->http)
+		evhttp_free(door->http);
+	conns_sweep(door); /* they are all gone */
+	loop_timer_stop(&door->sweep);
+}
+
+static void admin_drop(struct admin **admin)
+{
+	admin_close(*admin);
+}
+
+int admin_open(struct loop *loop, struct sock_registry *socks, const struct admin_section *conf,
+	       struct admin **ret_admin)
+{
+	CLEANUP(admin_drop) struct admin *admin = OBJ_NEW(struct admin, ADMIN_KIND);
+
+	if (!admin)
+		return err_new(-ENOMEM);
+	admin->loop = loop;
+	admin->conf = *conf;
+	admin->socks = socks;
+	loop_timer_init(&admin->socket_retry, loop, on_socket_retry, admin);
+	for (int kind = 0; kind < ADMIN_N_DOORS; kind++) {
+		struct admin_door *door = &admin->doors[kind];
+
+		*door = (struct admin_door){ .admin = admin,
+					     .kind = (enum admin_door_kind)kind,
+					     .turn_end = { .fn = on_turn_end, .arg = door } };
+		loop_timer_init(&door->sweep, loop, on_sweep, door);
+	}
+	int r = admin_pages_open(admin);
+	if (r == 0)
+		r = files_open(admin);
+	if (r == 0 && conf->listen.len)
+		r = door_open(&admin->doors[ADMIN_DOOR_PLAIN], socks, &conf->listen);
+	if (r == 0 && conf->tls.set)
+		r = door_open(&admin->doors[ADMIN_DOOR_TLS], socks, &conf->tls.listen);
+	if (r == 0 && conf->socket)
+		r = socket_open(admin, socks, conf->socket);
+	if (r < 0)
+		return err_pass(r);
+	*ret_admin = TAKE(admin);
+	return 0;
+}
+
+void admin_close(struct admin *admin)
+{
+	if (!admin)
+		return;
+	MUST(admin->kind == ADMIN_KIND);
+	loop_timer_stop(&admin->socket_retry);
+	admin_pages_close(admin);
+	for (size_t i = 0; i < ADMIN_N_DOORS; i++)
+		door_close(&admin->doors[i]);
+	audit_close(admin->audit);
+	tls_unref(admin->tls);
+	explicit_bzero(admin->token, sizeof(admin->token));
+	OBJ_FREE(admin);
+}

@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * admin_auth: who is at a door, and what he may do.
+ */
+#include "core/admin/admin_priv.h"
+
+#include <event2/bufferevent_ssl.h>
+#include <fcntl.h>
+#include <stdio.h>
+
+#include "core/base/crypto.h"
+#include "core/base/error.h"
+#include "core/log/log.h"
+#include "core/tls/tls_priv.h"
+
+enum { MIN_TOKEN_BYTES = 16, MAX_PEER_BYTES = 128 << 10 };
+
+int admin_token_read(struct admin *admin, const char *path)
+{
+	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
+	uint8_t text[ADMIN_MAX_TOKEN_BYTES + 1];
+	ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof(text));
+
+	if (n < 0) {
+		int r = err_new(-errno);
+		LOG_ERROR("admin.token", kv_str("file", path), kv_err(r));
+		return r;
+	}
+	struct span token = span_of(text, (size_t)n);
+	while (token.len && (token.at[token.len - 1] == '\n' || token.at[token.len - 1] == '\r'))
+		token.len--;
+	token = span_trim(token);
+	if (token.len < MIN_TOKEN_BYTES || token.len > ADMIN_MAX_TOKEN_BYTES) {
+		char reason[128];
+		snprintf(reason, sizeof(reason),
+			 "a token has %d to %d characters; create one: openssl rand -hex 32",
+			 MIN_TOKEN_BYTES, ADMIN_MAX_TOKEN_BYTES);
+		LOG_ERROR("admin.token", kv_str("file", path), kv_err(-EINVAL),
+			  kv_str("reason", reason));
+		return err_new(-EINVAL);
+	}
+	memcpy(admin->token, token.at, token.len);
+	admin->token_len = token.len;
+	return 0;
+}
+
+static bool has_token(const struct admin *admin, struct evhttp_request *req)
+{
+	struct span value = span_str(
+		evhttp_find_header(evhttp_request_get_input_headers(req), "Authorization"));
+	struct span scheme = SPAN_LIT("Bearer ");
+
+	if (admin->token_len == 0 || !span_ieq(span_first(value, scheme.len), scheme))
+		return false;
+	return crypto_equal(span_trim(span_from(value, scheme.len)),
+			    span_of(admin->token, admin->token_len));
+}
+
+/* A page of the web may have its own name resolve to 127.0.0.1 and read us through a browser; but
+ * the browser then sends that name. */
+static bool host_is_ours(struct evhttp_request *req)
+{
+	struct span host =
+		span_str(evhttp_find_header(evhttp_request_get_input_headers(req), "Host"));
+	struct addr addr;
+
+	if (!host.at) /* HTTP/1.0: no browser is that old */
+		return true;
+	if (addr_parse_ip(host, &addr))
+		return true;
+	if (addr_parse(host, &addr))
+		return addr.any.sa_family != AF_UNIX;
+	return span_ieq(span_first(host, span_find(host, ':')), SPAN_LIT("localhost"));
+}
+
+static struct bufferevent *conn_of(const struct admin_request *request)
+{
+	return evhttp_connection_get_bufferevent(evhttp_request_get_connection(request->http));
+}
+
+static const char *admit_at_socket(struct admin_request *request, struct buf *who)
+{
+	struct ucred peer = { .uid = (uid_t)-1 };
+	socklen_t len = sizeof(peer);
+
+	(void)getsockopt(bufferevent_getfd(conn_of(request)), SOL_SOCKET, SO_PEERCRED, &peer, &len);
+	buf_printf(who, "uid %u", (unsigned)peer.uid);
+	request->caller.is_at_socket = true;
+	request->caller.may_change = peer.uid == 0 || peer.uid == geteuid();
+	return request->caller.may_change
+		       ? NULL
+		       : "only root and the daemon's own user may use this socket";
+}
+
+static bool has_certificate(const SSL *ssl, struct buf *who)
+{
+	struct tls_peer peer;
+	struct arena arena;
+
+	arena_init(&arena, MAX_PEER_BYTES);
+	bool has = tls_peer_read(ssl, &arena, &peer);
+	if (has)
+		buf_add(who, span_first(peer.subject, ADMIN_WHO_MAX / 2));
+	arena_fini(&arena);
+	return has;
+}
+
+/* Prometheus and balancers know us by a name. */
+static bool is_for_machines(const struct admin_request *request)
+{
+	return strcmp(request->target, "/metrics") == 0 || strcmp(request->target, "/healthz") == 0;
+}
+
+static const char *admit_at_port(struct admin_request *request, struct buf *who)
+{
+	const struct admin_section *conf = &request->admin->conf;
+	const SSL *ssl = bufferevent_openssl_get_ssl(conn_of(request));
+	struct addr from = { .len = sizeof(from.v6) };
+	char text[ADDR_TEXT_MAX];
+
+	if (getpeername(bufferevent_getfd(conn_of(request)), &from.any, &from.len) < 0)
+		return "the connection was closed";
+	bool is_here = addr_is_loopback(&from);
+	bool by_certificate = ssl && has_certificate(ssl, who);
+	bool by_token = (ssl || is_here) && has_token(request->admin, request->http);
+	buf_printf(who, "%s at %s",
+		   by_certificate ? ""
+		   : by_token     ? "token"
+				  : "anybody",
+		   addr_text(&from, text));
+	if (by_certificate) /* only a handshake finds that it is revoked */
+		evhttp_add_header(evhttp_request_get_output_headers(request->http), "Connection",
+				  "close");
+	/* A browser shows its certificate on behalf of any page of the web. */
+	request->caller.may_change =
+		by_token || (by_certificate && !admin_header(request, "Origin"));
+
+	if (!by_token && !by_certificate && !is_here &&
+	    !prefixes_have(conf->allow, conf->n_allow, &from))
+		return "this address is not in admin.allow";
+	if (!ssl && !host_is_ours(request->http) && (is_here || !is_for_machines(request)))
+		return "the Host header must be an IP address or localhost";
+	if (request->method == ADMIN_GET || request->caller.may_change)
+		return NULL;
+	return ssl || is_here
+		       ? "changes need the unix socket, the token or a client certificate"
+		       : "changes from other hosts need TLS; connect to the admin.tls endpoint";
+}
+
+const char *admin_admit(const struct admin_door *door, struct admin_request *request,
+			char who[ADMIN_WHO_MAX])
+{
+	const char *claimed = admin_header(request, "From"); /* RFC 9110 10.1.2 */
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, ADMIN_WHO_MAX - 1);
+	const char *refusal =
+		(door->kind == ADMIN_DOOR_SOCKET ? admit_at_socket : admit_at_port)(request, &text);
+	if (claimed)
+		buf_printf(&text, " (says %.32s)", claimed);
+	for (size_t i = 0; i < text.len; i++)
+		who[i] = (char)(text.at[i] >= ' ' && text.at[i] <= '~' ? text.at[i] : '?');
+	who[text.len] = '\0';
+	request->caller.who = who;
+	return refusal;
+}

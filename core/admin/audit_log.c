@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * audit_log: nothing is remembered between two lines: the file's end says where the chain is.
+ */
+#include "core/admin/audit_log.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <time.h>
+
+#include "core/base/crypto.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/small_file.h"
+#include "core/log/log.h"
+#include "core/metrics/metrics.h"
+#include "core/state/format_version.h"
+#include "core/state/save_retry.h"
+
+enum { TAIL_BYTES = 128 << 10 }; /* twice the longest line */
+
+static const struct metric_def failures = {
+	"meridian_audit_failures_total", METRIC_COUNTER,
+	"Counts admin API changes that could not be written to the audit log."
+};
+
+struct audit {
+	const char *path;
+	int fd;
+	struct metric_block *metrics;
+};
+
+/* Of no line it is empty. */
+static void hash_line(struct span line, char text[AUDIT_HASH_TEXT])
+{
+	uint8_t hash[CRYPTO_HASH_BYTES];
+
+	text[0] = '\0';
+	if (line.len && crypto_sha256(line, hash) == 0)
+		hex_write(span_of(hash, sizeof(hash)), text);
+}
+
+static json_t *line_parse(struct span line)
+{
+	char why[160];
+
+	return json_from(line, TAIL_BYTES, why, sizeof(why));
+}
+
+/* The file's length, or -errno. Initialises `tail`. */
+static off_t tail_read(int fd, struct buf *tail)
+{
+	buf_init(tail, TAIL_BYTES);
+	uint8_t *at = buf_room(tail, TAIL_BYTES);
+	if (!at)
+		return err_new(-ENOMEM);
+	off_t end = lseek(fd, 0, SEEK_END);
+	ssize_t n = end < 0 ? -1 : pread(fd, at, TAIL_BYTES, MAX(end - TAIL_BYTES, (off_t)0));
+	if (n < 0)
+		return err_new(-errno);
+	buf_grew(tail, (size_t)n);
+	return end;
+}
+
+static void line_compose(const struct audit_entry *entry, const char *after, struct buf *out)
+{
+	const time_t at = entry->at_s;
+	char when[32];
+	struct tm tm;
+
+	(void)strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&at, &tm));
+	CLEANUP(json_drop)
+	json_t *line = json_pack("{s:s, s:s, s:s, s:s, s:i, s:s}", "time", when, "who", entry->who,
+				 "method", entry->method, "target", "", "status", entry->status,
+				 "after", after);
+	if (line && json_set_span(line, "target", span_str(entry->target)) == 0)
+		json_into(out, line);
+	else
+		out->failed = true;
+}
+
+/* What a power cut has left of a line is no link of the chain. */
+static struct span last_link(struct span text)
+{
+	while (text.len) {
+		const uint8_t *before = memrchr(text.at, '\n', text.len);
+		struct span line = span_from(text, before ? (size_t)(before - text.at) + 1 : 0);
+		CLEANUP(json_drop) json_t *entry = line_parse(line);
+
+		if (entry)
+			return line;
+		text.len -= MAX(line.len, (size_t)1);
+	}
+	return SPAN_NONE;
+}
+
+/* Every entry can state its version. The first and the last one are checked before an append. */
+static uint64_t first_entry_version(struct span start)
+{
+	return format_number_in_json(span_first(start, span_find(start, '\n')), "version");
+}
+
+const struct format audit_format = { first_entry_version, TAIL_BYTES };
+
+static int check_format(const struct audit *audit)
+{
+	CLEANUP(buf_fini) struct buf tail;
+	off_t end = tail_read(audit->fd, &tail);
+	int r = end < 0 ? (int)end : format_check(&audit_format, audit->path);
+
+	if (r == 0)
+		r = format_check_version(audit->path,
+					 first_entry_version(last_link(buf_span(&tail))));
+	return err_pass(r);
+}
+
+static int file_open(struct audit *audit)
+{
+	if (audit->fd < 0)
+		audit->fd = open(audit->path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
+				 0640);
+	return audit->fd < 0 ? err_new(-errno) : 0;
+}
+
+int audit_open(const char *path, struct audit **ret_audit)
+{
+	struct audit *audit = calloc(1, sizeof(*audit));
+
+	if (!audit)
+		return err_new(-ENOMEM);
+	audit->path = path;
+	audit->fd = -1;
+	int r = path ? file_open(audit) : 0;
+	if (storage_is_unwritable(r)) /* each entry tries again */
+		LOG_ERROR("admin.audit", kv_str("file", path), kv_err(r));
+	if (r == 0 || storage_is_unwritable(r))
+		r = metric_block_new(&failures, 1, NULL, &audit->metrics);
+	if (r < 0) {
+		audit_close(audit);
+		return err_pass(r);
+	}
+	if (audit->fd >= 0)
+		(void)check_format(audit); /* reports a newer file at startup */
+	*ret_audit = audit;
+	return 0;
+}
+
+void audit_close(struct audit *audit)
+{
+	if (!audit)
+		return;
+	fd_drop(&audit->fd);
+	metric_block_free(audit->metrics);
+	free(audit);
+}
+
+static int append(int fd, const struct audit_entry *entry, char hash[AUDIT_HASH_TEXT])
+{
+	CLEANUP(buf_fini) struct buf text;
+	off_t end = tail_read(fd, &text);
+	struct span tail = buf_span(&text);
+
+	if (end < 0)
+		return err_pass((int)end);
+	bool is_torn = tail.len && !span_ends(tail, SPAN_LIT("\n"));
+	hash_line(last_link(tail), hash);
+	buf_empty(&text);
+	if (is_torn)
+		buf_add_byte(&text, '\n');
+	line_compose(entry, hash, &text);
+	hash_line(span_from(buf_span(&text), is_torn), hash);
+	buf_add_byte(&text, '\n');
+	int r = text.failed ? err_new(-ENOMEM) : fd_write_all(fd, buf_span(&text));
+	if (r < 0)
+		(void)!ftruncate(fd, end);
+	return err_pass(r);
+}
+
+/* A successor holds it for a moment; who holds it for longer is not waited for. */
+static void lock(int fd)
+{
+	static const struct timespec moment = { .tv_nsec = 1000000 };
+
+	for (int tries = 20; tries > 0 && flock(fd, LOCK_EX | LOCK_NB) < 0; tries--)
+		nanosleep(&moment, NULL);
+}
+
+/* Machines purge all day, and a drill calls each of its members: one by one, these would push all
+ * else out of the timeline. Those with the same page, first key and status are one subject. 0: it
+ * is a change like any other. */
+static uint64_t chore_of(const struct audit_entry *entry)
+{
+	const struct span target = span_str(entry->target);
+
+	if (!span_starts(target, SPAN_LIT("/purge?")) && !span_starts(target, SPAN_LIT("/drill/")))
+		return 0;
+	return hash_fixed(span_first(target, span_find(target, '=')), (uint64_t)entry->status);
+}
+
+/* Without the log's usual limit: ten harmless changes would hide the eleventh. */
+static void vouch(const struct audit_entry *entry, const char *hash)
+{
+	struct log_site site = { .max_per_s = UINT32_MAX, .subject = chore_of(entry) };
+	const struct log_field fields[] = { kv_str("who", entry->who),
+					    kv_str("method", entry->method),
+					    kv_str("target", entry->target),
+					    kv_int("status", entry->status), kv_str("hash", hash) };
+
+	log_write(&site, LOG_LEVEL_INFO, "admin.change", fields, ARRAY_LEN(fields));
+}
+
+void audit_add(struct audit *audit, const struct audit_entry *entry)
+{
+	char hash[AUDIT_HASH_TEXT] = "-";
+	int r = audit->path ? file_open(audit) : 0;
+
+	if (audit->fd >= 0) {
+		lock(audit->fd);
+		r = check_format(audit);
+		if (r == 0)
+			r = append(audit->fd, entry, hash);
+		(void)flock(audit->fd, LOCK_UN);
+	}
+	if (r < 0) {
+		metric_add(audit->metrics, 0, 1);
+		LOG_ERROR("admin.audit", kv_str("file", audit->path), kv_err(r));
+	}
+	vouch(entry, r < 0 ? "-" : hash);
+}
+
+json_t *audit_latest(const struct audit *audit)
+{
+	CLEANUP(buf_fini) struct buf tail;
+	json_t *entries = tail_read(audit->fd, &tail) < 0 ? NULL : json_array();
+	struct span rest = buf_span(&tail), line;
+
+	while (rest.len && span_cut(&rest, '\n', &line))
+		json_array_append_new(entries, line_parse(line)); /* but half a line */
+	return entries;
+}
+
+struct audit_proof audit_verify(struct span text)
+{
+	struct audit_proof proof = { .is_whole = false };
+	struct span line;
+
+	while (text.len && span_cut(&text, '\n', &line)) {
+		CLEANUP(json_drop) json_t *entry = line_parse(line);
+		const char *after = json_string_value(json_object_get(entry, "after"));
+
+		if (!entry) {
+			proof.n_torn++;
+			continue;
+		}
+		proof.version = format_number_in_json(line, "version");
+		if (proof.version > FORMAT_VERSION || !after || strcmp(after, proof.last) != 0)
+			return proof;
+		hash_line(line, proof.last);
+		proof.n_lines++;
+	}
+	proof.is_whole = true;
+	return proof;
+}

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * prefix_set: what others cover is left out, so that no two overlap; then, of all that begin at or
+ * before an address, only the last can have it. A trie was measured: the 110 levels of an IPv6
+ * address cost five times as much, and fifty times the memory.
+ */
+#include "core/base/prefix_set.h"
+
+#include <stdlib.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+
+typedef unsigned __int128 ip_number; /* the first bit of an address is the highest */
+
+enum { NUMBER_BITS = 128 };
+
+struct prefix_set {
+	ip_number
+		*from; /* owned; those of IPv4 first, each family sorted. Apart from their bits: */
+	uint8_t *bits; /* a search reads nothing else */
+	size_t n, n_v4;
+};
+
+static ip_number number_of(struct span ip)
+{
+	ip_number number = 0;
+
+	for (size_t i = 0; i < ip.len; i++)
+		number |= (ip_number)ip.at[i] << (NUMBER_BITS - 8 - 8 * i);
+	return number;
+}
+
+/* A wide one before those that it covers. */
+static int by_address(const void *a, const void *b)
+{
+	const struct prefix *left = a, *right = b;
+	int order = left->len - right->len;
+
+	if (order == 0)
+		order = memcmp(left->ip, right->ip, left->len);
+	return order ? order : left->bits - right->bits;
+}
+
+static void set_fill(struct prefix_set *set, const struct prefix *sorted, size_t n)
+{
+	const struct prefix *last = NULL;
+
+	for (size_t i = 0; i < n; i++) {
+		if (last && prefix_covers(last, &sorted[i]))
+			continue;
+		last = &sorted[i];
+		set->from[set->n] = number_of(span_of(last->ip, last->len));
+		set->bits[set->n++] = last->bits;
+		set->n_v4 += last->len == 4;
+	}
+}
+
+int prefix_set_new(const struct prefix *prefixes, size_t n, struct prefix_set **ret_set)
+{
+	CLEANUP(free_drop) struct prefix *sorted = calloc(n + 1, sizeof(*sorted));
+	struct prefix_set *set = calloc(1, sizeof(*set));
+
+	if (set) {
+		set->from = calloc(n + 1, sizeof(*set->from));
+		set->bits = calloc(n + 1, sizeof(*set->bits));
+	}
+	if (!sorted || !set || !set->from || !set->bits) {
+		prefix_set_free(set);
+		return err_new(-ENOMEM);
+	}
+	if (n)
+		memcpy(sorted, prefixes, n * sizeof(*sorted));
+	qsort(sorted, n, sizeof(*sorted), by_address);
+	set_fill(set, sorted, n);
+	*ret_set = set;
+	return 0;
+}
+
+void prefix_set_free(struct prefix_set *set)
+{
+	if (!set)
+		return;
+	free(set->from);
+	free(set->bits);
+	free(set);
+}
+
+bool prefix_set_has(const struct prefix_set *set, const struct addr *addr)
+{
+	const struct span ip = addr_ip(addr);
+	const ip_number number = number_of(ip);
+	size_t at = ip.len == 4 ? 0 : set->n_v4;
+	size_t n = ip.len == 4 ? set->n_v4 : set->n - set->n_v4;
+
+	if (n == 0 || ip.len == 0)
+		return false;
+	while (n > 1) { /* the one that is looked for is among the n from `at` */
+		size_t half = n / 2;
+		at += set->from[at + half] <= number ? half : 0;
+		n -= half;
+	}
+	return set->bits[at] == 0 || (set->from[at] ^ number) >> (NUMBER_BITS - set->bits[at]) == 0;
+}
+
+size_t prefix_set_count(const struct prefix_set *set)
+{
+	return set->n;
+}

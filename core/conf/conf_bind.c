@@ -1,0 +1,692 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * conf_bind: walks YAML's tree along the tables and fills the structs. The walk's depth is that of
+ * the tables, not of the input; conf_yaml.c has bounded what aliases multiply. A value that is
+ * wrong leaves the default in its place, and the walk goes on.
+ */
+#include "core/conf/conf_priv.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "core/base/obj.h"
+
+/* A node with the place that stands for it: a container is told at its key. */
+struct spot {
+	yaml_node_t *node;
+	yaml_mark_t mark;
+};
+
+static void bind_value(struct conf *conf, const struct conf_key *key, struct spot spot, void *base);
+
+/* What YAML reads as nothing: an empty value, ~ or null, if not in quotes. */
+static bool node_is_null(const yaml_node_t *node)
+{
+	struct span text;
+
+	if (node->type == YAML_NO_NODE)
+		return true;
+	if (node->type != YAML_SCALAR_NODE || node->data.scalar.style != YAML_PLAIN_SCALAR_STYLE)
+		return false;
+	text = conf_node_text(node);
+	return text.len == 0 || span_eq(text, SPAN_LIT("~")) || span_ieq(text, SPAN_LIT("null"));
+}
+
+/* What was found, for an error. `out`: CONF_QUOTE_BYTES. */
+static const char *node_found(const yaml_node_t *node, char *out)
+{
+	if (node_is_null(node))
+		return "nothing";
+	if (node->type == YAML_SEQUENCE_NODE)
+		return "a list";
+	if (node->type == YAML_MAPPING_NODE)
+		return "a section of keys and values";
+	return conf_quote(conf_node_text(node), out);
+}
+
+__attribute__((format(printf, 3, 4))) static void fault_at(struct conf *conf, yaml_mark_t mark,
+							   const char *fmt, ...)
+{
+	char text[sizeof(((struct conf_error *)NULL)->text)];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	conf_error_add(conf, (unsigned)mark.line + 1, (unsigned)mark.column + 1, "%s", text);
+	if (conf->n_damaged < ARRAY_LEN(conf->damaged))
+		conf->damaged[conf->n_damaged++] = conf->current;
+}
+
+static void fault_kind(struct conf *conf, struct spot spot, enum conf_type expected)
+{
+	char quote[CONF_QUOTE_BYTES];
+	bool is_address = expected == CONF_TYPE_ADDRESS || expected == CONF_TYPE_LISTEN;
+	bool needs_quotes = is_address && spot.node->type != YAML_SCALAR_NODE;
+
+	fault_at(conf, spot.mark, "expected %s, found %s%s", conf_type_example(expected),
+		 node_found(spot.node, quote),
+		 needs_quotes ? "; write one address, and put it in quotes" : "");
+}
+
+/* Checks anywhere in the file refer to names, and to top-level lists and sections. */
+static bool is_referred_to(const struct conf *conf, const struct conf_key *key)
+{
+	return strcmp(key->name, "name") == 0 || (key->section && conf->depth == 1);
+}
+
+static void note_unset(struct conf *conf, const struct conf_key *key)
+{
+	conf->lacks_names |= is_referred_to(conf, key);
+}
+
+/* False if binding must stop: the list of errors is full, or `more_bytes` would exceed the memory
+ * limit, which is reported once. */
+static bool may_bind(struct conf *conf, struct spot spot, size_t more_bytes)
+{
+	if (!conf->is_too_large && conf->arena.used_bytes + more_bytes > CONF_MAX_BOUND_BYTES) {
+		conf->is_too_large = true;
+		fault_at(conf, spot.mark,
+			 "the configuration needs more than %d MiB of memory, the limit for one "
+			 "file; use fewer list items or aliases",
+			 CONF_MAX_BOUND_BYTES >> 20);
+	}
+	return !conf->is_too_large && !conf->errors.more && !conf->no_memory;
+}
+
+static yaml_node_t *node_at(struct conf *conf, int index)
+{
+	yaml_node_t *node = yaml_document_get_node(conf->document, index);
+
+	MUST(node);
+	return node;
+}
+
+static void *bind_alloc(struct conf *conf, size_t n, size_t size)
+{
+	size_t bytes;
+
+	if (__builtin_mul_overflow(n, size, &bytes))
+		return NULL;
+	return conf_alloc(conf, bytes);
+}
+
+void conf_bind_defaults(struct conf *conf, const struct conf_section *section, void *at)
+{
+	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
+		void *field = (uint8_t *)at + key->offset;
+		if (key->type == CONF_TYPE_SECTION)
+			conf_bind_defaults(conf, key->section, field);
+		else if (key->initial)
+			MUST(conf_scalar_parse(conf, key, key->type, span_str(key->initial),
+					       field));
+	}
+}
+
+/* "one of a, b or c", and the word that was meant, if one is near. */
+static void fault_choice(struct conf *conf, const struct conf_key *key, struct spot spot)
+{
+	const char *words[CONF_MAX_KEYS];
+	char quote[CONF_QUOTE_BYTES];
+	char word[CONF_QUOTE_BYTES] = "";
+	size_t n = 0;
+	struct buf list;
+
+	buf_init(&list, 140);
+	for (; key->choices[n].word && n < ARRAY_LEN(words); n++) {
+		words[n] = key->choices[n].word;
+		buf_printf(&list, "%s%s", n ? ", " : "", words[n]);
+	}
+	if (spot.node->type == YAML_SCALAR_NODE)
+		snprintf(word, sizeof(word), "%.*s",
+			 SPAN_FMT(span_first(conf_node_text(spot.node), 63)));
+	const char *near = word[0] ? conf_nearest(word, words, n) : NULL;
+	fault_at(conf, spot.mark, "expected one of %.*s, found %s%s%s%s", SPAN_FMT(buf_span(&list)),
+		 node_found(spot.node, quote), near ? ": did you mean " : "", near ? near : "",
+		 near ? "?" : "");
+	buf_fini(&list);
+}
+
+static void fault_range(struct conf *conf, const struct conf_key *key, enum conf_type type,
+			struct spot spot)
+{
+	char quote[CONF_QUOTE_BYTES];
+	struct buf range;
+
+	buf_init(&range, 100);
+	conf_range_print(key, type, &range);
+	fault_at(conf, spot.mark, "expected %s %s: %.*s, found %s",
+		 type == CONF_TYPE_COUNT ? "an" : "a", conf_type_word(type),
+		 SPAN_FMT(buf_span(&range)), node_found(spot.node, quote));
+	buf_fini(&range);
+}
+
+static void fault_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
+			 struct spot spot)
+{
+	note_unset(conf, key);
+	if (type == CONF_TYPE_CHOICE)
+		fault_choice(conf, key, spot);
+	else if (type == CONF_TYPE_COUNT && key->has_range)
+		fault_range(conf, key, type, spot);
+	else
+		fault_kind(conf, spot, type);
+}
+
+/* False when the value is wrong, which was said; `at` is then as it was. */
+static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
+			struct spot spot, void *at)
+{
+	union {
+		const char *text;
+		struct addr addr;
+		struct prefix prefix;
+		uint64_t number;
+		double real;
+	} value = { .text = NULL };
+
+	memset(&value, 0, sizeof(value));
+	if (spot.node->type != YAML_SCALAR_NODE || node_is_null(spot.node)) {
+		fault_scalar(conf, key, type, spot);
+		return false;
+	}
+	struct span text = conf_node_text(spot.node);
+	if (span_find(text, 0) < text.len) {
+		fault_at(conf, spot.mark, "the string contains a NUL byte");
+		return false;
+	}
+	if (span_starts(text, SPAN_LIT(CONF_HIDDEN))) {
+		fault_at(conf, spot.mark,
+			 "this is the placeholder for a hidden secret; replace it with the secret");
+		return false;
+	}
+	if (!conf_scalar_parse(conf, key, type, text, &value)) {
+		fault_scalar(conf, key, type, spot);
+		return false;
+	}
+	if (!conf_scalar_in_range(key, type, &value)) {
+		fault_range(conf, key, type, spot);
+		return false;
+	}
+	memcpy(at, &value, conf_scalar_size(type));
+	conf_place_add(conf, at, 1, spot.mark);
+	if (!conf->no_memory)
+		conf->places[conf->n_places - 1].is_path = type == CONF_TYPE_PATH;
+	return true;
+}
+
+const char *conf_key_name(const struct conf_section *section, const struct conf_key *key)
+{
+	for (const struct conf_alias *alias = section->aliases; alias && alias->name; alias++) {
+		if (strcmp(alias->name, key->name) == 0)
+			return alias->preferred;
+	}
+	return key->name;
+}
+
+const struct conf_key *conf_key_find(const struct conf_section *section, struct span name)
+{
+	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
+		if (key->name[0] && (span_eq(span_str(key->name), name) ||
+				     span_eq(span_str(conf_key_name(section, key)), name)))
+			return key;
+	}
+	return NULL;
+}
+
+/* Initializes `list` with the section's keys, separated by commas. */
+static void list_keys(const struct conf_section *section, struct buf *list)
+{
+	buf_init(list, 400);
+	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
+		if (key->name[0])
+			buf_printf(list, "%s%s", list->len ? ", " : "",
+				   conf_key_name(section, key));
+	}
+}
+
+static void fault_not_section(struct conf *conf, const struct conf_section *section,
+			      struct spot spot)
+{
+	char quote[CONF_QUOTE_BYTES];
+	struct buf list;
+
+	list_keys(section, &list);
+	fault_at(conf, spot.mark,
+		 "expected a section of keys and values, found %s; its keys are %.*s%s",
+		 node_found(spot.node, quote), SPAN_FMT(buf_span(&list)),
+		 list.failed ? ", ..." : "");
+	buf_fini(&list);
+}
+
+/* Returns the key that was probably meant, or NULL. */
+static const struct conf_key *fault_unknown_key(struct conf *conf,
+						const struct conf_section *section,
+						struct span name, yaml_mark_t mark)
+{
+	const char *words[2 * CONF_MAX_KEYS];
+	char quote[CONF_QUOTE_BYTES];
+	char word[CONF_QUOTE_BYTES];
+	size_t n = 0;
+	struct buf list;
+
+	list_keys(section, &list);
+	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
+		if (!key->name[0])
+			continue;
+		words[n++] = conf_key_name(section, key);
+		words[n++] = key->name;
+	}
+	snprintf(word, sizeof(word), "%.*s", SPAN_FMT(span_first(name, 63)));
+	const char *near = conf_nearest(word, words, n);
+	const struct conf_key *meant = near ? conf_key_find(section, span_str(near)) : NULL;
+	if (meant)
+		fault_at(conf, mark, "unknown key %s: did you mean \"%s\"?",
+			 conf_quote(name, quote), conf_key_name(section, meant));
+	else
+		fault_at(conf, mark, "unknown key %s: expected one of %.*s%s",
+			 conf_quote(name, quote), SPAN_FMT(buf_span(&list)),
+			 list.failed ? ", ..." : "");
+	buf_fini(&list);
+	return meant;
+}
+
+/* The key's text, or nothing and an error. */
+static bool pair_name(struct conf *conf, const yaml_node_t *key_node, struct span *ret_name)
+{
+	if (key_node->type == YAML_SCALAR_NODE && key_node->data.scalar.length > 0 &&
+	    span_find(conf_node_text(key_node), 0) == key_node->data.scalar.length) {
+		*ret_name = conf_node_text(key_node);
+		return true;
+	}
+	fault_at(conf, key_node->start_mark, "expected a key");
+	return false;
+}
+
+static bool type_is_container(enum conf_type type)
+{
+	return type == CONF_TYPE_SECTION || type == CONF_TYPE_LIST || type == CONF_TYPE_MAP;
+}
+
+/* A section under way. `given_at[i]`: the line of its i-th key, 0: not there. */
+struct binding {
+	const struct conf_section *section;
+	void *at;
+	size_t given_at[CONF_MAX_KEYS];
+	const yaml_node_pair_t *misspelt[CONF_MAX_KEYS]; /* an unknown key that resembles it */
+	bool merging; /* another's keys, of which those that are there already do not count */
+};
+
+static void bind_pair(struct conf *conf, struct binding *binding, const yaml_node_pair_t *pair)
+{
+	const struct conf_section *section = binding->section;
+	yaml_node_t *key_node = node_at(conf, pair->key);
+	struct spot spot = { .node = node_at(conf, pair->value), .mark = key_node->start_mark };
+	struct span name;
+
+	if (!may_bind(conf, spot, 0) || !pair_name(conf, key_node, &name))
+		return;
+	const struct conf_key *key = conf_key_find(section, name);
+	if (!key) {
+		if (conf->skips_unknown_keys)
+			return;
+		key = fault_unknown_key(conf, section, name, key_node->start_mark);
+		if (key)
+			binding->misspelt[key - section->keys] = pair;
+		conf->lacks_names |=
+			!key && conf->depth == 1 && spot.node->type != YAML_SCALAR_NODE;
+		return;
+	}
+	size_t *given = &binding->given_at[key - section->keys];
+	if (*given && binding->merging)
+		return;
+	if (*given) {
+		fault_at(conf, key_node->start_mark, "\"%s\" is given twice: first on line %zu",
+			 conf_key_name(section, key), *given);
+		note_unset(conf, key);
+		return;
+	}
+	*given = key_node->start_mark.line + 1;
+	if (!type_is_container(key->type))
+		spot.mark = spot.node->start_mark;
+	bind_value(conf, key, spot, binding->at);
+}
+
+/* YAML's merge key: `<<: *other` gives a section what another has and it has not. */
+static bool pair_is_merge(struct conf *conf, const yaml_node_pair_t *pair)
+{
+	const yaml_node_t *key = node_at(conf, pair->key);
+
+	return key->type == YAML_SCALAR_NODE && key->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
+	       span_eq(conf_node_text(key), SPAN_LIT("<<"));
+}
+
+/* Its own keys; returns where it merges another, NULL: nowhere. */
+static const yaml_node_pair_t *bind_pairs(struct conf *conf, struct binding *binding,
+					  const yaml_node_t *node)
+{
+	const yaml_node_pair_t *merge = NULL;
+
+	for (const yaml_node_pair_t *pair = node->data.mapping.pairs.start;
+	     pair < node->data.mapping.pairs.top; pair++) {
+		if (pair_is_merge(conf, pair))
+			merge = pair;
+		else
+			bind_pair(conf, binding, pair);
+	}
+	return merge;
+}
+
+/* A key that the section does not have. If it was misspelt and others refer to it, its value is
+ * bound anyway, so that they can be checked. */
+static void bind_absent(struct conf *conf, struct binding *binding, const struct conf_key *key,
+			yaml_mark_t mark)
+{
+	const yaml_node_pair_t *misspelt = binding->misspelt[key - binding->section->keys];
+
+	if (misspelt && is_referred_to(conf, key)) {
+		yaml_node_t *node = node_at(conf, misspelt->value);
+
+		bind_value(conf, key, (struct spot){ node, node->start_mark }, binding->at);
+	} else if (!misspelt && key->required) {
+		const struct conf_place section = conf->current;
+
+		/* The keys that are there can still be checked. */
+		conf->current = (struct conf_place){ .at = section.at + key->offset, .len = 1 };
+		conf->lacks_names |= strcmp(key->name, "name") == 0;
+		fault_at(conf, mark, "\"%s\" is missing: %s", conf_key_name(binding->section, key),
+			 key->help ? key->help : "it is required");
+		conf->current = section;
+	}
+}
+
+static void bind_mapping(struct conf *conf, const struct conf_section *section, struct spot spot,
+			 void *at)
+{
+	struct binding binding = { .section = section, .at = at };
+	const yaml_node_pair_t *merge = bind_pairs(conf, &binding, spot.node);
+
+	binding.merging = true;
+	while (merge) {
+		const yaml_node_t *other = node_at(conf, merge->value);
+		if (other->type != YAML_MAPPING_NODE) {
+			fault_at(conf, node_at(conf, merge->key)->start_mark,
+				 "expected an alias of a mapping: \"<<: *name\", where "
+				 "\"&name\" is an earlier anchor");
+			break;
+		}
+		merge = bind_pairs(conf, &binding, other);
+	}
+	if (conf->is_too_large)
+		return;
+	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
+		if (key->name[0] && !binding.given_at[key - section->keys])
+			bind_absent(conf, &binding, key, spot.mark);
+	}
+}
+
+static bool requires_only_address(const struct conf_section *section)
+{
+	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
+		if (key->required != (key == section->keys))
+			return false;
+	}
+	return strcmp(section->keys->name, "address") == 0;
+}
+
+const struct conf_key *conf_direct_key(const struct conf_section *section, const yaml_node_t *node)
+{
+	const struct conf_key *key = section->keys;
+
+	if (key->type == CONF_TYPE_END)
+		return NULL;
+	if (key->name[0])
+		return node->type == YAML_SCALAR_NODE && requires_only_address(section) ? key
+											: NULL;
+	bool single = key[1].type == CONF_TYPE_END;
+	return single || node->type != YAML_MAPPING_NODE ? key : NULL;
+}
+
+static void bind_struct(struct conf *conf, const struct conf_section *section, struct spot spot,
+			void *at)
+{
+	const struct conf_key *direct = conf_direct_key(section, spot.node);
+
+	conf_place_add(conf, at, section->struct_size, spot.mark);
+	if (conf->depth >= CONF_MAX_DEPTH) {
+		fault_at(conf, spot.mark, "nested deeper than %d levels", CONF_MAX_DEPTH);
+		return;
+	}
+	const struct conf_place outer = conf->current;
+
+	conf->current = (struct conf_place){ .at = at, .len = section->struct_size };
+	conf->depth++;
+	if (direct) {
+		bind_value(conf, direct, spot, at);
+	} else if (spot.node->type == YAML_MAPPING_NODE) {
+		bind_mapping(conf, section, spot, at);
+	} else {
+		fault_not_section(conf, section, spot);
+		conf->lacks_names |= conf->depth <= 2 || conf_key_find(section, SPAN_LIT("name"));
+	}
+	conf->depth--;
+	conf->current = outer;
+}
+
+static size_t item_size(const struct conf_key *key)
+{
+	return key->section ? key->section->struct_size : conf_scalar_size(key->item);
+}
+
+/* The array for a list's or a map's items, put into its field. NULL: nothing can be bound. */
+static uint8_t *items_new(struct conf *conf, const struct conf_key *key, struct spot spot,
+			  size_t n_items, void *base)
+{
+	uint32_t max = key->max_items ? key->max_items : 65536;
+	size_t size = item_size(key);
+
+	conf_place_add(conf, (uint8_t *)base + key->offset, 1, spot.mark);
+	if (n_items > max) {
+		fault_at(conf, spot.mark, "expected at most %u items, found %zu", max, n_items);
+		return NULL;
+	}
+	if (n_items == 0 || !may_bind(conf, spot, n_items * size))
+		return NULL;
+	uint8_t *items =
+		bind_alloc(conf, key->item == CONF_TYPE_LISTEN ? 2 * n_items : n_items, size);
+	if (items)
+		memcpy((uint8_t *)base + key->offset, &items, sizeof(items));
+	return items;
+}
+
+/* Whether a value that is not a YAML list can only be meant as a list of one item. */
+static bool is_single_item(struct conf *conf, const struct conf_key *key, const yaml_node_t *node)
+{
+	if (node->type == YAML_SCALAR_NODE) {
+		struct span text = conf_node_text(node);
+
+		return !node_is_null(node) && text.len &&
+		       !strpbrk((const char *)text.at, ", \t\n") &&
+		       (!key->section || conf_direct_key(key->section, node));
+	}
+	if (!key->section || key->one_will_do)
+		return key->one_will_do;
+	const yaml_node_pair_t *first = node->data.mapping.pairs.start;
+
+	return first < node->data.mapping.pairs.top &&
+	       node_at(conf, first->key)->type == YAML_SCALAR_NODE &&
+	       conf_key_find(key->section, conf_node_text(node_at(conf, first->key)));
+}
+
+/* Returns how many items it has written at `at`. */
+static size_t bind_item(struct conf *conf, const struct conf_key *key, struct spot spot, void *at)
+{
+	struct addr *addrs = at;
+
+	if (key->section) {
+		conf_bind_defaults(conf, key->section, at);
+		bind_struct(conf, key->section, spot, at);
+		return 1;
+	}
+	if (!bind_scalar(conf, key, key->item, spot, at))
+		return 0;
+	if (key->item != CONF_TYPE_LISTEN || !addr_is_dual_stack(&addrs[0]))
+		return 1;
+	addrs[0] = addr_any(AF_INET, addr_port(&addrs[0]));
+	addrs[1] = addr_any(AF_INET6, addr_port(&addrs[0]));
+	conf_place_add(conf, &addrs[1], 1, spot.mark);
+	return 2;
+}
+
+static void bind_list(struct conf *conf, const struct conf_key *key, struct spot spot, void *base)
+{
+	size_t *n = (size_t *)(void *)((uint8_t *)base + key->n_offset);
+	size_t size = item_size(key);
+	char quote[CONF_QUOTE_BYTES];
+	uint8_t *at;
+
+	if (spot.node->type == YAML_SEQUENCE_NODE) {
+		yaml_node_item_t *items = spot.node->data.sequence.items.start;
+		size_t n_items = (size_t)(spot.node->data.sequence.items.top - items);
+
+		at = items_new(conf, key, spot, n_items, base);
+		for (size_t i = 0; at && i < n_items; i++) {
+			yaml_node_t *node = node_at(conf, items[i]);
+			struct spot item = { .node = node, .mark = node->start_mark };
+
+			if (!may_bind(conf, item, 0))
+				return;
+			*n += bind_item(conf, key, item, at + *n * size);
+		}
+	} else if (is_single_item(conf, key, spot.node)) {
+		at = items_new(conf, key, spot, 1, base);
+		*n = at ? bind_item(conf, key, spot, at) : 0;
+	} else if (key->section && key->section->keys->name[0]) {
+		fault_at(conf, spot.mark,
+			 "expected a list, found %s; write each item as \"- {%s: ...}\"",
+			 node_found(spot.node, quote), key->section->keys->name);
+		note_unset(conf, key);
+	} else {
+		fault_at(conf, spot.mark,
+			 "expected a list, found %s; write [a, b], or begin each item's line with "
+			 "\"- \"",
+			 node_found(spot.node, quote));
+		note_unset(conf, key);
+	}
+}
+
+struct map_name {
+	struct span name;
+	yaml_mark_t mark;
+};
+
+static int map_name_compare(const void *one, const void *two)
+{
+	const struct map_name *a = one, *b = two;
+	int order = memcmp(a->name.at, b->name.at, MIN(a->name.len, b->name.len));
+
+	if (order == 0)
+		order = (a->name.len > b->name.len) - (a->name.len < b->name.len);
+	if (order == 0)
+		order = (a->mark.index > b->mark.index) - (a->mark.index < b->mark.index);
+	return order;
+}
+
+static void fault_doubles(struct conf *conf, struct map_name *names, size_t n)
+{
+	char quote[CONF_QUOTE_BYTES];
+
+	qsort(names, n, sizeof(*names), map_name_compare);
+	for (size_t i = 1; i < n; i++) {
+		if (span_eq(names[i].name, names[i - 1].name))
+			fault_at(conf, names[i].mark, "%s is given twice: first on line %zu",
+				 conf_quote(names[i].name, quote), names[i - 1].mark.line + 1);
+	}
+}
+
+/* One name and its value. False when the name is none. */
+static bool bind_map_item(struct conf *conf, const struct conf_section *section,
+			  const yaml_node_pair_t *pair, uint8_t *at, struct map_name *ret_name)
+{
+	yaml_node_t *key_node = node_at(conf, pair->key);
+	struct spot spot = { .node = node_at(conf, pair->value), .mark = key_node->start_mark };
+
+	if (!pair_name(conf, key_node, &ret_name->name))
+		return false;
+	ret_name->mark = key_node->start_mark;
+	const char *name = arena_copy_str(&conf->arena, ret_name->name);
+	if (!name)
+		conf->no_memory = true;
+	conf_bind_defaults(conf, section, at);
+	memcpy(at + section->key_offset, &name, sizeof(name));
+	conf_place_add(conf, at + section->key_offset, 1, spot.mark);
+	if (spot.node->type == YAML_SCALAR_NODE)
+		spot.mark = spot.node->start_mark;
+	bind_struct(conf, section, spot, at);
+	return true;
+}
+
+static void bind_map(struct conf *conf, const struct conf_key *key, struct spot spot, void *base)
+{
+	size_t *n = (size_t *)(void *)((uint8_t *)base + key->n_offset);
+
+	MUST(key->section);
+	if (spot.node->type != YAML_MAPPING_NODE) {
+		fault_kind(conf, spot, CONF_TYPE_MAP);
+		note_unset(conf, key);
+		return;
+	}
+	yaml_node_pair_t *pairs = spot.node->data.mapping.pairs.start;
+	size_t n_pairs = (size_t)(spot.node->data.mapping.pairs.top - pairs);
+	uint8_t *at = items_new(conf, key, spot, n_pairs, base);
+	if (!at)
+		return;
+	struct map_name *names = bind_alloc(conf, n_pairs, sizeof(*names));
+	for (size_t i = 0; names && i < n_pairs; i++) {
+		if (!may_bind(conf, spot, 0))
+			break;
+		if (!bind_map_item(conf, key->section, &pairs[i], at, &names[*n]))
+			continue;
+		at += key->section->struct_size;
+		(*n)++;
+	}
+	if (names)
+		fault_doubles(conf, names, *n);
+}
+
+static void bind_value(struct conf *conf, const struct conf_key *key, struct spot spot, void *base)
+{
+	void *at = (uint8_t *)base + key->offset;
+
+	if (!may_bind(conf, spot, 0))
+		return;
+	if (key->set_offset)
+		*(bool *)((uint8_t *)base + key->set_offset) = true;
+	if (key->type == CONF_TYPE_SECTION)
+		bind_struct(conf, key->section, spot, at);
+	else if (key->type == CONF_TYPE_LIST)
+		bind_list(conf, key, spot, base);
+	else if (key->type == CONF_TYPE_MAP)
+		bind_map(conf, key, spot, base);
+	else
+		(void)bind_scalar(conf, key, key->type, spot, at);
+}
+
+void conf_bind_document(struct conf *conf, yaml_document_t *document,
+			const struct conf_section *section, void *root)
+{
+	yaml_node_t nothing = { .type = YAML_MAPPING_NODE };
+	yaml_node_t *node = yaml_document_get_root_node(document);
+
+	conf->document = document;
+	if (!node || node_is_null(node))
+		node = &nothing; /* an empty file: all that is required is missing */
+	struct spot spot = { .node = node, .mark = node->start_mark };
+	bind_struct(conf, section, spot, root);
+	conf->document = NULL;
+	if (conf->is_too_large || conf->errors.more) { /* later checks must not walk half of it */
+		conf->is_unread = true;
+		memset(root, 0, section->struct_size);
+		conf_bind_defaults(conf, section, root);
+	}
+}

@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * conf_diff: items of a list are known by their names. Where they have none, what is equal at both
+ * ends is set aside and the rest is compared in turn: one route that is put in is one change. The
+ * depth is that of the configuration's tables.
+ */
+#include "core/conf/conf_diff.h"
+
+enum { MAX_KEY_BYTES = 16 << 20 };
+
+struct diff {
+	struct buf key; /* where we are; its `failed` stands for all */
+	json_t *changes;
+};
+
+static void compare(struct diff *diff, json_t *from, json_t *to);
+
+static void note(struct diff *diff, json_t *from, json_t *to, bool is_order)
+{
+	json_t *change = json_pack("{s:s, s:O*, s:O*, s:o*}", "key", buf_text(&diff->key), "from",
+				   from, "to", to, "order", is_order ? json_true() : NULL);
+
+	diff->key.failed |= json_array_append_new(diff->changes, change) < 0;
+}
+
+static json_t *names_in_both(json_t *object, const json_t *other)
+{
+	json_t *names = json_array(), *value;
+	const char *name;
+
+	json_object_foreach(object, name, value)
+	{
+		if (json_object_get(other, name))
+			json_array_append_new(names, json_string(name));
+	}
+	return names;
+}
+
+/* An item that comes or goes is one change, however much is in it. */
+static void compare_items(struct diff *diff, json_t *from, json_t *to)
+{
+	if (from && to)
+		compare(diff, from, to);
+	else
+		note(diff, from, to, false);
+}
+
+static void compare_named(struct diff *diff, const char *name, json_t *from, json_t *to,
+			  bool is_item)
+{
+	size_t len = diff->key.len;
+
+	if (is_item) {
+		buf_printf(&diff->key, "[%s]", name);
+		compare_items(diff, from, to);
+	} else {
+		buf_printf(&diff->key, "%s%s", len ? "." : "", name);
+		compare(diff, from, to);
+	}
+	diff->key.len = len;
+}
+
+/* One of them may be NULL. */
+static void compare_objects(struct diff *diff, json_t *from, json_t *to, bool are_lists)
+{
+	CLEANUP(json_drop) json_t *order_from = names_in_both(from, to);
+	CLEANUP(json_drop) json_t *order_to = names_in_both(to, from);
+	const char *name;
+	json_t *value;
+
+	if (!json_equal(order_from, order_to))
+		note(diff, order_from, order_to, true);
+	json_object_foreach(from, name, value)
+	{
+		compare_named(diff, name, value, json_object_get(to, name), are_lists);
+	}
+	json_object_foreach(to, name, value)
+	{
+		if (!json_object_get(from, name))
+			compare_named(diff, name, NULL, value, are_lists);
+	}
+}
+
+/* NULL: not each has a name of its own. */
+static json_t *by_name(const json_t *list)
+{
+	CLEANUP(json_drop) json_t *named = json_object();
+	json_t *item;
+	size_t i;
+
+	json_array_foreach(list, i, item)
+	{
+		json_object_set(named, json_string_value(json_object_get(item, "name")), item);
+	}
+	return json_object_size(named) == json_array_size(list) ? TAKE(named) : NULL;
+}
+
+static void compare_in_turn(struct diff *diff, const json_t *from, const json_t *to)
+{
+	size_t n_from = json_array_size(from), n_to = json_array_size(to), len = diff->key.len;
+
+	while (n_from && n_to &&
+	       json_equal(json_array_get(from, n_from - 1), json_array_get(to, n_to - 1))) {
+		n_from--;
+		n_to--;
+	}
+	for (size_t i = 0; i < MAX(n_from, n_to); i++) {
+		buf_printf(&diff->key, "[%zu]", i);
+		compare_items(diff, i < n_from ? json_array_get(from, i) : NULL,
+			      i < n_to ? json_array_get(to, i) : NULL);
+		diff->key.len = len;
+	}
+}
+
+static void compare_lists(struct diff *diff, const json_t *from, const json_t *to)
+{
+	CLEANUP(json_drop) json_t *named_from = by_name(from);
+	CLEANUP(json_drop) json_t *named_to = by_name(to);
+
+	if (named_from && named_to)
+		compare_objects(diff, named_from, named_to, true);
+	else
+		compare_in_turn(diff, from, to);
+}
+
+static void compare(struct diff *diff, json_t *from, json_t *to)
+{
+	bool are_alike = !from || !to || json_typeof(from) == json_typeof(to);
+
+	if (are_alike && (json_object_size(from) || json_object_size(to)))
+		compare_objects(diff, from, to, false);
+	else if (are_alike && (json_array_size(from) || json_array_size(to)))
+		compare_lists(diff, from, to);
+	else if (!json_equal(from, to))
+		note(diff, from, to, false);
+}
+
+json_t *diff_trees(json_t *from, json_t *to)
+{
+	struct diff diff = { .changes = json_array() };
+
+	buf_init(&diff.key, MAX_KEY_BYTES);
+	compare(&diff, from, to);
+	if (diff.key.failed)
+		json_decref(TAKE(diff.changes));
+	buf_fini(&diff.key);
+	return diff.changes;
+}
+
+bool diff_key_is_under(const char *key, const char *pattern)
+{
+	for (; *pattern; pattern++) {
+		if (*key++ != *pattern)
+			return false;
+		if (*pattern == '[')
+			key += strcspn(key, "]");
+	}
+	return !*key || *key == '.' || *key == '[';
+}
+
+char diff_sign(const json_t *change)
+{
+	if (!json_object_get(change, "from"))
+		return '+';
+	return json_object_get(change, "to") ? '~' : '-';
+}

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * conf_errors: what is wrong and where. Places of bound values are kept as ranges of addresses, the
+ * inner after the outer; a fault at a value is told at the smallest range that holds its address,
+ * so a key that was not given is told at its section.
+ */
+#include "core/conf/conf_priv.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "core/base/obj.h"
+#include "core/base/url_userinfo.h"
+
+enum { MAX_WORD = 64, SWAP_ROWS = 3 };
+
+__attribute__((format(printf, 4, 0))) static void error_insert(const struct conf *conf,
+							       struct conf_errors *errors,
+							       const struct conf_place *place,
+							       const char *fmt, va_list args)
+{
+	unsigned line = place ? place->line : 0, column = place ? place->column : 0;
+	size_t i = errors->n;
+
+	if (errors->n == CONF_MAX_ERRORS) {
+		errors->more = true;
+		return;
+	}
+	while (i > 0 && (errors->at[i - 1].line > line ||
+			 (errors->at[i - 1].line == line && errors->at[i - 1].column > column))) {
+		errors->at[i] = errors->at[i - 1];
+		i--;
+	}
+	struct conf_error *error = &errors->at[i];
+	*error = (struct conf_error){ .line = line, .column = column };
+	snprintf(error->file, sizeof(error->file), "%s", conf->file);
+	int len = vsnprintf(error->text, sizeof(error->text), fmt, args);
+	/* More people read it than may read the file. */
+	bool is_cut = len >= (int)sizeof(error->text);
+	error->text[url_users_hide(error->text, strlen(error->text), is_cut)] = 0;
+	errors->n++;
+}
+
+void conf_error_add(struct conf *conf, unsigned line, unsigned column, const char *fmt, ...)
+{
+	const struct conf_place place = { .line = line, .column = column };
+	va_list args;
+
+	va_start(args, fmt);
+	error_insert(conf, &conf->errors, &place, fmt, args);
+	va_end(args);
+}
+
+void conf_place_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark)
+{
+	if (conf->n_places == conf->cap_places) {
+		size_t cap = conf->cap_places ? conf->cap_places * 2 : 256;
+		struct conf_place *places = reallocarray(conf->places, cap, sizeof(*places));
+		if (!places) {
+			conf->no_memory = true;
+			return;
+		}
+		conf->places = places;
+		conf->cap_places = cap;
+	}
+	conf->places[conf->n_places++] = (struct conf_place){
+		.at = at,
+		.len = len,
+		.line = (unsigned)mark.line + 1,
+		.column = (unsigned)mark.column + 1,
+	};
+}
+
+/* The smallest place around an address; of two alike the one bound later, which is the inner. */
+static const struct conf_place *place_find(const struct conf *conf, const uint8_t *at)
+{
+	const struct conf_place *best = NULL;
+
+	for (size_t i = 0; i < conf->n_places; i++) {
+		const struct conf_place *place = &conf->places[i];
+		if (at >= place->at && (size_t)(at - place->at) < place->len &&
+		    (!best || place->len <= best->len))
+			best = place;
+	}
+	return best;
+}
+
+/* NULL: there is no room for it anyway, and the search is long. */
+static const struct conf_place *error_place(const struct conf *conf,
+					    const struct conf_errors *errors, const void *value)
+{
+	return errors->n < CONF_MAX_ERRORS ? place_find(conf, value) : NULL;
+}
+
+/* Whether the value is in, or contains, a section that binding left incomplete. */
+static bool is_damaged(const struct conf *conf, const void *value)
+{
+	const struct conf_place *place = conf->n_damaged ? place_find(conf, value) : NULL;
+
+	for (size_t i = 0; place && i < conf->n_damaged; i++) {
+		const struct conf_place *section = &conf->damaged[i];
+		uintptr_t start = (uintptr_t)place->at, section_start = (uintptr_t)section->at;
+
+		if (start < section_start + section->len && section_start < start + place->len)
+			return true;
+	}
+	return conf->is_unread || (conf->lacks_names && !(place && place->is_path));
+}
+
+void conf_fault(struct conf *conf, const void *value, const char *fmt, ...)
+{
+	va_list args;
+
+	MUST(conf->kind == CONF_KIND);
+	if (conf->errors.more || is_damaged(conf, value))
+		return;
+	va_start(args, fmt);
+	error_insert(conf, &conf->errors, error_place(conf, &conf->errors, value), fmt, args);
+	va_end(args);
+}
+
+void conf_warn(struct conf *conf, const void *value, const char *fmt, ...)
+{
+	va_list args;
+
+	MUST(conf->kind == CONF_KIND);
+	if (conf->warnings.more || is_damaged(conf, value))
+		return;
+	va_start(args, fmt);
+	error_insert(conf, &conf->warnings, error_place(conf, &conf->warnings, value), fmt, args);
+	va_end(args);
+}
+
+unsigned conf_line(const struct conf *conf, const void *value)
+{
+	const struct conf_place *place = place_find(conf, value);
+
+	return place ? place->line : 0;
+}
+
+bool conf_is_given(const struct conf *conf, const void *value)
+{
+	const struct conf_place *place = place_find(conf, value);
+
+	return place && place->at == value && place->len == 1;
+}
+
+size_t conf_n_errors(const struct conf *conf)
+{
+	return conf->errors.n;
+}
+
+const struct conf_error *conf_error_at(const struct conf *conf, size_t i)
+{
+	return i < conf->errors.n ? &conf->errors.at[i] : NULL;
+}
+
+static void errors_print(const struct conf_errors *errors, const char *word, struct buf *out)
+{
+	for (size_t i = 0; i < errors->n; i++) {
+		const struct conf_error *error = &errors->at[i];
+		if (error->line > 0)
+			buf_printf(out, "%s:%u:%u: %s%s\n", error->file, error->line, error->column,
+				   word, error->text);
+		else
+			buf_printf(out, "%s: %s%s\n", error->file, word, error->text);
+	}
+}
+
+void conf_print_errors(const struct conf *conf, struct buf *out)
+{
+	errors_print(&conf->errors, "", out);
+	buf_printf(out, "%s: %zu error%s%s\n", conf->file, conf->errors.n,
+		   conf->errors.n == 1 ? "" : "s", conf->errors.more ? ", and more" : "");
+}
+
+void conf_print_warnings(const struct conf *conf, struct buf *out)
+{
+	errors_print(&conf->warnings, "warning: ", out);
+	if (conf->warnings.more)
+		buf_printf(out, "%s: warning: and more\n", conf->file);
+}
+
+const char *conf_quote(struct span text, char *out)
+{
+	enum { LAST = CONF_QUOTE_BYTES - 5 }; /* room for ..." and the end */
+	size_t n = 0;
+	size_t i = 0;
+
+	out[n++] = '"';
+	for (; i < text.len; i++) {
+		uint8_t byte = text.at[i];
+		bool plain = byte >= ' ' && byte != 0x7f;
+		if (n + (plain ? 1 : 4) > LAST)
+			break;
+		if (plain)
+			out[n++] = (char)byte;
+		else
+			n += (size_t)snprintf(out + n, 5, "\\x%02x", byte);
+	}
+	/* Never end inside of a character. */
+	while (i < text.len && n > 1 && (text.at[i] & 0xc0) == 0x80) {
+		i--;
+		n--;
+	}
+	snprintf(out + n, CONF_QUOTE_BYTES - n, "%s\"", i < text.len ? "..." : "");
+	return out;
+}
+
+/* Rows of the table of distances between the starts of two words: the one at hand and the two
+ * before. */
+struct distance {
+	const char *a, *b;
+	unsigned rows[SWAP_ROWS][MAX_WORD + 1];
+};
+
+static unsigned distance_cell(const struct distance *d, size_t i, size_t j)
+{
+	const unsigned *row = d->rows[i % SWAP_ROWS];
+	const unsigned *above = d->rows[(i - 1) % SWAP_ROWS];
+	unsigned change = tolower(d->a[i - 1]) == tolower(d->b[j - 1]) ? 0 : 1;
+	unsigned best = above[j - 1] + change;
+
+	if (above[j] + 1 < best)
+		best = above[j] + 1;
+	if (row[j - 1] + 1 < best)
+		best = row[j - 1] + 1;
+	if (i > 1 && j > 1 && d->a[i - 1] == d->b[j - 2] && d->a[i - 2] == d->b[j - 1]) {
+		unsigned swap = d->rows[(i + 1) % SWAP_ROWS][j - 2] + 1;
+		best = swap < best ? swap : best;
+	}
+	return best;
+}
+
+unsigned conf_distance(const char *a, const char *b)
+{
+	struct distance d = { .a = a, .b = b };
+	size_t a_len = strlen(a);
+	size_t b_len = strlen(b);
+
+	if (a_len > MAX_WORD || b_len > MAX_WORD)
+		return UINT_MAX;
+	for (size_t j = 0; j <= b_len; j++)
+		d.rows[0][j] = (unsigned)j;
+	for (size_t i = 1; i <= a_len; i++) {
+		d.rows[i % SWAP_ROWS][0] = (unsigned)i;
+		for (size_t j = 1; j <= b_len; j++)
+			d.rows[i % SWAP_ROWS][j] = distance_cell(&d, i, j);
+	}
+	return d.rows[a_len % SWAP_ROWS][b_len];
+}
+
+unsigned conf_max_distance(const char *word)
+{
+	size_t len = strlen(word);
+
+	return len < 3 ? 1 : len < 6 ? 2 : 3;
+}
+
+const char *conf_nearest(const char *word, const char *const *words, size_t n_words)
+{
+	unsigned best = conf_max_distance(word) + 1;
+	const char *nearest = NULL;
+
+	for (size_t i = 0; i < n_words; i++) {
+		unsigned distance = words[i] ? conf_distance(word, words[i]) : UINT_MAX;
+		/* As many edits as letters: nothing of the word would be left. */
+		if (distance < best && distance < strlen(words[i])) {
+			best = distance;
+			nearest = words[i];
+		}
+	}
+	return nearest;
+}

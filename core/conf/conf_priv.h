@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * conf_priv: what the files of conf share: the document, and the border between reading scalars,
+ * binding the tree and telling errors.
+ */
+#pragma once
+
+#include "core/conf/conf.h"
+#include "core/conf/conf_yaml.h"
+
+#define CONF_KIND OBJ_KIND('c', 'o', 'n', 'f')
+
+/* How conf_tree() begins what stands for a secret. */
+#define CONF_HIDDEN "(hidden secret "
+
+enum {
+	CONF_MAX_BYTES = 8 << 20,
+	CONF_MAX_BOUND_BYTES = 96 << 20, /* of the text and the structs that it is bound to */
+	CONF_MAX_DEPTH = 32,
+	CONF_MAX_KEYS = 256, /* of one section's table */
+	CONF_QUOTE_BYTES = 64,
+};
+
+/* Where what is bound at [at, at + len) stands in the file. */
+struct conf_place {
+	const uint8_t *at;
+	size_t len;
+	unsigned line, column;
+	bool is_path;
+};
+
+struct conf_path {
+	struct conf_path *next;
+	const char *path;
+};
+
+struct conf_errors {
+	struct conf_error at[CONF_MAX_ERRORS]; /* sorted by place */
+	size_t n;
+	bool more; /* than there is room for */
+};
+
+struct conf {
+	uint32_t kind;
+	struct arena arena;
+	void *root;                         /* what is bound */
+	const struct conf_section *section; /* to which */
+	struct span text;                   /* from which; in the arena */
+	char *folder;                       /* of the file, absolute; paths are relative to it */
+	char file[sizeof(((struct conf_error *)NULL)->file)];
+	struct conf_errors errors, warnings;
+	struct conf_place *places; /* owned; inner after outer */
+	size_t n_places, cap_places;
+	struct conf_path *paths; /* all that are bound */
+	bool no_memory;          /* sticks: the reading ends in -ENOMEM */
+	bool skips_unknown_keys;
+	bool is_unread;   /* nothing is bound: what later checks find would mislead */
+	bool lacks_names; /* others may refer to what is missing: only findings about files count */
+	struct conf_place damaged[CONF_MAX_ERRORS]; /* sections with an error from binding */
+	size_t n_damaged;
+	/* While binding: */
+	yaml_document_t *document;
+	unsigned depth;
+	struct conf_place current; /* the innermost section */
+	bool is_too_large;
+};
+
+/* conf.c */
+/* As conf_read_text(), but unknown keys are skipped: a later release may have written the text. */
+int conf_read_saved(struct span text, const char *name, const struct conf_section *section,
+		    struct conf **ret_conf, void **ret_root);
+
+/* conf_errors.c */
+__attribute__((format(printf, 4, 5))) void conf_error_add(struct conf *conf, unsigned line,
+							  unsigned column, const char *fmt, ...);
+void conf_place_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark);
+/* "text" in quotes, shortened, control characters escaped. Into `out` (CONF_QUOTE_BYTES); returns
+ * it. */
+const char *conf_quote(struct span text, char *out);
+/* The edit distance of two words, with a swap of neighbours as one edit; large for long words. */
+unsigned conf_distance(const char *a, const char *b);
+/* The largest distance at which a word still counts as misspelt. */
+unsigned conf_max_distance(const char *word);
+
+/* conf_scalar.c */
+/* Reads text as the key's type (`type`: of a list's item) and stores it at `at`. False when it is
+ * none; the range is not looked at. */
+bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_type type,
+		       struct span text, void *at);
+bool conf_scalar_in_range(const struct conf_key *key, enum conf_type type, const void *at);
+size_t conf_scalar_size(enum conf_type type);
+/* "a duration such as 30s": what a value of this type looks like; not for CHOICE. */
+const char *conf_type_example(enum conf_type type);
+/* "duration": one word for the reference. */
+const char *conf_type_word(enum conf_type type);
+/* "72h", "64KiB", "3": a value as it would be written in the file. */
+void conf_number_print(enum conf_type type, double value, struct buf *out);
+/* "1s to 10m"; nothing without a range. */
+void conf_range_print(const struct conf_key *key, enum conf_type type, struct buf *out);
+
+/* -1, 2.5, 1e3: a number as JSON writes it. */
+bool conf_parse_number(struct span text, double *ret_value);
+
+/* conf_units.c */
+/* A duration in ms or a size in bytes, in the largest unit that divides it. Durations under a
+ * week are printed in hours, not days. */
+void conf_quantity_print(enum conf_type type, uint64_t value, struct buf *out);
+
+/* conf_bind.c */
+/* The key with this name or alias, or NULL. */
+const struct conf_key *conf_key_find(const struct conf_section *section, struct span name);
+/* The key that takes a value which is written without keys: the one named "", or the `address` of
+ * a section that requires nothing else. NULL: the node must be a mapping. */
+const struct conf_key *conf_direct_key(const struct conf_section *section, const yaml_node_t *node);
+static inline struct span conf_node_text(const yaml_node_t *node)
+{
+	return span_of(node->data.scalar.value, node->data.scalar.length);
+}
+void conf_bind_defaults(struct conf *conf, const struct conf_section *section, void *at);
+/* Binds the whole document to the root struct, whose defaults are set. */
+void conf_bind_document(struct conf *conf, yaml_document_t *document,
+			const struct conf_section *section, void *root);

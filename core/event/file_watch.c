@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * file_watch: one timer, that inotify brings forward. What exactly has changed is seen by looking.
+ */
+#include "core/event/file_watch.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/inotify.h>
+#include <sys/stat.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+
+#define WATCH_KIND OBJ_KIND('f', 'w', 'c', 'h')
+
+enum { LOOK_MS = 2000, STEADY_MS = 50, MAX_UNSTEADY = 20 };
+
+struct file_watch {
+	uint32_t kind;
+	struct loop *loop;
+	bool (*look)(void *arg);
+	void *arg;
+	int notify_fd; /* -1: no inotify */
+	struct loop_io io;
+	struct loop_timer timer;
+	bool soon; /* inotify has said something, and the timer is set for it */
+};
+
+static void look_after(struct file_watch *watch, int64_t wait_ms)
+{
+	loop_timer_set(&watch->timer, mono_add_ms(loop_now(watch->loop), wait_ms));
+}
+
+static void on_timer(void *arg)
+{
+	struct file_watch *watch = OBJ_CAST(struct file_watch, arg, WATCH_KIND);
+
+	watch->soon = watch->look(watch->arg);
+	look_after(watch, watch->soon ? STEADY_MS : LOOK_MS);
+}
+
+static void on_notified(void *arg)
+{
+	struct file_watch *watch = OBJ_CAST(struct file_watch, arg, WATCH_KIND);
+	char events[4096];
+
+	while (read(watch->notify_fd, events, sizeof(events)) > 0)
+		; /* what it was is seen by looking */
+	if (!watch->soon)
+		look_after(watch, STEADY_MS);
+	watch->soon = true;
+}
+
+/* Without it the timer is enough. */
+static void notify_open(struct file_watch *watch)
+{
+	watch->notify_fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+	if (watch->notify_fd < 0) {
+		LOG_WARN("file.inotify", kv_err(-errno), kv_uint("looks_each_ms", LOOK_MS));
+		return;
+	}
+	loop_io_init(&watch->io, watch->loop, watch->notify_fd, on_notified, NULL, watch);
+	loop_io_want(&watch->io, true, false);
+}
+
+int file_watch_new(struct loop *loop, bool (*look)(void *arg), void *arg,
+		   struct file_watch **ret_watch)
+{
+	struct file_watch *watch = OBJ_NEW(struct file_watch, WATCH_KIND);
+
+	if (!watch)
+		return err_new(-ENOMEM);
+	watch->loop = loop;
+	watch->look = look;
+	watch->arg = arg;
+	loop_timer_init(&watch->timer, loop, on_timer, watch);
+	notify_open(watch);
+	look_after(watch, LOOK_MS);
+	*ret_watch = watch;
+	return 0;
+}
+
+void file_watch_free(struct file_watch *watch)
+{
+	if (!watch)
+		return;
+	loop_timer_stop(&watch->timer);
+	loop_io_stop(&watch->io);
+	fd_drop(&watch->notify_fd);
+	OBJ_FREE(watch);
+}
+
+void file_watch_path(struct file_watch *watch, const char *path)
+{
+	const uint32_t mask =
+		IN_CLOSE_WRITE | IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO | IN_ONLYDIR;
+	const char *slash = strrchr(path, '/');
+	char folder[PATH_MAX];
+	struct stat st;
+
+	if (watch->notify_fd < 0)
+		return;
+	snprintf(folder, sizeof(folder), "%s", path);
+	if (slash && (stat(folder, &st) < 0 || !S_ISDIR(st.st_mode)))
+		folder[MAX(slash - path, 1)] = '\0';
+	(void)inotify_add_watch(watch->notify_fd, folder, mask);
+}
+
+enum file_news file_news(struct file_age *age, uint64_t stamp)
+{
+	bool steady = !age->seen || stamp == age->seen || ++age->n_unsteady > MAX_UNSTEADY;
+
+	age->seen = stamp;
+	if (stamp == age->taken)
+		return FILE_NEWS_NONE;
+	if (!steady)
+		return FILE_NEWS_UNSTEADY;
+	age->n_unsteady = 0;
+	return FILE_NEWS_READY;
+}

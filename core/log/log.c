@@ -1,0 +1,584 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * log: a line is composed in a fixed buffer on the stack and leaves at once, so that the last one
+ * before a crash is there to be read; only a syslog server has a thread that waits for it. A field
+ * that does not fit is left out and the line says truncated=true.
+ */
+#include "core/log/log.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <math.h>
+#include <pthread.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "core/base/addr.h"
+#include "core/base/clock.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "core/base/url_userinfo.h"
+#include "core/log/log_file.h"
+#include "core/log/log_message.h"
+#include "core/log/timeline.h"
+
+enum {
+	LINE_BYTES = 4096, /* at most PIPE_BUF: one write stays in one piece also on a pipe */
+	TAIL_BYTES = 24,   /* for truncated=true and the end of the line */
+	VALUE_BYTES = 1024,
+	MAX_LINES_PER_S = 10,
+};
+
+/* What a line is to say. */
+struct record {
+	enum log_level level;
+	const char *event;
+	const struct log_field *fields;
+	size_t n_fields;
+	const char *message; /* of a warning or an error; it replaces a field `msg` */
+	uint32_t n_suppressed, n_lost;
+};
+
+struct line {
+	char at[LINE_BYTES];
+	size_t len;
+	size_t body; /* where the event begins: syslog has a time and a level of its own */
+	bool json;
+	bool full; /* the last addition did not fit */
+};
+
+static struct {
+	_Atomic int level, format;
+	const struct log_sink *_Atomic sink; /* NULL: lines go to `file` */
+	_Atomic bool truncate_clients;
+	_Atomic uint32_t n_lost; /* lines that the next one is to speak of */
+	pthread_mutex_t lock;    /* holds what follows */
+	struct log_file file;
+	char *path; /* the file's; owned; NULL: standard error */
+} the_log = {
+	.level = LOG_LEVEL_INFO,
+	.lock = PTHREAD_MUTEX_INITIALIZER,
+	.file = { .fd = STDERR_FILENO },
+};
+
+static const char *level_name(enum log_level level)
+{
+	switch (level) {
+	case LOG_LEVEL_ERROR:
+		return "error";
+	case LOG_LEVEL_WARN:
+		return "warn";
+	case LOG_LEVEL_INFO:
+		return "info";
+	case LOG_LEVEL_DEBUG:
+		return "debug";
+	}
+	UNREACHABLE();
+}
+
+static enum syslog_severity syslog_severity(enum log_level level)
+{
+	switch (level) {
+	case LOG_LEVEL_ERROR:
+		return SYSLOG_ERROR;
+	case LOG_LEVEL_WARN:
+		return SYSLOG_WARNING;
+	case LOG_LEVEL_INFO:
+		return SYSLOG_INFO;
+	case LOG_LEVEL_DEBUG:
+		return SYSLOG_DEBUG;
+	}
+	UNREACHABLE();
+}
+
+/* ---- composing ---- */
+
+static void line_add(struct line *line, const char *text, size_t len)
+{
+	if (line->full || len > LINE_BYTES - TAIL_BYTES - line->len) {
+		line->full = true;
+		return;
+	}
+	memcpy(line->at + line->len, text, len);
+	line->len += len;
+}
+
+static void line_add_str(struct line *line, const char *text)
+{
+	line_add(line, text, strlen(text));
+}
+
+__attribute__((format(printf, 2, 3))) static void line_printf(struct line *line, const char *fmt,
+							      ...)
+{
+	char text[64];
+	va_list args;
+
+	va_start(args, fmt);
+	int len = vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	MUST(len >= 0 && (size_t)len < sizeof(text)); /* numbers and times: they fit */
+	line_add(line, text, (size_t)len);
+}
+
+/* The length of the well-formed UTF-8 sequence at the front, 0 for anything else; C1 controls,
+ * which steer a terminal, count as anything else. */
+static size_t utf8_len(struct span s)
+{
+	uint8_t first = s.at[0];
+	size_t len = first < 0x80 ? 1 : first < 0xc2 ? 0 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+
+	if (len == 0 || len > s.len || first > 0xf4)
+		return 0;
+	for (size_t i = 1; i < len; i++) {
+		if ((s.at[i] & 0xc0) != 0x80)
+			return 0;
+	}
+	bool is_c1 = first == 0xc2 && s.at[1] < 0xa0;
+	bool is_overlong = (first == 0xe0 && s.at[1] < 0xa0) || (first == 0xf0 && s.at[1] < 0x90);
+	bool is_surrogate = first == 0xed && s.at[1] >= 0xa0;
+	bool is_past_end = first == 0xf4 && s.at[1] >= 0x90;
+	return is_c1 || is_overlong || is_surrogate || is_past_end ? 0 : len;
+}
+
+static void line_add_escape(struct line *line, uint8_t byte)
+{
+	switch (byte) {
+	case '\n':
+		line_add_str(line, "\\n");
+		return;
+	case '\r':
+		line_add_str(line, "\\r");
+		return;
+	case '\t':
+		line_add_str(line, "\\t");
+		return;
+	case '"':
+		line_add_str(line, "\\\"");
+		return;
+	case '\\':
+		line_add_str(line, "\\\\");
+		return;
+	default:
+		break;
+	}
+	if (!line->json)
+		line_printf(line, "\\x%02x", byte);
+	else if (byte < 0x80)
+		line_printf(line, "\\u%04x", byte);
+	else /* no character at all: JSON has no way to say it, so its text does */
+		line_printf(line, "\\\\x%02x", byte);
+}
+
+static bool must_escape(uint8_t byte)
+{
+	return byte < 0x20 || byte == 0x7f || byte == '"' || byte == '\\';
+}
+
+static void line_add_quoted(struct line *line, struct span value)
+{
+	bool is_cut = value.len > VALUE_BYTES;
+
+	value = span_first(value, VALUE_BYTES);
+	line_add_str(line, "\"");
+	while (value.len) {
+		size_t len = utf8_len(value);
+		if (len == 0 || must_escape(value.at[0])) {
+			line_add_escape(line, value.at[0]);
+			len = 1;
+		} else {
+			line_add(line, (const char *)value.at, len);
+		}
+		value = span_from(value, len);
+	}
+	line_add_str(line, is_cut ? "...\"" : "\"");
+}
+
+/* In a text line a plain word needs no quotes. */
+static bool is_plain(struct span value)
+{
+	for (size_t i = 0; i < value.len; i++) {
+		uint8_t byte = value.at[i];
+		if (must_escape(byte) || byte == ' ' || byte == '=' || byte >= 0x80)
+			return false;
+	}
+	return value.len > 0 && value.len <= VALUE_BYTES;
+}
+
+static void line_add_text(struct line *line, struct span value)
+{
+	size_t before = line->len;
+
+	if (!value.at)
+		line_add_str(line, line->json ? "null" : "-");
+	else if (!line->json && is_plain(value))
+		line_add(line, (const char *)value.at, value.len);
+	else
+		line_add_quoted(line, value);
+	line->len = before + url_users_hide(line->at + before, line->len - before, false);
+}
+
+static void line_add_real(struct line *line, double value)
+{
+	if (line->json && !isfinite(value))
+		line_add_str(line, "null");
+	else
+		line_printf(line, "%.9g", value);
+}
+
+static void line_add_addr(struct line *line, const struct addr *addr)
+{
+	char text[ADDR_TEXT_MAX];
+
+	line_add_text(line, addr ? span_str(addr_text(addr, text)) : SPAN_NONE);
+}
+
+static void line_add_client(struct line *line, const struct addr *addr)
+{
+	char text[IP_TEXT_MAX];
+
+	if (!addr || !atomic_load_explicit(&the_log.truncate_clients, memory_order_relaxed)) {
+		line_add_addr(line, addr);
+		return;
+	}
+	struct addr network = addr_network(addr);
+	line_add_text(line, span_str(addr_ip_text(&network, text)));
+}
+
+static void line_add_value(struct line *line, const struct log_field *field)
+{
+	switch (field->type) {
+	case LOG_FIELD_END:
+		break;
+	case LOG_FIELD_STR:
+		line_add_text(line, span_str(field->str));
+		return;
+	case LOG_FIELD_SPAN:
+		line_add_text(line, field->span);
+		return;
+	case LOG_FIELD_INT:
+		line_printf(line, "%" PRId64, field->i);
+		return;
+	case LOG_FIELD_UINT:
+		line_printf(line, "%" PRIu64, field->u);
+		return;
+	case LOG_FIELD_REAL:
+		line_add_real(line, field->real);
+		return;
+	case LOG_FIELD_BOOL:
+		line_add_str(line, field->yes ? "true" : "false");
+		return;
+	case LOG_FIELD_ADDR:
+		line_add_addr(line, field->addr);
+		return;
+	case LOG_FIELD_CLIENT:
+		line_add_client(line, field->addr);
+		return;
+	case LOG_FIELD_ERR:
+		line_add_text(line, span_str(log_error_name((int)field->i)));
+		return;
+	}
+	UNREACHABLE();
+}
+
+/* A field is in the line whole or not at all. */
+static bool line_add_field(struct line *line, const struct log_field *field)
+{
+	size_t before = line->len;
+
+	line_add_str(line, line->json ? ",\"" : " ");
+	line_add_str(line, field->key);
+	line_add_str(line, line->json ? "\":" : "=");
+	line_add_value(line, field);
+	if (!line->full)
+		return true;
+	line->full = false;
+	line->len = before;
+	return false;
+}
+
+/* Nothing, if there were none. */
+static bool line_add_count(struct line *line, const char *key, uint32_t n)
+{
+	struct log_field field = kv_uint(key, n);
+
+	return n == 0 || line_add_field(line, &field);
+}
+
+static void line_begin(struct line *line, enum log_level level, const char *event)
+{
+	struct timespec now;
+	struct tm tm;
+	char second[32];
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	gmtime_r(&now.tv_sec, &tm);
+	strftime(second, sizeof(second), "%Y-%m-%dT%H:%M:%S", &tm);
+	line_add_str(line, line->json ? "{\"ts\":\"" : "");
+	line_printf(line, "%s.%03dZ", second, (int)(now.tv_nsec / NS_PER_MS));
+	line_add_str(line, line->json ? "\",\"level\":\"" : " ");
+	line_add_str(line, level_name(level));
+	line_add_str(line, line->json ? "\",\"event\":\"" : " ");
+	line->body = line->json ? 0 : line->len;
+	line_add_str(line, event);
+	line_add_str(line, line->json ? "\"" : "");
+}
+
+static void line_end(struct line *line, bool is_truncated)
+{
+	char tail[TAIL_BYTES];
+	int len = snprintf(tail, sizeof(tail), "%s%s\n",
+			   !is_truncated ? ""
+			   : line->json  ? ",\"truncated\":true"
+					 : " truncated=true",
+			   line->json ? "}" : "");
+
+	MUST(len > 0 && (size_t)len < sizeof(tail) && line->len + (size_t)len <= LINE_BYTES);
+	memcpy(line->at + line->len, tail, (size_t)len);
+	line->len += (size_t)len;
+}
+
+static void line_compose(struct line *line, const struct record *record, enum log_format format)
+{
+	bool is_truncated = false;
+
+	line->len = line->body = 0;
+	line->full = false;
+	line->json = format == LOG_FORMAT_JSON;
+	line_begin(line, record->level, record->event);
+	for (size_t i = 0; i < record->n_fields && record->fields[i].type != LOG_FIELD_END; i++) {
+		if (!record->message || strcmp(record->fields[i].key, "msg") != 0)
+			is_truncated |= !line_add_field(line, &record->fields[i]);
+	}
+	if (record->message) {
+		struct log_field message = kv_str("msg", record->message);
+		is_truncated |= !line_add_field(line, &message);
+	}
+	is_truncated |= !line_add_count(line, "suppressed", record->n_suppressed);
+	is_truncated |= !line_add_count(line, "lost", record->n_lost);
+	line_end(line, is_truncated);
+}
+
+/* ---- leaving ---- */
+
+void log_lost(uint32_t n_lines)
+{
+	atomic_fetch_add(&the_log.n_lost, n_lines);
+}
+
+/* The log file's disk is full or read-only: the line goes to standard error instead. */
+static void record_divert(struct record record, const char *path, int r)
+{
+	struct log_file fallback = { .fd = STDERR_FILENO };
+	struct line line;
+
+	/* This line comes here too, but is then not due again. */
+	LOG_ERROR("log.write", kv_str("file", path), kv_err(r),
+		  kv_str("msg", "cannot write the log file; lines go to standard error until "
+				"writing succeeds"));
+	record.n_lost = 0; /* they are missing from the file only */
+	line_compose(&line, &record, atomic_load_explicit(&the_log.format, memory_order_relaxed));
+	struct span rest = span_of(line.at, line.len);
+	(void)log_file_write(&fallback, &rest);
+}
+
+static void line_send(const struct line *line, const struct record *record)
+{
+	struct span rest = span_of(line->at, line->len);
+	const struct log_sink *sink = atomic_load(&the_log.sink);
+
+	if (sink) {
+		sink->post(syslog_severity(record->level), record->event,
+			   span_of(line->at + line->body, line->len - line->body - 1),
+			   record->n_lost);
+		return;
+	}
+	pthread_mutex_lock(&the_log.lock);
+	int r = log_file_write(&the_log.file, &rest);
+	CLEANUP(free_drop)
+	char *path = storage_is_unwritable(r) && the_log.path ? strdup(the_log.path) : NULL;
+	pthread_mutex_unlock(&the_log.lock);
+	if (path)
+		record_divert(*record, path, r);
+	if (r < 0) /* the next line also reports the losses that this one should have */
+		log_lost(record->n_lost + 1);
+}
+
+/* Threads that meet here may let one line more through at the turn of a second. */
+static bool site_admits(struct log_site *site, uint32_t *ret_n_suppressed)
+{
+	int64_t second = mono_read().ns / (NS_PER_MS * MS_PER_S) + 1; /* 0: never used */
+
+	if (atomic_exchange_explicit(&site->second, second, memory_order_relaxed) != second)
+		atomic_store_explicit(&site->n, 0, memory_order_relaxed);
+	uint32_t max_per_s = site->max_per_s ? site->max_per_s : MAX_LINES_PER_S;
+	if (atomic_fetch_add_explicit(&site->n, 1, memory_order_relaxed) >= max_per_s) {
+		atomic_fetch_add_explicit(&site->n_suppressed, 1, memory_order_relaxed);
+		return false;
+	}
+	*ret_n_suppressed = atomic_exchange_explicit(&site->n_suppressed, 0, memory_order_relaxed);
+	return true;
+}
+
+static bool is_written(enum log_level level)
+{
+	return (int)level <= atomic_load_explicit(&the_log.level, memory_order_relaxed);
+}
+
+bool log_wants(enum log_level level)
+{
+	return is_written(level) || (level != LOG_LEVEL_DEBUG && timeline_is_open());
+}
+
+static uint64_t subject_of(const struct record *record)
+{
+	uint64_t subject = hash_fixed(span_str(record->event), 0);
+
+	for (size_t i = 0; i < record->n_fields; i++) {
+		if (record->fields[i].type == LOG_FIELD_STR && record->fields[i].str)
+			subject = hash_fixed(span_str(record->fields[i].str), subject);
+	}
+	return subject;
+}
+
+static void tell_timeline(const struct log_site *site, const struct record *record)
+{
+	struct line line;
+
+	line_compose(&line, record, LOG_FORMAT_JSON);
+	timeline_add(record->event, site->subject ? site->subject : subject_of(record),
+		     span_of(line.at, line.len - 1), wall_read_us());
+}
+
+/* A full or read-only disk fails every write: it is reported once for each event and file. */
+static bool is_repeated_disk_error(const struct record *record)
+{
+	for (size_t i = 0; i < record->n_fields; i++) {
+		const struct log_field *field = &record->fields[i];
+
+		if (field->type == LOG_FIELD_ERR && storage_is_unwritable((int)field->i))
+			return !log_reminder_is_due(subject_of(record));
+	}
+	return false;
+}
+
+void log_write(struct log_site *site, enum log_level level, const char *event,
+	       const struct log_field *fields, size_t n_fields)
+{
+	struct record record = {
+		.level = level, .event = event, .fields = fields, .n_fields = n_fields
+	};
+	char message[LOG_MESSAGE_BYTES];
+	struct line line;
+
+	if (is_repeated_disk_error(&record) || !site_admits(site, &record.n_suppressed))
+		return;
+	if (level <= LOG_LEVEL_WARN) {
+		log_message_compose(level, event, fields, n_fields, message);
+		record.message = message[0] ? message : NULL;
+	}
+	if (timeline_wants(level, event))
+		tell_timeline(site, &record);
+	if (!is_written(level))
+		return;
+	record.n_lost = atomic_exchange(&the_log.n_lost, 0);
+	line_compose(&line, &record, atomic_load_explicit(&the_log.format, memory_order_relaxed));
+	line_send(&line, &record);
+}
+
+/* ---- opening ---- */
+
+/* Both are moved. */
+static void file_set(struct log_file file, char *path)
+{
+	pthread_mutex_lock(&the_log.lock);
+	struct log_file before = the_log.file;
+	char *path_before = the_log.path;
+	the_log.file = file;
+	the_log.path = path;
+	pthread_mutex_unlock(&the_log.lock);
+	log_file_close(&before);
+	free(path_before);
+}
+
+/* What is not a file's goes to standard error: also what comes before a syslog server's thread, and
+ * after it. */
+static int file_open(const char *path, bool may_defer)
+{
+	CLEANUP(free_drop) char *copy = path ? strdup(path) : NULL;
+	struct log_file file;
+
+	if (path && !copy)
+		return err_new(-ENOMEM);
+	int r = log_file_open(path, 0, &file);
+	if (may_defer && storage_is_unwritable(r)) {
+		file = log_file_deferred(copy, 0);
+		r = 0;
+	}
+	if (r == 0)
+		file_set(file, TAKE(copy));
+	return err_pass(r);
+}
+
+int log_open(const struct log_conf *conf)
+{
+	const struct log_sink *sink = conf->target == LOG_TARGET_SYSLOG ? conf->sink : NULL;
+
+	MUST(sink || conf->target != LOG_TARGET_SYSLOG);
+	int r = sink ? sink->open(&conf->syslog, conf->name) : 0;
+
+	if (r == 0)
+		r = file_open(conf->target == LOG_TARGET_FILE ? conf->file : NULL, true);
+	if (r < 0)
+		return err_pass(r);
+	atomic_store(&the_log.level, (int)conf->level);
+	atomic_store(&the_log.format, (int)conf->format);
+	atomic_store(&the_log.truncate_clients, conf->truncate_clients);
+	atomic_store(&the_log.sink, sink);
+	return 0;
+}
+
+void log_set_level(enum log_level level)
+{
+	atomic_store(&the_log.level, (int)level);
+}
+
+int log_give_file(uid_t uid, gid_t gid)
+{
+	int r = 0;
+
+	if (geteuid() != 0)
+		return 0;
+	pthread_mutex_lock(&the_log.lock);
+	if (the_log.path && the_log.file.is_plain && fchown(the_log.file.fd, uid, gid) < 0)
+		r = -errno;
+	pthread_mutex_unlock(&the_log.lock);
+	return r < 0 ? err_new(r) : 0;
+}
+
+void log_reopen(void)
+{
+	pthread_mutex_lock(&the_log.lock);
+	CLEANUP(free_drop) char *path = the_log.path ? strdup(the_log.path) : NULL;
+	pthread_mutex_unlock(&the_log.lock);
+	int r = path ? file_open(path, false) : 0;
+	if (r < 0) /* into the old file, which is still there */
+		LOG_ERROR("log.reopen_failed", kv_str("file", path), kv_err(r));
+}
+
+void log_close(void)
+{
+	atomic_store(&the_log.level, LOG_LEVEL_INFO);
+	atomic_store(&the_log.format, LOG_FORMAT_TEXT);
+	atomic_store(&the_log.truncate_clients, false);
+	const struct log_sink *sink = atomic_exchange(&the_log.sink, NULL);
+	file_set((struct log_file){ .fd = STDERR_FILENO }, NULL);
+	if (sink)
+		sink->close();
+	log_reminders_reset();
+	atomic_store(&the_log.n_lost, 0);
+}

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * log_file: standard error is shared with others, so it is not made non-blocking: poll(2) says
+ * whether a pipe has a page free, and no more than that is written at a time, in whole lines where
+ * they fit. What broke off in a line, on a disk that was full, is ended before the next.
+ */
+#include "core/log/log_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <sys/stat.h>
+
+#include "core/base/clock.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+
+enum { FILE_MODE = 0640 };
+
+int log_file_open(const char *path, int64_t patience_ms, struct log_file *ret_file)
+{
+	const int flags = O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOCTTY | O_NONBLOCK;
+	int fd = path ? open(path, flags, FILE_MODE) : STDERR_FILENO;
+	struct stat stat;
+
+	if (fd < 0)
+		return err_new(-errno);
+	bool is_plain = fstat(fd, &stat) == 0 && S_ISREG(stat.st_mode);
+	*ret_file = (struct log_file){ .fd = fd, .patience_ms = patience_ms, .is_plain = is_plain };
+	return 0;
+}
+
+struct log_file log_file_deferred(const char *path, int64_t patience_ms)
+{
+	return (struct log_file){ .fd = -1, .deferred_path = path, .patience_ms = patience_ms };
+}
+
+void log_file_close(struct log_file *file)
+{
+	if (file->fd != STDERR_FILENO)
+		fd_drop(&file->fd);
+	file->fd = -1;
+	file->deferred_path = NULL;
+}
+
+static bool wait_writable(struct log_file *file, mono_t deadline)
+{
+	struct pollfd io = { .fd = file->fd, .events = POLLOUT };
+	int64_t ms = mono_diff_ms(deadline, mono_read());
+
+	file->given_up = poll(&io, 1, (int)MAX(ms, 0)) == 0;
+	return !file->given_up;
+}
+
+/* What a pipe with a free page takes at once: the lines that fit, else a part of the first. */
+static struct span piece_of(struct span lines)
+{
+	struct span piece = span_first(lines, PIPE_BUF);
+	const uint8_t *end = memrchr(piece.at, '\n', piece.len);
+
+	return end ? span_first(piece, (size_t)(end + 1 - piece.at)) : piece;
+}
+
+static int write_some(struct log_file *file, struct span *rest, mono_t deadline)
+{
+	if (!file->is_plain && !wait_writable(file, deadline))
+		return err_new(-EAGAIN);
+	struct span piece = file->is_plain ? *rest : piece_of(*rest);
+	ssize_t n = write(file->fd, piece.at, piece.len);
+	if (n < 0)
+		return errno == EINTR || errno == EAGAIN ? 0 : err_new(-errno);
+	*rest = span_from(*rest, (size_t)n);
+	file->is_cut = n > 0 ? piece.at[n - 1] != '\n' : file->is_cut;
+	return 0;
+}
+
+int log_file_write(struct log_file *file, struct span *lines)
+{
+	mono_t deadline = mono_add_ms(mono_read(), file->given_up ? 0 : file->patience_ms);
+	struct span newline = file->is_cut ? SPAN_LIT("\n") : SPAN_NONE;
+	int r = file->deferred_path ? log_file_open(file->deferred_path, file->patience_ms, file)
+				    : 0;
+
+	while (r == 0 && newline.len)
+		r = write_some(file, &newline, deadline);
+	while (r == 0 && lines->len)
+		r = write_some(file, lines, deadline);
+	return err_pass(r);
+}

@@ -1,0 +1,438 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * metrics: blocks of equal definitions and labels form a group. A block's cells have one writer, so
+ * that counting is a load and a store. A group outlives its blocks and keeps what their counters
+ * held; the registry's lock is held to make, free and sum blocks, never to count.
+ */
+#include "core/metrics/metrics.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+
+#include <bsd/sys/queue.h>
+
+#include "core/base/error.h"
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
+#include "core/metrics/metrics_priv.h"
+
+/* A group's key begins with the address of its table of definitions. */
+enum { CACHE_LINE_BYTES = 64, KEY_PLACE_BYTES = sizeof(uintptr_t) };
+
+/* 1, 2, 5 a decade; closer where round trips over the Internet and objectives for latency lie. */
+/* clang-format off */
+const uint64_t metric_bounds_us[N_BOUNDS] = {
+	50, 100, 200, 500, 1000, 2000, 5000,
+	10000, 20000, 30000, 50000, 75000, 100000, 150000, 200000, 300000, 500000, 750000,
+	1000000, 2000000, 5000000, 10000000, 20000000, 60000000,
+};
+/* clang-format on */
+
+struct metric_group {
+	UT_hash_handle hh;
+	const struct metric_def *defs; /* borrowed for ever */
+	size_t n_defs, n_cells;
+	char *labels;                      /* owned; "" for none */
+	uint8_t *key;                      /* owned: the table's place, then the labels */
+	uint32_t *cell_of;                 /* owned: where each definition's cells begin */
+	uint64_t *retired;                 /* owned: what freed blocks have counted */
+	struct metric_exemplar *exemplars; /* owned: one a cell; NULL: none yet */
+	LIST_HEAD(, metric_block) blocks;
+};
+
+#define METRIC_BLOCK_KIND OBJ_KIND('m', 't', 'r', 'c')
+
+struct metric_block {
+	uint32_t kind;
+	uint32_t n_defs;
+	const uint32_t *cell_of; /* the group's */
+	struct metric_group *group;
+	LIST_ENTRY(metric_block) link;
+	_Alignas(CACHE_LINE_BYTES) _Atomic uint64_t cells[];
+};
+
+static struct {
+	pthread_mutex_t lock;
+	struct metric_group *groups;
+	struct metric_source *sources;
+} registry = { .lock = PTHREAD_MUTEX_INITIALIZER };
+
+/* ---- counting ---- */
+
+static _Atomic uint64_t *cell_at(struct metric_block *block, size_t which)
+{
+	MUST(which < block->n_defs);
+	return &block->cells[block->cell_of[which]];
+}
+
+static uint64_t cell_read(const _Atomic uint64_t *cell)
+{
+	return atomic_load_explicit(cell, memory_order_relaxed);
+}
+
+/* The block has one writer: no locked instruction is needed. */
+static void cell_add(_Atomic uint64_t *cell, uint64_t n)
+{
+	atomic_store_explicit(cell, cell_read(cell) + n, memory_order_relaxed);
+}
+
+static bool is_kind(const struct metric_block *block, size_t which, enum metric_kind kind)
+{
+	return block->kind == METRIC_BLOCK_KIND && block->group->defs[which].kind == kind;
+}
+
+void metric_add(struct metric_block *block, size_t which, uint64_t n)
+{
+	_Atomic uint64_t *cell = cell_at(block, which);
+
+	MUST_SLOW(is_kind(block, which, METRIC_COUNTER));
+	cell_add(cell, n);
+}
+
+void metric_add_shared(struct metric_block *block, size_t which, uint64_t n)
+{
+	MUST(is_kind(block, which, METRIC_COUNTER));
+	atomic_fetch_add_explicit(cell_at(block, which), n, memory_order_relaxed);
+}
+
+void metric_set(struct metric_block *block, size_t which, int64_t value)
+{
+	_Atomic uint64_t *cell = cell_at(block, which);
+
+	MUST_SLOW(is_kind(block, which, METRIC_GAUGE));
+	atomic_store_explicit(cell, (uint64_t)value, memory_order_relaxed);
+}
+
+void metric_move(struct metric_block *block, size_t which, int64_t delta)
+{
+	_Atomic uint64_t *cell = cell_at(block, which);
+
+	MUST_SLOW(is_kind(block, which, METRIC_GAUGE));
+	cell_add(cell, (uint64_t)delta);
+}
+
+static size_t bucket_of(uint64_t us)
+{
+	size_t bucket = 0;
+
+	while (bucket < N_BOUNDS && us > metric_bounds_us[bucket])
+		bucket++;
+	return bucket;
+}
+
+void metric_observe_us(struct metric_block *block, size_t which, uint64_t us)
+{
+	_Atomic uint64_t *cells = cell_at(block, which);
+
+	MUST(is_kind(block, which, METRIC_HISTOGRAM)); /* it writes more than one cell */
+	cell_add(&cells[bucket_of(us)], 1);
+	cell_add(&cells[SUM_CELL], us);
+}
+
+struct metric_series metric_series_of(const struct metric_block *block, size_t which)
+{
+	MUST(is_kind(block, which, METRIC_HISTOGRAM));
+	return (struct metric_series){ block->group, which };
+}
+
+void metric_exemplify(struct metric_series series, const struct metric_exemplar *exemplar)
+{
+	struct metric_group *group = series.group;
+
+	pthread_mutex_lock(&registry.lock);
+	if (!group->exemplars)
+		group->exemplars = calloc(group->n_cells, sizeof(*group->exemplars));
+	if (group->exemplars)
+		group->exemplars[group->cell_of[series.which] + bucket_of(exemplar->us)] =
+			*exemplar;
+	pthread_mutex_unlock(&registry.lock);
+}
+
+/* ---- the registry ---- */
+
+static void group_free(struct metric_group *group)
+{
+	free(group->labels);
+	free(group->key);
+	free(group->cell_of);
+	free(group->retired);
+	free(group->exemplars);
+	free(group);
+}
+
+static struct span group_key(const struct metric_group *group)
+{
+	return span_of(group->key, KEY_PLACE_BYTES + strlen(group->labels));
+}
+
+/* Not yet in the table. NULL: out of memory. */
+static struct metric_group *group_new(const struct metric_def *defs, size_t n_defs,
+				      const char *labels)
+{
+	struct metric_group *group = calloc(1, sizeof(*group));
+	struct span text = span_str(labels);
+
+	if (!group)
+		return NULL;
+	group->defs = defs;
+	group->n_defs = n_defs;
+	LIST_INIT(&group->blocks);
+	for (size_t i = 0; i < n_defs; i++)
+		group->n_cells += kind_cells(defs[i].kind);
+	MUST(group->n_cells >= n_defs);
+	group->labels = strdup(labels);
+	group->key = malloc(KEY_PLACE_BYTES + text.len);
+	group->cell_of = calloc(n_defs, sizeof(*group->cell_of));
+	group->retired = calloc(group->n_cells, sizeof(*group->retired));
+	if (!group->labels || !group->key || !group->cell_of || !group->retired) {
+		group_free(group);
+		return NULL;
+	}
+	uintptr_t place = (uintptr_t)defs;
+	memcpy(group->key, &place, KEY_PLACE_BYTES);
+	memcpy(group->key + KEY_PLACE_BYTES, text.at, text.len);
+	for (size_t i = 1; i < n_defs; i++)
+		group->cell_of[i] = group->cell_of[i - 1] + (uint32_t)kind_cells(defs[i - 1].kind);
+	return group;
+}
+
+static bool group_list(struct metric_group *group)
+{
+	return TABLE_ADD(registry.groups, group_key(group), group);
+}
+
+/* The group of these, made if need be. The lock is held. NULL: out of memory. */
+static struct metric_group *group_get(const struct metric_def *defs, size_t n_defs,
+				      const char *labels)
+{
+	struct metric_group *group = group_new(defs, n_defs, labels), *found;
+
+	if (!group)
+		return NULL;
+	TABLE_FIND(registry.groups, group_key(group), found);
+	if (!found && group_list(group))
+		return group;
+	group_free(group);
+	return found;
+}
+
+static struct metric_block *block_new(struct metric_group *group)
+{
+	size_t n_bytes = sizeof(struct metric_block) + group->n_cells * sizeof(uint64_t);
+
+	n_bytes = (n_bytes + CACHE_LINE_BYTES - 1) / CACHE_LINE_BYTES * CACHE_LINE_BYTES;
+	struct metric_block *block = aligned_alloc(CACHE_LINE_BYTES, n_bytes);
+	if (!block)
+		return NULL;
+	memset(block, 0, n_bytes);
+	block->kind = METRIC_BLOCK_KIND;
+	block->n_defs = (uint32_t)group->n_defs;
+	block->cell_of = group->cell_of;
+	block->group = group;
+	LIST_INSERT_HEAD(&group->blocks, block, link);
+	return block;
+}
+
+void metric_label(struct buf *labels, const char *name, const char *value)
+{
+	buf_printf(labels, "%s%s=\"", buf_span(labels).len ? "," : "", name);
+	for (; *value; value++) {
+		if (*value == '\n')
+			buf_printf(labels, "\\n");
+		else
+			buf_printf(labels, *value == '"' || *value == '\\' ? "\\%c" : "%c", *value);
+	}
+	buf_printf(labels, "\"");
+}
+
+int metric_block_new(const struct metric_def *defs, size_t n_defs, const char *labels,
+		     struct metric_block **ret_block)
+{
+	MUST(n_defs > 0);
+	pthread_mutex_lock(&registry.lock);
+	struct metric_group *group = group_get(defs, n_defs, labels ? labels : "");
+	struct metric_block *block = group ? block_new(group) : NULL;
+	pthread_mutex_unlock(&registry.lock);
+	if (!block)
+		return err_new(-ENOMEM);
+	*ret_block = block;
+	return 0;
+}
+
+int metric_block_new_for(const struct metric_def *defs, size_t n_defs, const char *label,
+			 const char *value, struct metric_block **ret_block)
+{
+	CLEANUP(buf_fini) struct buf labels;
+
+	buf_init(&labels, MAX_LABELS_BYTES);
+	metric_label(&labels, label, value);
+	const char *text = buf_text(&labels);
+	return text ? err_pass(metric_block_new(defs, n_defs, text, ret_block)) : err_new(-ENOMEM);
+}
+
+void metric_block_free(struct metric_block *block)
+{
+	if (!block)
+		return;
+	MUST(block->kind == METRIC_BLOCK_KIND);
+	struct metric_group *group = block->group;
+	pthread_mutex_lock(&registry.lock);
+	LIST_REMOVE(block, link);
+	for (size_t i = 0; i < group->n_defs; i++) {
+		/* A gauge says how things are: what is gone counts no more. */
+		size_t n =
+			group->defs[i].kind == METRIC_GAUGE ? 0 : kind_cells(group->defs[i].kind);
+		for (size_t j = group->cell_of[i]; n-- > 0; j++)
+			group->retired[j] += cell_read(&block->cells[j]);
+	}
+	pthread_mutex_unlock(&registry.lock);
+	OBJ_FREE(block);
+}
+
+void metrics_reset(void)
+{
+	struct metric_group *group, *next;
+
+	pthread_mutex_lock(&registry.lock);
+	TABLE_FOREACH (registry.groups, group, next) {
+		if (LIST_EMPTY(&group->blocks)) {
+			TABLE_DELETE(registry.groups, group);
+			group_free(group);
+		} else {
+			memset(group->retired, 0, group->n_cells * sizeof(*group->retired));
+		}
+	}
+	pthread_mutex_unlock(&registry.lock);
+}
+
+void metric_source_add(struct metric_source *source)
+{
+	source->next = registry.sources;
+	registry.sources = source;
+}
+
+void metric_source_remove(struct metric_source *source)
+{
+	struct metric_source **at = &registry.sources;
+
+	while (*at && *at != source)
+		at = &(*at)->next;
+	if (*at)
+		*at = source->next;
+}
+
+/* ---- reading ---- */
+
+/* Adds what all blocks of a group have of one definition to `cells`. The lock is held. */
+static void series_add(const struct metric_group *group, size_t which, uint64_t *cells)
+{
+	const struct metric_block *block;
+	size_t first = group->cell_of[which];
+
+	for (size_t i = 0; i < kind_cells(group->defs[which].kind); i++) {
+		cells[i] += group->retired[first + i];
+		LIST_FOREACH (block, &group->blocks, link)
+			cells[i] += cell_read(&block->cells[first + i]);
+	}
+}
+
+/* Takes from the front of `wanted` what stands in `labels`. */
+static void labels_tick_off(struct span labels, struct span *wanted)
+{
+	struct span label;
+
+	while (span_cut(&labels, ',', &label)) {
+		if (span_eq(label, span_first(*wanted, span_find(*wanted, ','))))
+			*wanted = span_from(*wanted, MIN(label.len + 1, wanted->len));
+	}
+}
+
+static bool series_is(const struct metric_group *group, size_t which, const char *name,
+		      struct span labels)
+{
+	if (!span_eq(def_name(&group->defs[which]), span_str(name)))
+		return false;
+	labels_tick_off(span_str(group->labels), &labels);
+	labels_tick_off(def_label(&group->defs[which]), &labels);
+	return labels.len == 0;
+}
+
+/* Adds all series that fit to `cells`. One of their definitions; NULL: none fits. */
+static const struct metric_def *series_sum(const char *name, const char *labels,
+					   uint64_t cells[HISTOGRAM_CELLS])
+{
+	struct metric_group *group, *next;
+	const struct metric_def *def = NULL;
+
+	pthread_mutex_lock(&registry.lock);
+	TABLE_FOREACH (registry.groups, group, next) {
+		for (size_t i = 0; i < group->n_defs; i++) {
+			if (!series_is(group, i, name, span_str(labels)))
+				continue;
+			def = &group->defs[i];
+			series_add(group, i, cells);
+		}
+	}
+	pthread_mutex_unlock(&registry.lock);
+	return def;
+}
+
+int64_t metric_read(const char *name, const char *labels)
+{
+	uint64_t cells[HISTOGRAM_CELLS] = { 0 }, sum = 0;
+
+	series_sum(name, labels, cells);
+	for (size_t i = 0; i < SUM_CELL; i++)
+		sum += cells[i];
+	return (int64_t)sum;
+}
+
+void metric_read_buckets(const char *name, const uint64_t *bounds_us, size_t n_bounds,
+			 uint32_t *counts)
+{
+	uint64_t cells[HISTOGRAM_CELLS] = { 0 };
+
+	series_sum(name, NULL, cells);
+	for (size_t from = 0, to = 0; from <= N_BOUNDS; from++) {
+		while (to < n_bounds &&
+		       (from == N_BOUNDS || metric_bounds_us[from] > bounds_us[to]))
+			to++;
+		counts[to] += (uint32_t)cells[from];
+	}
+}
+
+bool metric_kind_of(const char *name, const char *labels, enum metric_kind *ret_kind)
+{
+	uint64_t cells[HISTOGRAM_CELLS] = { 0 };
+	const struct metric_def *def = series_sum(name, labels, cells);
+
+	if (def)
+		*ret_kind = def->kind;
+	return def != NULL;
+}
+
+static void group_copy(const struct metric_group *group, struct metric_sheet *sheet)
+{
+	for (size_t i = 0; i < group->n_defs; i++) {
+		uint64_t cells[HISTOGRAM_CELLS] = { 0 };
+
+		if (group->defs[i].kind == METRIC_GAUGE && LIST_EMPTY(&group->blocks))
+			continue; /* what is gone is not 0 */
+		series_add(group, i, cells);
+		metric_sheet_add(sheet, &group->defs[i], group->labels, cells,
+				 group->exemplars ? group->exemplars + group->cell_of[i] : NULL);
+	}
+}
+
+void metrics_gather(struct metric_sheet *sheet)
+{
+	struct metric_group *group, *next;
+
+	pthread_mutex_lock(&registry.lock);
+	TABLE_FOREACH (registry.groups, group, next)
+		group_copy(group, sheet);
+	pthread_mutex_unlock(&registry.lock);
+	for (const struct metric_source *source = registry.sources; source; source = source->next)
+		source->fn(sheet, source->arg);
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * metrics_priv: what metrics.c (the registry) and prometheus_text.c (how it is shown) share.
+ */
+#pragma once
+
+#include "core/metrics/metrics.h"
+
+/* A histogram's cells: a bucket for each bound, one for what is above, and the sum. */
+enum { N_BOUNDS = 24, SUM_CELL = N_BOUNDS + 1, HISTOGRAM_CELLS = N_BOUNDS + 2 };
+enum { MAX_LABELS_BYTES = 4096 };
+
+extern const uint64_t metric_bounds_us[N_BOUNDS];
+
+static inline size_t kind_cells(enum metric_kind kind)
+{
+	return kind == METRIC_HISTOGRAM ? HISTOGRAM_CELLS : 1;
+}
+
+static inline struct span def_name(const struct metric_def *def)
+{
+	return span_of(def->name, strcspn(def->name, "{"));
+}
+
+/* What stands in its braces; empty: it has none. */
+static inline struct span def_label(const struct metric_def *def)
+{
+	const char *brace = strchr(def->name, '{');
+
+	return brace ? span_of(brace + 1, strlen(brace) - 2) : SPAN_NONE;
+}
+
+/* All series, as they are now. */
+void metrics_gather(struct metric_sheet *sheet);
+/* One of them; copied. `exemplars`: one a cell, or NULL. */
+void metric_sheet_add(struct metric_sheet *sheet, const struct metric_def *def, const char *labels,
+		      const uint64_t *cells, const struct metric_exemplar *exemplars);

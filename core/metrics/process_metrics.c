@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * process_metrics: see the header. What the kernel does not tell is left out.
+ */
+#include "core/metrics/process_metrics.h"
+
+#include <dirent.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+
+enum { MAX_LISTED_FDS = 16384, STATM_BYTES = 8192 };
+
+enum { BUILD, STARTED, CPU, RESIDENT, OPEN_FDS, MAX_FDS };
+/* clang-format off */
+static const struct metric_def defs[] = {
+	[BUILD]    = { "meridian_build_info",           METRIC_GAUGE,   "Is always 1. The labels give the program name and its version." },
+	[STARTED]  = { "process_start_time_seconds",    METRIC_GAUGE,   "Reports the Unix time at which the process started." },
+	[CPU]      = { "process_cpu_seconds_total",     METRIC_COUNTER, "Counts the user and system CPU time of all threads, in seconds." },
+	[RESIDENT] = { "process_resident_memory_bytes", METRIC_GAUGE,   "Reports the resident memory size (RSS) of the process, in bytes." },
+	[OPEN_FDS] = { "process_open_fds",              METRIC_GAUGE,   "Reports the number of open file descriptors. On Linux older than 6.2, the metric is absent when 16,384 or more are open." },
+	[MAX_FDS]  = { "process_max_fds",               METRIC_GAUGE,   "Reports the limit on open file descriptors." },
+};
+/* clang-format on */
+
+static void say_memory(struct metric_sheet *sheet)
+{
+	CLEANUP(buf_fini) struct buf file;
+	struct span mapped, resident;
+	uint64_t n_pages;
+
+	buf_init(&file, STATM_BYTES);
+	if (small_file_read("/proc/self/statm", &file) < 0)
+		return;
+	struct span rest = buf_span(&file);
+	if (span_cut(&rest, ' ', &mapped) && span_cut(&rest, ' ', &resident) &&
+	    span_to_u64(resident, UINT64_MAX, &n_pages))
+		metric_say(sheet, &defs[RESIDENT], NULL, (double)n_pages * getpagesize());
+}
+
+/* 0: unknown. Where the kernel does not say it, to list a million would hold up health checks. */
+static int64_t count_fds(void)
+{
+	struct stat about;
+	int64_t n = -3; /* ".", ".." and the listing's own */
+
+	if (stat("/proc/self/fd", &about) == 0 && about.st_size > 0)
+		return about.st_size;
+	DIR *folder = opendir("/proc/self/fd");
+	if (!folder)
+		return 0;
+	while (n < MAX_LISTED_FDS && readdir(folder))
+		n++;
+	closedir(folder);
+	return n < MAX_LISTED_FDS ? n : 0;
+}
+
+static void on_asked(struct metric_sheet *sheet, void *arg)
+{
+	const struct process_metrics *metrics = arg;
+	int64_t n_fds = count_fds();
+	struct timespec cpu;
+	struct rlimit limit;
+
+	metric_say(sheet, &defs[BUILD],
+		   METRIC_LABELS("program", metrics->program, "version", MERIDIAN_VERSION), 1);
+	metric_say(sheet, &defs[STARTED], NULL, (double)metrics->started_s);
+	if (clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu) == 0)
+		metric_say(sheet, &defs[CPU], NULL, (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
+	if (n_fds > 0)
+		metric_say(sheet, &defs[OPEN_FDS], NULL, (double)n_fds);
+	if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
+		metric_say(sheet, &defs[MAX_FDS], NULL, (double)limit.rlim_cur);
+	say_memory(sheet);
+}
+
+void process_metrics_start(struct process_metrics *metrics, const char *program)
+{
+	*metrics = (struct process_metrics){
+		.source = { .fn = on_asked, .arg = metrics },
+		.program = program,
+		.started_s = time(NULL),
+	};
+	metric_source_add(&metrics->source);
+}
+
+void process_metrics_stop(struct process_metrics *metrics)
+{
+	metric_source_remove(&metrics->source);
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * process_metrics: which program this is and what it takes of the machine, under the names that
+ * Prometheus's own libraries use. The control thread's.
+ */
+#pragma once
+
+#include "core/metrics/metrics.h"
+
+struct process_metrics {
+	struct metric_source source;
+	const char *program; /* borrowed */
+	int64_t started_s;
+};
+
+void process_metrics_start(struct process_metrics *metrics, const char *program);
+void process_metrics_stop(struct process_metrics *metrics);

@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * prometheus_text: the two formats that Prometheus reads. All series are copied to a sheet first,
+ * so that the registry's lock is not held while they are sorted and printed.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "core/base/arena.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "core/metrics/metrics_priv.h"
+
+enum { MAX_SHEET_BYTES = 256 << 20, US_PER_S = 1000000 };
+
+/* One series. What it points to is in the sheet's arena. */
+struct row {
+	const struct metric_def *def;
+	const char *name, *labels;
+	double value;
+	uint64_t *cells;                   /* of a histogram, instead */
+	struct metric_exemplar *exemplars; /* NULL: none */
+};
+
+struct metric_sheet {
+	struct arena arena;
+	struct buf rows; /* of struct row; failed: something is missing */
+	bool is_open;    /* for OpenMetrics */
+};
+
+/* ---- the sheet ---- */
+
+static void *sheet_keep(struct metric_sheet *sheet, const void *from, size_t n_bytes)
+{
+	void *copy = arena_take(&sheet->arena, n_bytes);
+
+	sheet->rows.failed |= !copy;
+	return copy ? memcpy(copy, from, n_bytes) : NULL;
+}
+
+static void row_add(struct metric_sheet *sheet, struct row row, const char *labels)
+{
+	struct span own = def_label(row.def);
+
+	row.name = arena_copy_str(&sheet->arena, def_name(row.def));
+	row.labels = own.len ? arena_printf(&sheet->arena, "%s%s%.*s", labels, *labels ? "," : "",
+					    SPAN_FMT(own))
+			     : sheet_keep(sheet, labels, strlen(labels) + 1);
+	sheet->rows.failed |= !row.name || !row.labels;
+	buf_add(&sheet->rows, span_of(&row, sizeof(row)));
+}
+
+void metric_sheet_add(struct metric_sheet *sheet, const struct metric_def *def, const char *labels,
+		      const uint64_t *cells, const struct metric_exemplar *exemplars)
+{
+	struct row row = { .def = def, .value = (double)(int64_t)cells[0] };
+
+	if (def->kind == METRIC_HISTOGRAM)
+		row.cells = sheet_keep(sheet, cells, HISTOGRAM_CELLS * sizeof(*cells));
+	if (row.cells && exemplars && sheet->is_open)
+		row.exemplars = sheet_keep(sheet, exemplars, HISTOGRAM_CELLS * sizeof(*exemplars));
+	row_add(sheet, row, labels);
+}
+
+void metric_say(struct metric_sheet *sheet, const struct metric_def *def, const char *const *labels,
+		double value)
+{
+	CLEANUP(buf_fini) struct buf all;
+
+	MUST(def->kind != METRIC_HISTOGRAM);
+	buf_init(&all, MAX_LABELS_BYTES);
+	for (; labels && labels[0]; labels += 2)
+		metric_label(&all, labels[0], labels[1]);
+	const char *text = buf_text(&all);
+	if (text)
+		row_add(sheet, (struct row){ .def = def, .value = value }, text);
+}
+
+static int row_compare(const void *a, const void *b)
+{
+	const struct row *left = a, *right = b;
+	int order = strcmp(left->name, right->name);
+
+	return order ? order : strcmp(left->labels, right->labels);
+}
+
+/* Two tables may declare one name: then it is one series. */
+static void row_merge(struct row *row, const struct row *same)
+{
+	MUST(row->def->kind == same->def->kind);
+	row->value += same->value;
+	for (size_t i = 0; row->cells && i < HISTOGRAM_CELLS; i++)
+		row->cells[i] += same->cells[i];
+}
+
+/* ---- its text ---- */
+
+static const char *kind_name(enum metric_kind kind)
+{
+	switch (kind) {
+	case METRIC_COUNTER:
+		return "counter";
+	case METRIC_GAUGE:
+		return "gauge";
+	case METRIC_HISTOGRAM:
+		return "histogram";
+	}
+	UNREACHABLE();
+}
+
+/* For OpenMetrics, _total is a part of a counter's samples and not of its name. */
+static void print_family(struct buf *out, const struct row *row, bool is_open)
+{
+	struct span name = span_str(row->name), total = SPAN_LIT("_total");
+
+	if (is_open && span_ends(name, total))
+		name.len -= total.len;
+	buf_printf(out, "# HELP %.*s %s\n# TYPE %.*s %s\n", SPAN_FMT(name), row->def->help,
+		   SPAN_FMT(name), kind_name(row->def->kind));
+}
+
+/* `name_suffix{labels} value`, with braces only around something. */
+static void print_sample(struct buf *out, const struct row *row, const char *suffix, double value)
+{
+	buf_printf(out, "%s%s", row->name, suffix);
+	if (*row->labels)
+		buf_printf(out, "{%s}", row->labels);
+	buf_printf(out, " %.15g\n", value);
+}
+
+static void print_exemplar(struct buf *out, const struct metric_exemplar *exemplar)
+{
+	char id[2 * sizeof(exemplar->trace_id) + 1];
+
+	hex_write(span_of(exemplar->trace_id, sizeof(exemplar->trace_id)), id);
+	buf_printf(out, " # {trace_id=\"%s\"} %.6f %.3f", id, (double)exemplar->us / US_PER_S,
+		   (double)exemplar->wall_us / US_PER_S);
+}
+
+static void print_histogram(struct buf *out, const struct row *row)
+{
+	uint64_t count = 0;
+
+	for (size_t i = 0; i <= N_BOUNDS; i++) {
+		count += row->cells[i];
+		buf_printf(out, "%s_bucket{%s%sle=\"", row->name, row->labels,
+			   *row->labels ? "," : "");
+		if (i < N_BOUNDS)
+			buf_printf(out, "%g", (double)metric_bounds_us[i] / US_PER_S);
+		else
+			buf_add_str(out, "+Inf");
+		buf_printf(out, "\"} %" PRIu64, count);
+		if (row->exemplars && row->exemplars[i].wall_us)
+			print_exemplar(out, &row->exemplars[i]);
+		buf_add_byte(out, '\n');
+	}
+	print_sample(out, row, "_sum", (double)row->cells[SUM_CELL] / US_PER_S);
+	print_sample(out, row, "_count", (double)count);
+}
+
+static void print_sheet(struct buf *out, struct metric_sheet *sheet)
+{
+	struct row *rows = (void *)sheet->rows.at;
+	size_t n = sheet->rows.len / sizeof(*rows);
+
+	qsort(rows, n, sizeof(*rows), row_compare);
+	for (size_t i = 0, next; i < n; i = next) {
+		for (next = i + 1; next < n && row_compare(&rows[i], &rows[next]) == 0; next++)
+			row_merge(&rows[i], &rows[next]);
+		if (i == 0 || strcmp(rows[i - 1].name, rows[i].name) != 0)
+			print_family(out, &rows[i], sheet->is_open);
+		if (rows[i].cells)
+			print_histogram(out, &rows[i]);
+		else
+			print_sample(out, &rows[i], "", rows[i].value);
+	}
+}
+
+static void render(struct buf *out, bool is_open)
+{
+	struct metric_sheet sheet = { .is_open = is_open };
+
+	arena_init(&sheet.arena, MAX_SHEET_BYTES);
+	buf_init(&sheet.rows, MAX_SHEET_BYTES);
+	metrics_gather(&sheet);
+	if (sheet.rows.failed)
+		out->failed = true;
+	else if (sheet.rows.len)
+		print_sheet(out, &sheet);
+	buf_fini(&sheet.rows);
+	arena_fini(&sheet.arena);
+}
+
+void metrics_render(struct buf *out)
+{
+	render(out, false);
+}
+
+void metrics_render_open(struct buf *out)
+{
+	render(out, true);
+	buf_add_str(out, "# EOF\n");
+}

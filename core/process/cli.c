@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cli: see the header. What a file gets wrong is printed whole, then nothing is started.
+ */
+#include "core/process/cli.h"
+
+#include <getopt.h>
+#include <stdio.h>
+
+#include "core/base/obj.h"
+#include "core/log/timeline.h"
+#include "core/metrics/process_metrics.h"
+#include "core/process/privileges.h"
+#include "core/process/upgrade.h"
+#include "core/process/watchdog.h"
+
+enum { MAX_TEXT_BYTES = 4 << 20, MAX_FD = 1 << 20 };
+
+struct options {
+	const char *path;
+	bool check, reload, print_help;
+	int ready_fd;
+};
+
+static void print_usage(const struct program *program, FILE *to)
+{
+	fprintf(to,
+		"usage: %1$s [--ready-fd N] FILE\n"
+		"       %1$s --check FILE\n"
+		"       %1$s --reload FILE\n"
+		"       %1$s --print-config-help | --version | --help\n",
+		program->name);
+}
+
+static void print_help(const struct program *program)
+{
+	print_usage(program, stdout);
+	printf("\nRuns in the foreground with the configuration file FILE.\n\n"
+	       "  --check              Validate FILE, print all errors and warnings, and exit.\n"
+	       "  --reload             Reload the running process that uses FILE, and wait for\n"
+	       "                       the result. Starts a binary upgrade if one is needed.\n"
+	       "  --ready-fd N         Write \"ready\" to file descriptor N once serving.\n"
+	       "  --print-config-help  Print the configuration reference in Markdown.\n"
+	       "  --version            Print the version.\n"
+	       "  -h, --help           Print this help.\n\n"
+	       "For signals and exit statuses, see: man %s\n",
+	       program->name);
+}
+
+static bool usage_error(const struct program *program, int *ret_exit)
+{
+	print_usage(program, stderr);
+	*ret_exit = PROCESS_EXIT_USAGE;
+	return false;
+}
+
+/* getopt_long() has already reported the error. */
+static void suggest_option(const char *word, const struct option *known)
+{
+	enum { MAX_OPTIONS = 8, MAX_NAME_BYTES = 64 };
+	const char *names[MAX_OPTIONS];
+	char name[MAX_NAME_BYTES];
+	size_t n = 0;
+
+	for (; known[n].name && n < MAX_OPTIONS; n++)
+		names[n] = known[n].name;
+	word += strspn(word, "-");
+	snprintf(name, sizeof(name), "%.*s", (int)strcspn(word, "="), word);
+	const char *nearest = conf_nearest(name, names, n);
+	if (nearest)
+		fprintf(stderr, "did you mean --%s?\n", nearest);
+}
+
+static bool said_all(int *ret_exit)
+{
+	*ret_exit = PROCESS_EXIT_OK;
+	return false;
+}
+
+/* False: *ret_exit is the exit status. */
+static bool read_option(const struct program *program, int c, struct options *options,
+			int *ret_exit)
+{
+	uint64_t fd = 0;
+
+	switch (c) {
+	case 'c':
+		options->check = true;
+		return true;
+	case 'l':
+		options->reload = true;
+		return true;
+	case 'p':
+		options->print_help = true;
+		return true;
+	case 'r':
+		if (!span_to_u64(span_str(optarg), MAX_FD, &fd))
+			return usage_error(program, ret_exit);
+		options->ready_fd = (int)fd;
+		return true;
+	case 'v':
+		printf("%s %s\n", program->name, MERIDIAN_VERSION);
+		return said_all(ret_exit);
+	case 'h':
+		print_help(program);
+		return said_all(ret_exit);
+	default:
+		return usage_error(program, ret_exit);
+	}
+}
+
+static bool read_options(const struct program *program, int argc, char **argv,
+			 struct options *options, int *ret_exit)
+{
+	static const struct option known[] = {
+		{ "check", no_argument, NULL, 'c' },
+		{ "print-config-help", no_argument, NULL, 'p' },
+		{ "ready-fd", required_argument, NULL, 'r' },
+		{ "reload", no_argument, NULL, 'l' },
+		{ "version", no_argument, NULL, 'v' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
+	};
+	int c;
+
+	while ((c = getopt_long(argc, argv, "h", known, NULL)) != -1) {
+		if (c == '?' && optopt == 0) /* an unknown long option */
+			suggest_option(argv[optind - 1], known);
+		if (!read_option(program, c, options, ret_exit))
+			return false;
+	}
+	options->path = optind + 1 == argc ? argv[optind] : NULL;
+	if (!options->path && !options->print_help)
+		return usage_error(program, ret_exit);
+	return true;
+}
+
+static int print_reference(const struct program *program)
+{
+	struct buf text;
+
+	buf_init(&text, MAX_TEXT_BYTES);
+	conf_print_reference(program->section, &text);
+	if (program->variables)
+		var_print_reference(program->variables, &text);
+	fputs(buf_text(&text), stdout);
+	buf_fini(&text);
+	return PROCESS_EXIT_OK;
+}
+
+/* NULL: *ret_exit is the exit status. */
+static void *read_plan(const struct program *program, const struct options *options, int *ret_exit)
+{
+	const char *path = options->path;
+	void *plan = NULL;
+	struct buf errors;
+
+	buf_init(&errors, MAX_TEXT_BYTES);
+	int r = program->read(path, &errors, &plan);
+	if (plan && options->check && program->check)
+		program->check(plan, path, &errors);
+	if (r >= 0)
+		fputs(buf_text(&errors), stderr);
+	if (plan && options->check)
+		printf("%s: the configuration is valid%s\n", path,
+		       errors.len ? ", but see the warnings above" : "");
+	if (r == PROGRAM_WRONG) {
+		*ret_exit = PROCESS_EXIT_CONFIG;
+	} else if (r < 0) {
+		LOG_ERROR("config.read", kv_str("file", path), kv_err(r));
+		*ret_exit = PROCESS_EXIT_FAILED;
+	}
+	buf_fini(&errors);
+	return plan;
+}
+
+static int serve(const struct program *program, const struct options *options, void *plan)
+{
+	const struct log_section *log = program->log(plan);
+	struct program_start start = { .path = options->path,
+				       .plan = plan,
+				       .ready_fd = options->ready_fd };
+	int status = PROCESS_EXIT_FAILED;
+	CLEANUP(process_metrics_stop) struct process_metrics metrics;
+
+	process_metrics_start(&metrics, program->name);
+	int r = log_section_open(log, program->name);
+	if (r < 0)
+		LOG_ERROR("log.open", kv_str("file", log->file), kv_err(r));
+	if (r == 0 && (r = loop_new("control", &start.loop)) < 0)
+		LOG_ERROR("control.loop", kv_err(r), kv_str("msg", "cannot create the event loop"));
+	timeline_open();
+	if (r == 0)
+		status = (int)program->serve(&start);
+	timeline_close();
+	loop_free(start.loop);
+	return status;
+}
+
+int program_main(const struct program *program, int argc, char **argv)
+{
+	struct options options = { .ready_fd = -1 };
+	int status = PROCESS_EXIT_OK;
+
+	if (!read_options(program, argc, argv, &options, &status))
+		return status;
+	if (options.print_help)
+		return print_reference(program);
+	if (options.reload && !options.check)
+		return (int)renew(program->section, options.path);
+	rights_set_core_dumps(false); /* keys are read next; the file may allow them later */
+	struct watchdog_startup startup = { 0 };
+	if (!options.check)
+		watchdog_startup_begin(&startup);
+	void *plan = read_plan(program, &options, &status);
+	watchdog_startup_end(&startup);
+	if (!plan)
+		return status;
+	if (!options.check)
+		status = serve(program, &options, plan);
+	program->unref(plan);
+	metrics_reset();
+	log_close();
+	return status;
+}

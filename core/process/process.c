@@ -1,0 +1,395 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * process: signals arrive through a signalfd like any other input, so no handler ever interrupts
+ * anything. systemd is spoken to by its two-line datagram protocol; libsystemd and libcap would
+ * each be linked for one call.
+ */
+#include "core/process/process.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+
+#include "core/base/cpu_count.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/conf/common_conf.h"
+#include "core/log/log.h"
+#include "core/metrics/metrics.h"
+#include "core/process/privileges.h"
+#include "core/process/seccomp.h"
+#include "core/state/save_retry.h"
+
+enum { PID_TEXT_BYTES = 32, PID_FILE_MODE = 0644 };
+
+enum { METRIC_REFUSED_CALLS, N_METRICS };
+static const struct metric_def metric_defs[N_METRICS] = {
+	[METRIC_REFUSED_CALLS] = { "meridian_process_refused_calls_total", METRIC_COUNTER,
+				   "Counts system calls that the seccomp sandbox blocked. The log "
+				   "event process.refused names each call." },
+};
+
+#define PROCESS_KIND OBJ_KIND('p', 'r', 'o', 'c')
+
+struct process {
+	uint32_t kind;
+	struct loop *loop;
+	struct process_handlers handlers;
+	struct metric_block *metrics;
+	struct loop_io io;
+	struct loop_io refused; /* the sandbox's descriptor, once it is there */
+	int fd;                 /* signalfd */
+	bool is_asked_to_stop;
+	char *pid_file; /* owned; NULL: none written */
+};
+
+/* ---- signals ---- */
+
+static void process_on_signal(struct process *process, uint32_t signal)
+{
+	void *arg = process->handlers.arg;
+	bool at_once = process->is_asked_to_stop;
+
+	LOG_INFO("process.signal", kv_str("signal", sigabbrev_np((int)signal)));
+	switch (signal) {
+	case SIGTERM:
+	case SIGINT:
+	case SIGQUIT:
+		process->is_asked_to_stop = true;
+		process->handlers.on_stop(arg, at_once);
+		return;
+	case SIGHUP:
+		process->handlers.on_reload(arg);
+		return;
+	case SIGUSR1:
+		process->handlers.on_reopen(arg);
+		return;
+	case SIGUSR2:
+		LOG_INFO("process.no-upgrade",
+			 kv_str("advice",
+				"to upgrade, start the new binary with the same configuration; it "
+				"takes over the sockets through process.upgrade_socket"));
+		return;
+	default:
+		UNREACHABLE();
+	}
+}
+
+/* One signal a turn: a handler may free the process. The fd stays readable while more wait. */
+static void on_signal(void *arg)
+{
+	struct process *process = OBJ_CAST(struct process, arg, PROCESS_KIND);
+	struct signalfd_siginfo info;
+
+	if (read(process->fd, &info, sizeof(info)) == (ssize_t)sizeof(info))
+		process_on_signal(process, info.ssi_signo);
+}
+
+/* ---- what the sandbox refuses ---- */
+
+/* Each is said once, and all are counted: what a library tries at each request would fill the log.
+ */
+static void on_refused_call(void *arg, const struct sandbox_refusal *refusal)
+{
+	struct process *process = arg;
+
+	metric_add(process->metrics, METRIC_REFUSED_CALLS, refusal->times);
+	if (refusal->is_first)
+		LOG_ERROR("process.refused", kv_str("call", refusal->call),
+			  kv_str("advice", "treat this as a compromise or a bug; `process.sandbox: "
+					   "log` only logs such calls"));
+}
+
+static void on_refused(void *arg)
+{
+	sandbox_read_refused(on_refused_call, OBJ_CAST(struct process, arg, PROCESS_KIND));
+}
+
+/* ---- beginning and end ---- */
+
+static void process_drop(struct process **process)
+{
+	process_free(*process);
+}
+
+int process_new(struct loop *loop, const struct process_handlers *handlers,
+		struct process **ret_process)
+{
+	CLEANUP(process_drop) struct process *process = OBJ_NEW(struct process, PROCESS_KIND);
+	sigset_t signals;
+
+	if (!process)
+		return err_new(-ENOMEM);
+	MUST(handlers->on_stop && handlers->on_reload && handlers->on_reopen);
+	process->loop = loop;
+	process->handlers = *handlers;
+	process->fd = -1;
+	int r = metric_block_new(metric_defs, N_METRICS, NULL, &process->metrics);
+	if (r < 0)
+		return err_pass(r);
+	sigemptyset(&signals);
+	sigaddset(&signals, SIGTERM);
+	sigaddset(&signals, SIGINT);
+	sigaddset(&signals, SIGHUP);
+	sigaddset(&signals, SIGUSR1);
+	sigaddset(&signals, SIGQUIT);
+	sigaddset(&signals, SIGUSR2);
+	process->fd = signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC);
+	if (process->fd < 0)
+		return err_new(-errno);
+	loop_io_init(&process->io, loop, process->fd, on_signal, NULL, process);
+	r = loop_io_want(&process->io, true, false);
+	if (r < 0)
+		return err_pass(r);
+	/* Threads that start later inherit the mask. It stays when we end, so that a last signal
+	 * does not change the exit status. */
+	MUST(pthread_sigmask(SIG_BLOCK, &signals, NULL) == 0);
+	MUST(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
+	MUST(signal(SIGXFSZ, SIG_IGN) != SIG_ERR); /* a write past ulimit -f fails instead */
+	storage_retries_start();
+	*ret_process = TAKE(process);
+	return 0;
+}
+
+/* Removes the file if it is still ours: a successor may have written its own. */
+static void pid_file_remove(const char *path)
+{
+	char mine[PID_TEXT_BYTES], found[PID_TEXT_BYTES];
+	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	int len = snprintf(mine, sizeof(mine), "%d\n", (int)getpid());
+	ssize_t n = fd < 0 ? -1 : read(fd, found, sizeof(found));
+
+	if (n == len && memcmp(mine, found, (size_t)len) == 0)
+		(void)unlink(path); /* refused after root is dropped: then it stays */
+}
+
+void process_free(struct process *process)
+{
+	if (!process)
+		return;
+	if (sandbox_fd() >= 0) /* what our own end was refused */
+		on_refused(process);
+	loop_io_stop(&process->refused);
+	loop_io_stop(&process->io);
+	fd_drop(&process->fd);
+	metric_block_free(process->metrics);
+	storage_retries_stop();
+	if (process->pid_file)
+		pid_file_remove(process->pid_file);
+	free(process->pid_file);
+	OBJ_FREE(process);
+}
+
+/* ---- what the supervisor sees ---- */
+
+uint64_t process_raise_fd_limit(void)
+{
+	struct rlimit limit;
+
+	MUST(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+	rlim_t before = limit.rlim_cur;
+	limit.rlim_cur = limit.rlim_max;
+	if (setrlimit(RLIMIT_NOFILE, &limit) < 0)
+		return before;
+	return limit.rlim_cur;
+}
+
+/* NOTIFY_SOCKET is a path, or an abstract name with '@' for its NUL. False: neither. */
+static bool notify_addr(const char *name, struct sockaddr_un *ret_addr, socklen_t *ret_len)
+{
+	struct sockaddr_un addr = { .sun_family = AF_UNIX };
+	size_t len = strlen(name);
+
+	if ((name[0] != '/' && name[0] != '@') || len < 2 || len >= sizeof(addr.sun_path))
+		return false;
+	memcpy(addr.sun_path, name, len);
+	if (name[0] == '@')
+		addr.sun_path[0] = 0;
+	*ret_addr = addr;
+	*ret_len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
+	return true;
+}
+
+void process_notify(const char *state)
+{
+	const char *name = getenv("NOTIFY_SOCKET");
+	struct sockaddr_un addr;
+	socklen_t len;
+
+	if (!name || !*name)
+		return;
+	if (!notify_addr(name, &addr, &len)) {
+		LOG_WARN("process.notify_failed", kv_str("socket", name),
+			 kv_str("error", "NOTIFY_SOCKET must be an absolute path or start with @"));
+		return;
+	}
+	CLEANUP(fd_drop) int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd < 0 || sendto(fd, state, strlen(state), MSG_NOSIGNAL | MSG_DONTWAIT,
+			     (const struct sockaddr *)&addr, len) < 0)
+		LOG_WARN("process.notify_failed", kv_str("socket", name), kv_err(-errno));
+}
+
+void process_succeed(struct sock_heir *heir)
+{
+	char state[PID_TEXT_BYTES];
+
+	if (!heir)
+		return;
+	snprintf(state, sizeof(state), "MAINPID=%d", (int)getpid());
+	process_notify(state);
+	sock_heir_ready(heir);
+}
+
+void process_ready(int ready_fd)
+{
+	static const char line[] = "ready\n";
+	char state[64];
+
+	snprintf(state, sizeof(state), "READY=1\nMAINPID=%d", (int)getpid());
+	process_notify(state);
+	if (ready_fd < 0)
+		return;
+	if (write(ready_fd, line, sizeof(line) - 1) < 0)
+		LOG_WARN("process.ready_fd_failed", kv_err(-errno));
+	close(ready_fd);
+}
+
+/* A stale file names the wrong process, and removing it may free the space for the new one. */
+static int pid_file_write(const char *path)
+{
+	char text[PID_TEXT_BYTES];
+	struct span pid =
+		span_of(text, (size_t)snprintf(text, sizeof(text), "%d\n", (int)getpid()));
+	int r = small_file_write_soon(path, pid, PID_FILE_MODE);
+
+	if (storage_is_unwritable(r) && unlink(path) == 0)
+		r = small_file_write_soon(path, pid, PID_FILE_MODE);
+	if (!storage_is_unwritable(r))
+		return err_pass(r);
+	LOG_WARN("process.pid_file", kv_str("file", path), kv_err(r));
+	storage_retry_write(&format_plain, path, pid, PID_FILE_MODE);
+	return 0;
+}
+
+int process_pid_file(struct process *process, const char *path)
+{
+	if (!path)
+		return 0;
+	CLEANUP(free_drop) char *copy = strdup(path);
+	int r = copy ? pid_file_write(path) : err_new(-ENOMEM);
+	if (r < 0)
+		return err_pass(r);
+	free(process->pid_file);
+	process->pid_file = TAKE(copy);
+	return 0;
+}
+
+/* ---- sockets, and then rights ---- */
+
+static int user_find(const struct process_section *section, struct rights_user *ret_user)
+{
+	int r = rights_user_find(section->user, ret_user);
+
+	if (r < 0)
+		LOG_ERROR("process.user", kv_str("user", section->user),
+			  kv_str("error", r == -ENOENT ? "no such user" : err_text(r)));
+	return err_pass(r);
+}
+
+int process_sockets(const struct process_section *section, struct sock_registry **ret_socks,
+		    struct sock_heir **ret_heir)
+{
+	struct rights_user user;
+	int r = user_find(section, &user);
+
+	if (r == 0)
+		r = sock_registry_new(ret_socks);
+	if (r < 0)
+		return err_pass(r);
+	sock_set_owner(*ret_socks, user.uid);
+	if (section->takeover)
+		r = sock_take_over(*ret_socks, section->takeover, ret_heir);
+	if (r < 0)
+		LOG_ERROR("takeover.failed", kv_str("path", section->takeover), kv_err(r));
+	return err_pass(r < 0 ? r : sock_borrow(*ret_socks));
+}
+
+/* No filter is no reason not to serve: some containers have none to give. */
+static int sandbox_start(struct process *process, const struct process_section *section)
+{
+	int r = sandbox_enter((enum sandbox_mode)section->sandbox);
+
+	if (r < 0)
+		LOG_WARN("process.no_sandbox", kv_err(r),
+			 kv_str("advice",
+				"use a kernel with seccomp, or set `process.sandbox: off`"));
+	if (sandbox_fd() < 0)
+		return 0;
+	loop_io_init(&process->refused, process->loop, sandbox_fd(), on_refused, NULL, process);
+	return err_pass(loop_io_want(&process->refused, true, false));
+}
+
+static int become(const struct process_section *section)
+{
+	struct rights_user user;
+	int r = user_find(section, &user);
+
+	if (r < 0)
+		return err_pass(r);
+	r = log_give_file(user.uid, user.gid);
+	if (r == 0)
+		r = rights_become(&user);
+	if (r < 0)
+		LOG_ERROR("process.user", kv_str("user", section->user), kv_err(r));
+	else if (user.uid == 0)
+		LOG_WARN("process.root", kv_str("advice", "set process.user to drop privileges"));
+	return err_pass(r);
+}
+
+/* By the user that we have become. What is not there yet is fine. */
+static void readable_check(const char *path)
+{
+	struct stat stat_;
+	int r = stat(path, &stat_);
+
+	if (r == 0 && (S_ISREG(stat_.st_mode) || S_ISDIR(stat_.st_mode)))
+		r = access(path, R_OK);
+	if (r < 0 && errno == EACCES)
+		LOG_WARN("process.unreadable", kv_str("file", path),
+			 kv_str("advice", "give it to the group of process.user, and chmod 640 "
+					  "(750 for a directory)"));
+}
+
+int process_settle(struct process *process, const struct process_section *section,
+		   const struct conf *conf)
+{
+	int r = process_pid_file(process, section->pid_file);
+
+	if (r < 0) {
+		LOG_ERROR("process.pid_file", kv_str("file", section->pid_file), kv_err(r));
+		return err_pass(r);
+	}
+	r = become(section);
+	if (r < 0)
+		return err_pass(r);
+	conf_each_path(conf, readable_check);
+	rights_set_core_dumps(section->core_dumps);
+	return err_pass(sandbox_start(process, section));
+}
+
+size_t process_n_workers(uint32_t configured, size_t n_slots)
+{
+	size_t n = configured ? configured : cpu_count();
+
+	if (n < n_slots)
+		LOG_WARN("process.workers_kept", kv_uint("wanted", n), kv_uint("workers", n_slots),
+			 kv_str("advice", "stop and start the process to use fewer workers"));
+	return MAX(n, n_slots);
+}

@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * seccomp: a seccomp filter by libseccomp.
+ *
+ * What is refused raises SIGSYS in the thread that asked. The handler counts the call, wakes the
+ * main loop by an eventfd, and puts -EPERM where the thread looks for the result. It touches
+ * nothing else, for the thread may be anywhere. Where a thread blocks all signals the kernel would
+ * end the process instead: glibc does so while it starts a thread or forks, so what it asks for
+ * there is allowed, or answered by the filter itself.
+ */
+#include "core/process/seccomp.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <net/if.h>
+#include <sched.h>
+#include <seccomp.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <ucontext.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+
+/* MAX_CALLS: the kernel numbers them from 0 on, and gives out some five a year. */
+enum { MAX_CALLS = 1024, YOUNG_CALLS = 64, NAME_BYTES = 32 };
+
+struct call {
+	const char *name;
+	int refusal; /* errno; 0: it is allowed */
+	bool has_condition;
+	struct scmp_arg_cmp condition;
+};
+
+/* clang-format off */
+static const struct call calls[] = {
+#define CALL(name_) { .name = #name_ },
+#define CALL_IF(name_, arg_, mask_, value_) \
+	{ .name = #name_, .has_condition = true, \
+	  .condition = { .arg = (arg_), .op = SCMP_CMP_MASKED_EQ, .datum_a = (mask_), .datum_b = (value_) } },
+#define CALL_ANSWER(name_, errno_) { .name = #name_, .refusal = (errno_) },
+#include "core/process/seccomp_calls.def"
+#if defined(__SANITIZE_ADDRESS__)
+	/* The search for leaks, at the end, is a process that stops this one and reads it. */
+	CALL(clone) CALL(ptrace) CALL(wait4)
+#else
+	/* glibc forks with all signals blocked: SIGSYS would be the end. */
+	CALL_ANSWER(fork, EPERM) CALL_ANSWER(vfork, EPERM)
+	{ .name = "clone", .refusal = EPERM, .has_condition = true,
+	  .condition = { .arg = 0, .op = SCMP_CMP_MASKED_EQ, .datum_a = CLONE_THREAD, .datum_b = 0 } },
+#endif
+#undef CALL
+#undef CALL_IF
+#undef CALL_ANSWER
+};
+/* clang-format on */
+
+/* A signal handler has nowhere else to look. */
+static struct {
+	int fd;
+	_Atomic uint32_t refused[MAX_CALLS + 1]; /* by number; the last: what has a higher one */
+	bool is_told[MAX_CALLS + 1];             /* the main thread's */
+} the_sandbox = { .fd = -1 };
+
+/* ---- what is refused ---- */
+
+static void result_set(ucontext_t *context, int64_t result)
+{
+#if defined(__x86_64__)
+	context->uc_mcontext.gregs[REG_RAX] = result;
+#elif defined(__aarch64__)
+	context->uc_mcontext.regs[0] = (uint64_t)result;
+#else
+#error "where does this processor return the result of a system call?"
+#endif
+}
+
+static void on_refused(int signal, siginfo_t *info, void *context)
+{
+	static const uint64_t one = 1;
+	int saved_errno = errno;
+	unsigned call = (unsigned)info->si_syscall;
+
+	(void)signal;
+	atomic_fetch_add_explicit(&the_sandbox.refused[MIN(call, MAX_CALLS)], 1,
+				  memory_order_relaxed);
+	(void)!write(the_sandbox.fd, &one, sizeof(one));
+	result_set(context, -EPERM);
+	errno = saved_errno;
+}
+
+int sandbox_fd(void)
+{
+	return the_sandbox.fd;
+}
+
+void sandbox_read_refused(void (*on_refused_call)(void *arg, const struct sandbox_refusal *refusal),
+			  void *arg)
+{
+	uint64_t n;
+
+	(void)!read(the_sandbox.fd, &n, sizeof(n)); /* first: what comes now wakes us again */
+	for (unsigned i = 0; i <= MAX_CALLS; i++) {
+		uint32_t times =
+			atomic_exchange_explicit(&the_sandbox.refused[i], 0, memory_order_relaxed);
+		char number[NAME_BYTES];
+		if (times == 0)
+			continue;
+		CLEANUP(free_drop)
+		char *name = seccomp_syscall_resolve_num_arch(SCMP_ARCH_NATIVE, (int)i);
+		snprintf(number, sizeof(number), "call-%u", i);
+		const struct sandbox_refusal refusal = {
+			.call = name ? name : number,
+			.times = times,
+			.is_first = !the_sandbox.is_told[i],
+		};
+		the_sandbox.is_told[i] = true;
+		on_refused_call(arg, &refusal);
+	}
+}
+
+/* ---- the filter ---- */
+
+static void filter_drop(scmp_filter_ctx *filter)
+{
+	if (*filter)
+		seccomp_release(*filter);
+}
+
+static int call_add(scmp_filter_ctx filter, const struct call *call, bool is_enforced)
+{
+	int number = seccomp_syscall_resolve_name(call->name);
+	uint32_t action = call->refusal && is_enforced ? SCMP_ACT_ERRNO((uint32_t)call->refusal)
+						       : SCMP_ACT_ALLOW;
+
+	if (number == __NR_SCMP_ERROR) /* an older libseccomp */
+		return 0;
+	return seccomp_rule_add_array(filter, action, number, call->has_condition,
+				      &call->condition);
+}
+
+/* What libseccomp does not know by name is younger than it, and may be younger than this list, but
+ * not than the glibc that is installed one day: it gets the answer of an older kernel. */
+static int young_calls_add(scmp_filter_ctx filter)
+{
+	int first = 0, r = 0;
+
+	for (int i = 0; i < MAX_CALLS; i++) {
+		CLEANUP(free_drop)
+		char *name = seccomp_syscall_resolve_num_arch(SCMP_ARCH_NATIVE, i);
+		if (name)
+			first = i + 1;
+	}
+	for (int i = first; r == 0 && i < first + YOUNG_CALLS; i++)
+		r = seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), i, 0);
+	return r;
+}
+
+static int filter_load(bool is_enforced)
+{
+	CLEANUP(filter_drop)
+	scmp_filter_ctx filter = seccomp_init(is_enforced ? SCMP_ACT_TRAP : SCMP_ACT_LOG);
+	int r = filter ? 0 : -ENOMEM;
+
+	for (size_t i = 0; r == 0 && i < ARRAY_LEN(calls); i++)
+		r = call_add(filter, &calls[i], is_enforced);
+	if (r == 0 && is_enforced)
+		r = young_calls_add(filter);
+	/* 32-bit calls: no compiler of ours makes them. */
+	if (r == 0)
+		r = seccomp_attr_set(filter, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_KILL_PROCESS);
+	if (r == 0)
+		r = seccomp_attr_set(filter, SCMP_FLTATR_CTL_TSYNC, 1);
+	if (r < 0)
+		return err_new(r);
+	/* Two that older kernels lack: a tree instead of a list, and no brake on speculation, which
+	 * Linux before 5.16 takes a filter as a wish for. We run no foreign code. */
+	(void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, 2);
+	(void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_SSB, 1);
+	r = seccomp_load(filter);
+	return r < 0 ? err_new(r) : 0;
+}
+
+static int handler_set(void)
+{
+	struct sigaction action = { .sa_sigaction = on_refused,
+				    .sa_flags = SA_SIGINFO | SA_RESTART };
+
+	the_sandbox.fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+	if (the_sandbox.fd < 0 || sigaction(SIGSYS, &action, NULL) < 0)
+		return err_new(-errno);
+	return 0;
+}
+
+int sandbox_enter(enum sandbox_mode mode)
+{
+	bool is_enforced = mode == SANDBOX_ENFORCE;
+
+	if (mode == SANDBOX_OFF || the_sandbox.fd >= 0)
+		return 0;
+	int r = is_enforced ? handler_set() : 0;
+	if (r == 0)
+		r = filter_load(is_enforced);
+	if (r < 0)
+		fd_drop(&the_sandbox.fd);
+	return err_pass(r);
+}

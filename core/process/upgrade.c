@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * upgrade: asks at the admin socket, and forks twice, so that the successor is the supervisor's
+ * child by the time that it calls itself the main process.
+ */
+#include "core/process/upgrade.h"
+
+#include <stdio.h>
+#include <sys/wait.h>
+
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/json.h"
+#include "core/conf/common_conf.h"
+#include "core/net/http_client.h"
+#include "core/process/reload.h"
+
+#define OWN_PROGRAM "/proc/self/exe"
+
+enum { MAX_TEXT_BYTES = 32 << 20, NUMBER_BYTES = 24 };
+
+uint64_t renew_program_stamp(void)
+{
+	return hash_file_stamp(OWN_PROGRAM, 0);
+}
+
+/* ---- asking the one that serves ---- */
+
+struct answer {
+	struct loop *loop;
+	long status;
+	json_t *json; /* owned */
+};
+
+static void answer_drop(struct answer *answer)
+{
+	json_decref(answer->json);
+	loop_free(answer->loop);
+}
+
+static void on_fetched(const struct fetch_response *response, void *arg)
+{
+	struct answer *answer = arg;
+	char why[160];
+
+	if (response->r == 0) {
+		answer->status = response->status;
+		answer->json = json_from(response->body, MAX_TEXT_BYTES, why, sizeof(why));
+	}
+	loop_stop(answer->loop);
+}
+
+/* False: it has not done it, which was printed. */
+static bool ask(const char *socket, const char *method, const char *url, struct answer *answer)
+{
+	const struct fetch_request request = { .url = url,
+					       .method = method,
+					       .unix_socket = socket,
+					       .timeout_ms = RELOAD_PATIENCE_MS,
+					       .max_body_bytes = MAX_TEXT_BYTES };
+	struct fetcher *fetcher = NULL;
+	struct http_fetch *fetch;
+	const char *messages = "",
+		   *error = "no response; check that the process runs and uses this admin.socket";
+
+	if (loop_new("renew", &answer->loop) == 0 && fetcher_new(answer->loop, &fetcher) == 0 &&
+	    fetch_start(fetcher, &request, on_fetched, answer, &fetch) == 0)
+		(void)loop_run(answer->loop);
+	fetcher_free(fetcher);
+	json_unpack(answer->json, "{s?s, s?s}", "messages", &messages, "error", &error);
+	fputs(messages, stderr);
+	if (answer->status != 200)
+		fprintf(stderr, "not reloaded: %s: %s\n", socket, error);
+	return answer->status == 200;
+}
+
+/* ---- a successor ---- */
+
+static _Noreturn void become_successor(const char *path, int ready_fd, json_int_t watchdog_usec)
+{
+	char program[PATH_MAX], fd[NUMBER_BYTES], usec[NUMBER_BYTES];
+
+	if (fork() != 0)
+		_exit(0);
+	setsid();
+	snprintf(fd, sizeof(fd), "%d", ready_fd);
+	snprintf(usec, sizeof(usec), "%lld", watchdog_usec);
+	setenv("WATCHDOG_USEC", usec, true); /* systemd tells only the first process */
+	unsetenv("WATCHDOG_PID");
+	if (realpath(OWN_PROGRAM, program))
+		execl(program, program, "--ready-fd", fd, path, (char *)NULL);
+	fprintf(stderr, "cannot start the new process for %s: %s\n", path, err_text(-errno));
+	_exit(PROCESS_EXIT_FAILED);
+}
+
+static bool successor_serves(const char *path, json_int_t watchdog_usec)
+{
+	int ends[2];
+	char word[NUMBER_BYTES];
+
+	if (pipe(ends) < 0)
+		return false;
+	pid_t child = fork();
+	if (child == 0) {
+		close(ends[0]);
+		become_successor(path, ends[1], watchdog_usec);
+	}
+	close(ends[1]);
+	if (child > 0)
+		waitpid(child, NULL, 0);
+	bool serves = read(ends[0], word, sizeof(word)) > 0;
+	close(ends[0]);
+	return serves;
+}
+
+static enum process_exit fail(const char *path, const char *text)
+{
+	fprintf(stderr, "%s: %s\n", path, text);
+	return PROCESS_EXIT_FAILED;
+}
+
+static json_int_t number_of(const struct answer *answer, const char *key)
+{
+	return json_integer_value(json_object_get(answer->json, key));
+}
+
+static enum process_exit renew_by(const struct conf *conf, const char *path)
+{
+	const struct admin_section *admin = conf_part(conf, &admin_section);
+	const struct process_section *process = conf_part(conf, &process_section);
+	CLEANUP(answer_drop) struct answer running = { 0 };
+	CLEANUP(answer_drop) struct answer applied = { 0 };
+
+	if (!admin->socket)
+		return fail(path, "--reload needs admin.socket; SIGHUP reloads without it");
+	if (!ask(admin->socket, "GET", "http://localhost/config?brief=1", &running))
+		return PROCESS_EXIT_FAILED;
+	if ((uint64_t)number_of(&running, "file_stamp") != hash_file_stamp(path, 0))
+		return fail(path, "the process at admin.socket uses another configuration file");
+	if ((uint64_t)number_of(&running, "program_stamp") == renew_program_stamp()) {
+		if (!ask(admin->socket, "POST", "http://localhost/config/apply", &applied))
+			return applied.status == RELOAD_STATUS_WRONG ? PROCESS_EXIT_CONFIG
+								     : PROCESS_EXIT_FAILED;
+		if (json_array_size(json_object_get(applied.json, "restart_needed")) == 0)
+			return PROCESS_EXIT_OK;
+	}
+	if (!process->takeover)
+		return fail(path, "the change needs a new process, and process.upgrade_socket is "
+				  "not set; restart the process");
+	if (!successor_serves(path, number_of(&running, "watchdog_usec")))
+		return fail(path, "the new process did not start (see its log); the old process "
+				  "keeps running");
+	return PROCESS_EXIT_OK;
+}
+
+static enum process_exit refuse(const struct conf *conf)
+{
+	struct buf errors;
+
+	buf_init(&errors, MAX_TEXT_BYTES);
+	conf_print_errors(conf, &errors);
+	fprintf(stderr, "%.*s", SPAN_FMT(buf_span(&errors)));
+	buf_fini(&errors);
+	return PROCESS_EXIT_CONFIG;
+}
+
+enum process_exit renew(const struct conf_section *section, const char *path)
+{
+	struct conf *conf;
+	void *root;
+	int r = conf_read_file(path, section, &conf, &root);
+
+	if (r < 0)
+		return fail(path, err_text(r));
+	/* Of a wrong file the one that serves shall hear too, if it can be found: alerts go by it.
+	 */
+	const struct admin_section *admin = conf_part(conf, &admin_section);
+	enum process_exit status =
+		conf_n_errors(conf) && !admin->socket ? refuse(conf) : renew_by(conf, path);
+	conf_free(conf);
+	return status;
+}

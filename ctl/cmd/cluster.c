@@ -1,0 +1,229 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * meridianctl cluster: the operator's side of identity: the cluster's keys, who is admitted, and
+ * who is thrown out.
+ */
+#include <stdio.h>
+#include <time.h>
+
+#include "cluster/identity/cluster_ca.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "ctl/lib/suggest.h"
+
+/* `json` is moved. */
+static int say_json(struct ctl *ctl, json_t *json)
+{
+	command_print_json(ctl, json);
+	json_decref(json);
+	return COMMAND_OK;
+}
+
+static int init(struct ctl *ctl, int argc, char **argv)
+{
+	char reterr[IDENTITY_ERROR_MAX] = "";
+
+	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	if (argc != 2)
+		return command_usage(ctl);
+	if (authority_init(argv[1], reterr) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
+	if (ctl->as_json)
+		return say_json(ctl,
+				json_pack("{s:s+, s:s+}", "key", argv[1], "/" AUTHORITY_KEY_FILE,
+					  "keyring", argv[1], "/" AUTHORITY_KEYRING_FILE));
+	buf_printf(&ctl->out,
+		   "%s/" AUTHORITY_KEY_FILE
+		   "   the cluster key: keep it off the members, and back it up\n"
+		   "%s/" AUTHORITY_KEYRING_FILE
+		   "  the keyring: copy it to every member, with mode 0600\n",
+		   argv[1], argv[1]);
+	return COMMAND_OK;
+}
+
+/* "edge", "gtm", or both with a comma. 0: neither. */
+static unsigned roles_of(const char *text)
+{
+	struct span rest = span_str(text), word;
+	unsigned roles = 0;
+
+	while (span_cut(&rest, ',', &word)) {
+		if (span_eq(word, SPAN_LIT("edge")))
+			roles |= ROLE_EDGE;
+		else if (span_eq(word, SPAN_LIT("gtm")))
+			roles |= ROLE_GTM;
+		else
+			return 0;
+	}
+	return roles;
+}
+
+static int do_admit(struct ctl *ctl, const char *folder, const char *out,
+		    const struct admission *admission)
+{
+	char reterr[IDENTITY_ERROR_MAX] = "", id_text[2 * MEMBER_ID_BYTES + 1];
+	struct member_id id;
+
+	if (authority_admit(folder, out, admission, &id, reterr) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
+	hex_write(span_of(id.bytes, MEMBER_ID_BYTES), id_text);
+	if (ctl->as_json)
+		return say_json(ctl, json_pack("{s:s, s:s, s:s, s:I, s:s}", "id", id_text, "name",
+					       admission->name, "region", admission->region, "days",
+					       (json_int_t)admission->days, "identity", out));
+	buf_printf(&ctl->out, "%s admitted as %s in %s for %lld days: %s\n", id_text,
+		   admission->name, admission->region, (long long)admission->days, out);
+	return COMMAND_OK;
+}
+
+static int admit(struct ctl *ctl, int argc, char **argv)
+{
+	struct admission admission = { .not_before_s = time(NULL), .days = AUTHORITY_DEFAULT_DAYS };
+	const char *role = NULL, *out = NULL, *days = NULL;
+	const struct command_option options[] = {
+		{ "name", &admission.name, NULL }, { "region", &admission.region, NULL },
+		{ "role", &role, NULL },           { "out", &out, NULL },
+		{ "days", &days, NULL },           { .name = NULL },
+	};
+	uint64_t n_days;
+
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	if (argc != 2 || !admission.name || !admission.region || !role || !out)
+		return command_usage(ctl);
+	admission.roles = roles_of(role);
+	if (admission.roles == 0)
+		return command_fail(ctl, COMMAND_USAGE, "unknown role '%s'; expected edge or gtm",
+				    role);
+	if (days) {
+		if (!span_to_u64(span_str(days), 36500, &n_days) || n_days == 0)
+			return command_fail(ctl, COMMAND_USAGE, "--days: expected 1 to 36500");
+		admission.days = (int64_t)n_days;
+	}
+	return do_admit(ctl, argv[1], out, &admission);
+}
+
+/* How many members of that name there are; the last one's id. */
+static size_t find_member(const json_t *status, const char *name, struct buf *ids,
+			  struct member_id *ret_id)
+{
+	const json_t *members = json_object_get(json_object_get(status, "view"), "members");
+	const json_t *member;
+	size_t i, n = 0;
+
+	json_array_foreach(members, i, member)
+	{
+		const char *its_name = json_string_value(json_object_get(member, "name"));
+		const char *id = json_string_value(json_object_get(member, "id"));
+
+		if (!its_name || !id || strcmp(its_name, name) != 0 ||
+		    !hex_read(span_str(id), ret_id->bytes, MEMBER_ID_BYTES))
+			continue;
+		buf_printf(ids, " %s", id);
+		n++;
+	}
+	return n;
+}
+
+/* By its id, or by its name: then a member is asked who that is. */
+static int identify(struct ctl *ctl, const char *name, struct member_id *ret_id)
+{
+	json_t *status = NULL;
+	struct buf ids;
+
+	if (hex_read(span_str(name), ret_id->bytes, MEMBER_ID_BYTES))
+		return COMMAND_OK;
+	int asked = command_ask(ctl, &(struct ask){ .path = "/status" }, &status);
+	if (asked != COMMAND_OK)
+		return asked;
+	buf_init(&ids, 4096);
+	size_t n = find_member(status, name, &ids, ret_id);
+	const json_t *view = json_object_get(status, "view");
+	CLEANUP(json_drop) json_t *names = names_in(json_object_get(view, "members"), "name");
+	if (n == 0 && (flag_at(view, "regional") || !suggest_if_near(ctl, "member", name, names)))
+		(void)command_fail(ctl, COMMAND_FAILED,
+				   "%s knows no member '%s'; connect to a GTM, or give the id that "
+				   "`cluster admit` printed",
+				   ask_address(&ctl->door), name);
+	else if (n > 1)
+		(void)command_fail(ctl, COMMAND_FAILED,
+				   "%zu members are named '%s'; give one of these ids:%s", n, name,
+				   buf_text(&ids));
+	buf_fini(&ids);
+	json_decref(status);
+	return n == 1 ? COMMAND_OK : COMMAND_FAILED;
+}
+
+static int evict(struct ctl *ctl, int argc, char **argv)
+{
+	char reterr[IDENTITY_ERROR_MAX] = "";
+	struct evictions evictions;
+	struct member_id id;
+
+	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	int status = argc == 3 ? identify(ctl, argv[2], &id) : command_usage(ctl);
+	if (status != COMMAND_OK)
+		return status;
+	if (authority_evict(argv[1], &id, &evictions, reterr) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
+	const struct ask ask = { .path = "/evictions",
+				 .method = "POST",
+				 .body = evictions_bytes(&evictions) };
+	status = command_do(
+		ctl, &ask,
+		"%s is evicted, and all members now ignore it.\nIt still has the cluster's "
+		"secrets. Rotate them, starting with: meridianctl keyring install",
+		argv[2]);
+	if (status != COMMAND_OK)
+		return command_fail(
+			ctl, status,
+			"the eviction did not reach the cluster; run the same command again");
+	return COMMAND_OK;
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	const char *what = argc > 1 ? argv[1] : "";
+
+	if (strcmp(what, "init") == 0)
+		return init(ctl, argc - 1, argv + 1);
+	if (strcmp(what, "admit") == 0)
+		return admit(ctl, argc - 1, argv + 1);
+	if (strcmp(what, "evict") == 0)
+		return evict(ctl, argc - 1, argv + 1);
+	return command_usage(ctl);
+}
+
+/* clang-format off */
+const struct command command_cluster = {
+	.name = "cluster",
+	.summary = "create a cluster's keys, admit or evict members",
+	.forms = COMMAND_FORMS(
+		{ "init DIRECTORY",
+		  "Creates the keys of a new cluster. The file cluster.key signs member certificates "
+		  "and stays with the operator. The file cluster.keys is the keyring, which every "
+		  "member needs. An existing cluster key is never overwritten." },
+		{ "admit DIRECTORY --name NAME --region REGION --role edge|gtm --out DIRECTORY [--days N]",
+		  "Creates a member's key and certificate, signed by the cluster key in DIRECTORY. "
+		  "Running it again with the same --out renews the certificate and keeps the key." },
+		{ "evict DIRECTORY MEMBER",
+		  "Revokes a member, by name or id, so that all other members ignore it. Needs the "
+		  "cluster key in DIRECTORY and a connection to any member." }),
+	.options = COMMAND_FORMS(
+		{ "--name NAME",
+		  "The member's node.name." },
+		{ "--region REGION",
+		  "The member's node.region." },
+		{ "--role edge|gtm",
+		  "The daemon that the member runs." },
+		{ "--out DIRECTORY",
+		  "Where to write the key and certificate. Set the member's cluster.identity to a copy "
+		  "of this directory." },
+		{ "--days N",
+		  "How long the certificate is valid, from 1 to 36500 days. The default is 3650." }),
+	.run = run,
+};
+/* clang-format on */

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * meridianctl drain, undrain: no new clients for a region or a service there, which is for the GTMs
+ * to do; or for an edge or an origin, which is for edges.
+ */
+#include "core/base/error.h"
+#include "ctl/cmd/override.h"
+#include "ctl/lib/suggest.h"
+#include "ctl/lib/table.h"
+
+struct wish {
+	struct override words;
+	const char *on; /* "1", "0"; NULL: only show */
+	const char *pool, *server;
+};
+
+static void print_drain(struct buf *out, const char *edge, const json_t *drain)
+{
+	char text[512], left[DURATION_TEXT_MAX];
+
+	if (json_object_get(drain, "pool"))
+		snprintf(text, sizeof(text), "%s: origin %s in pool %s is drained", edge,
+			 string_at(drain, "server"), string_at(drain, "pool"));
+	else
+		snprintf(text, sizeof(text), "%s: the edge is drained", edge);
+	text_add_plain(out, text);
+	if (json_object_get(drain, "left_s"))
+		buf_printf(out, " for another %s", duration_text(number_at(drain, "left_s"), left));
+	if (json_object_get(drain, "who")) {
+		buf_add_str(out, ", by ");
+		text_add_plain(out, string_at(drain, "who"));
+	}
+	if (json_object_get(drain, "reason")) {
+		buf_add_str(out, ": ");
+		text_add_plain(out, string_at(drain, "reason"));
+	}
+	buf_add_byte(out, '\n');
+}
+
+static int print_drains(struct buf *out, const json_t *root)
+{
+	const json_t *drains = json_object_get(root, "drains");
+
+	if (!json_is_array(drains))
+		return err_new(-ENOENT);
+	for (size_t i = 0; i < json_array_size(drains); i++)
+		print_drain(out, string_at(root, "node"), json_array_get(drains, i));
+	if (json_array_size(drains) == 0) {
+		text_add_plain(out, string_at(root, "node"));
+		buf_add_str(out, ": no edge or origin drains are active\n");
+	}
+	if (json_is_true(json_object_get(root, "unsaved")))
+		buf_add_str(out, "! The edge could not save this change, so a restart will undo "
+				 "it. See edge.drains in its log.\n");
+	return 0;
+}
+
+static int tell_edge(struct ctl *ctl, const struct wish *wish, const char *edge)
+{
+	static const struct command_view view = {
+		print_drains, "the response lists no drains; check that this member is an edge"
+	};
+	CLEANUP(buf_fini) struct buf path;
+	char done[512] = "";
+
+	if (ctl->command == &command_undrain && wish->pool)
+		snprintf(done, sizeof(done), "undrained origin %s in pool %s%s%s", wish->server,
+			 wish->pool, edge ? " on " : "", edge ? edge : "");
+	else if (ctl->command == &command_undrain)
+		snprintf(done, sizeof(done), "undrained %s", edge ? edge : "the edge");
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	buf_add_str(&path, "/drain");
+	path_add(&path, "on", wish->on);
+	path_add(&path, "pool", wish->pool);
+	path_add(&path, "server", wish->server);
+	path_add(&path, "for", wish->words.lasts);
+	path_add(&path, "reason", wish->words.reason);
+	return command_show_done(ctl,
+				 &(struct ask){ .path = buf_text(&path),
+						.method = wish->on ? "POST" : NULL,
+						.at = edge },
+				 &view, done);
+}
+
+/* Who has both roles may run as either. */
+static bool is_edge(const json_t *member)
+{
+	const json_t *roles = json_object_get(member, "roles");
+
+	if (json_array_size(roles) != 1)
+		return json_array_size(json_object_get(member, "services")) > 0;
+	return span_eq(span_str(json_string_value(json_array_get(roles, 0))), SPAN_LIT("edge"));
+}
+
+/* One that fails does not keep the others from hearing it. */
+static int tell_region(struct ctl *ctl, const struct wish *wish)
+{
+	CLEANUP(json_drop) json_t *root = NULL;
+	int status = command_ask(ctl, &(struct ask){ .path = "/status" }, &root);
+	const json_t *members = json_object_get(json_object_get(root, "view"), "members");
+	CLEANUP(buf_fini) struct buf failed;
+	size_t n_told = 0;
+
+	buf_init(&failed, COMMAND_MAX_OUTPUT_BYTES);
+	for (size_t i = 0; i < json_array_size(members); i++) {
+		const json_t *member = json_array_get(members, i);
+		const char *name = string_at(member, "name");
+
+		if (strcmp(string_at(member, "region"), wish->words.region) != 0 ||
+		    !is_edge(member))
+			continue;
+		if (strcmp(string_at(member, "state"), "left") == 0) {
+			command_warn(ctl,
+				     "skipped %s, which has left the cluster; repeat the command "
+				     "when it is back",
+				     name);
+			continue;
+		}
+		int its_status = tell_edge(ctl, wish, name);
+		if (its_status != COMMAND_OK) {
+			status = its_status;
+			buf_printf(&failed, "%s%s", failed.len ? ", " : "", name);
+		}
+		n_told++;
+		if (!failed.len) /* so that an error that all edges share is printed once */
+			(void)command_flush(ctl);
+	}
+	if (failed.len)
+		command_warn(ctl, "the command failed on %.*s", SPAN_FMT(buf_span(&failed)));
+	if (status != COMMAND_OK || n_told > 0)
+		return status;
+	CLEANUP(json_drop) json_t *regions = names_in(members, "region");
+	if (flag_at(json_object_get(root, "view"), "regional") ||
+	    !suggest_if_near(ctl, "region", wish->words.region, regions))
+		command_warn(ctl, "%s knows no edge in region '%s'", ask_address(&ctl->door),
+			     wish->words.region);
+	return COMMAND_FAILED;
+}
+
+static int tell_edges(struct ctl *ctl, const struct wish *wish, const char *edge)
+{
+	if (wish->words.share || wish->words.ramp)
+		return command_fail(
+			ctl, COMMAND_USAGE,
+			"--share and --ramp apply only to regions and services; to reduce traffic, "
+			"use `pool set --weight` for an origin, or node.capacity for an edge");
+	if (!edge && !wish->words.region && !ctl->door.at)
+		command_prefer(ctl, LOCAL_EDGE);
+	return wish->words.region ? tell_region(ctl, wish) : tell_edge(ctl, wish, edge);
+}
+
+/* Drains of regions and services are kept by the GTMs. `region` NULL: all regions. */
+static int list(struct ctl *ctl, const char *region)
+{
+	int status = tell_edges(ctl, &(struct wish){ .words.region = region }, NULL);
+
+	if (ctl->as_json || (status != COMMAND_OK && !region))
+		return status;
+	ctl->door.at = NULL;
+	CLEANUP(json_drop)
+	json_t *root = command_look_up(ctl, (struct ask){ .path = "/override", .at = "@gtm" });
+	const json_t *one;
+	size_t i;
+
+	if (!root && region && status == COMMAND_OK)
+		command_warn(
+			ctl,
+			"no GTM answered, so drains of the region and its services are not listed");
+	json_array_foreach(json_object_get(root, "overrides"), i, one)
+	{
+		if (has_text(one, "kind", "up") || (region && !has_text(one, "region", region)))
+			continue;
+		override_describe(&ctl->out, one);
+		buf_add_byte(&ctl->out, '\n');
+	}
+	return status;
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	bool on = ctl->command == &command_drain;
+	struct wish wish = { .words.kind = on ? "drain" : "clear", .on = on ? "1" : "0" };
+	struct override *words = &wish.words;
+	const struct command_option options[] = {
+		{ "region", &words->region, NULL }, { "share", &words->share, NULL },
+		{ "for", &words->lasts, NULL },     { "ramp", &words->ramp, NULL },
+		{ "reason", &words->reason, NULL }, { .name = NULL },
+	};
+
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	const char *what = argc > 1 && (on || !words->lasts) ? argv[1] : "";
+	if (strcmp(what, "region") == 0 && argc == 3 && !words->region) {
+		words->region = argv[2];
+		return override_give(ctl, words);
+	}
+	if (strcmp(what, "service") == 0 && argc == 3 && words->region) {
+		words->service = argv[2];
+		return override_give(ctl, words);
+	}
+	if (strcmp(what, "edge") == 0 && argc <= 3 && !words->region)
+		return tell_edges(ctl, &wish, argc == 3 ? argv[2] : NULL);
+	if (strcmp(what, "origin") == 0 && argc == 4) {
+		wish.pool = argv[2];
+		wish.server = argv[3];
+		return tell_edges(ctl, &wish, NULL);
+	}
+	if (strcmp(what, "list") == 0 && argc == 2 && on)
+		return list(ctl, words->region);
+	return command_usage(ctl);
+}
+
+/* clang-format off */
+const struct command command_drain = {
+	.name = "drain",
+	.summary = "take a region, service, edge or origin out of rotation",
+	.forms = COMMAND_FORMS(
+		{ "region REGION [--share PERCENT] [--for DURATION] [--ramp DURATION] [--reason TEXT]",
+		  "Makes all GTMs send the region's clients to the next-nearest regions. The override "
+		  "command lists these drains." },
+		{ "service NAME --region REGION [--share PERCENT] [--for DURATION] [--ramp DURATION] [--reason TEXT]",
+		  "Drains one service in one region." },
+		{ "edge [EDGE] [--for DURATION] [--reason TEXT]",
+		  "Removes an edge from DNS answers; the default is the connected edge. Requests that "
+		  "still arrive are served, or forwarded to another region. The drain survives restarts "
+		  "and upgrades." },
+		{ "origin POOL SERVER [--region REGION] [--for DURATION] [--reason TEXT]",
+		  "Stops sending new clients to an origin. SERVER is its host and port, as pool list "
+		  "shows them." },
+		{ "list [--region REGION]",
+		  "Lists the edge and origin drains of an edge, with their author, reason and remaining "
+		  "time, and then the drains of regions and services." }),
+	.options = COMMAND_FORMS(
+		{ "--region REGION",
+		  "For a service, the region to drain. For origin and list, runs the command on every "
+		  "edge of this region; a change then has to go through a GTM." },
+		{ "--share PERCENT",
+		  "The percentage of clients that a drain moves away, from 1 to 100. The default is "
+		  "100." },
+		{ "--for DURATION",
+		  "Ends the drain after this time. Without it, the drain lasts until undrain." },
+		{ "--ramp DURATION",
+		  "The time over which DNS moves the clients. The default is 60s; 0s moves them at "
+		  "once." },
+		{ "--reason TEXT",
+		  "A note for other operators and for the audit log." }),
+	.run = run,
+};
+/* clang-format on */
+
+/* clang-format off */
+const struct command command_undrain = {
+	.name = "undrain",
+	.summary = "put a region, service, edge or origin back in rotation",
+	.forms = COMMAND_FORMS(
+		{ "region REGION [--ramp DURATION] [--reason TEXT]",
+		  "Returns clients to a region. This also ends the drains of its services." },
+		{ "service NAME --region REGION [--ramp DURATION] [--reason TEXT]",
+		  "Returns one service's clients to a region, unless the whole region is drained." },
+		{ "edge [EDGE] [--reason TEXT]",
+		  "Puts an edge back into DNS answers; the default is the connected edge." },
+		{ "origin POOL SERVER [--region REGION] [--reason TEXT]",
+		  "Sends new clients to an origin again." }),
+	.options = COMMAND_FORMS(
+		{ "--region REGION",
+		  "For a service, the region to undrain. For an origin, runs the command on every edge "
+		  "of this region, through a GTM." },
+		{ "--ramp DURATION",
+		  "The time over which DNS moves the clients. The default is 60s; 0s moves them at "
+		  "once." },
+		{ "--reason TEXT",
+		  "A note for other operators and for the audit log." }),
+	.run = run,
+};
+/* clang-format on */

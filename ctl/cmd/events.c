@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * meridianctl events: the timelines of several members as one. Each is asked for what is later than
+ * the last event that it has told, so one that was away for a while is caught up with.
+ */
+#include "core/conf/conf.h"
+#include "ctl/lib/table.h"
+#include "ctl/lib/watch.h"
+
+enum { MAX_MEMBERS = 100, US_PER_MS = 1000, US_PER_S = 1000000 };
+
+struct reading {
+	bool of_all;
+	int64_t since_us;
+	json_t *last_us; /* by whom we ask; "": the member that the operator means */
+	json_t *silent;  /* those of whom we have said that they do not answer */
+	json_t *news;    /* of this round */
+};
+
+/* ---- asking ---- */
+
+static void path_for(const struct reading *reading, const char *at, struct buf *path)
+{
+	long long last_us = number_at(reading->last_us, at);
+
+	buf_init(path, COMMAND_MAX_PATH_BYTES);
+	buf_printf(path, "/events?after=%lld", MAX(last_us, (long long)reading->since_us));
+}
+
+/* All see members come and go: one is enough to tell of it. */
+static void take(struct reading *reading, const char *at, const json_t *answer)
+{
+	json_t *event;
+	size_t i;
+
+	json_array_foreach(json_object_get(answer, "events"), i, event)
+	{
+		json_object_set(reading->last_us, at, json_object_get(event, "at_us"));
+		if (!at[0] || strcmp(string_at(event, "event"), "cluster.member") != 0)
+			json_array_append(reading->news, event);
+	}
+}
+
+/* `first`: who has been asked already, and may turn out to be the same. */
+static void ask_other(struct ctl *ctl, struct reading *reading, const char *at, const char *first)
+{
+	CLEANUP(buf_fini) struct buf path;
+	struct ask_answer answer;
+
+	path_for(reading, at, &path);
+	ctl->ask(&ctl->door, &(struct ask){ .path = buf_text(&path), .at = at }, &answer);
+	if (answer.r == 0 && strcmp(string_at(answer.json, "member"), first) != 0)
+		take(reading, at, answer.json);
+	if (answer.r < 0 && !is_standalone_error(&answer) &&
+	    !json_is_true(json_object_get(reading->silent, at))) {
+		command_warn(ctl, "cannot get the events of %s: %s", at[0] == '@' ? "a GTM" : at,
+			     answer.error);
+	}
+	json_object_set_new(reading->silent, at, json_boolean(answer.r < 0));
+	json_decref(answer.json);
+}
+
+static int ask_all(struct ctl *ctl, struct reading *reading, const char *first)
+{
+	CLEANUP(json_drop) json_t *root = NULL;
+	int status = command_ask(ctl, &(struct ask){ .path = "/status" }, &root);
+	const json_t *members = json_object_get(json_object_get(root, "view"), "members"), *member;
+	size_t i;
+
+	if (json_array_size(members) > MAX_MEMBERS)
+		return command_fail(ctl, COMMAND_FAILED,
+				    "--all supports at most %d members; choose one with --at",
+				    MAX_MEMBERS);
+	json_array_foreach(members, i, member)
+	{
+		if (strcmp(string_at(member, "state"), "alive") == 0)
+			ask_other(ctl, reading, string_at(member, "name"), first);
+	}
+	if (json_is_true(json_object_get(json_object_get(root, "view"), "regional")))
+		ask_other(ctl, reading, "@gtm", first);
+	return status;
+}
+
+/* ---- telling ---- */
+
+/* The fields of log events are a stable interface. Some are shown under the standard term. */
+static const char *field_label(const char *key)
+{
+	static const char *const labels[][2] = {
+		{ "own_pct", "own_clients_kept_pct" },
+		{ "guests_pct", "spillover_accepted_pct" },
+		{ "full_pct", "utilization_pct" },
+		{ "eyes", "vantage_points" },
+		{ "eyes_failing", "vantage_points_failing" },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(labels); i++) {
+		if (strcmp(key, labels[i][0]) == 0)
+			return labels[i][1];
+	}
+	return key;
+}
+
+static void print_field(struct buf *line, const char *key, const json_t *value)
+{
+	const char *text = json_string_value(value);
+	CLEANUP(free_drop)
+	char *quoted = json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(9));
+
+	if (text && text[0] && !strpbrk(text, " \""))
+		buf_printf(line, " %s=%s", key, text);
+	else if (quoted)
+		buf_printf(line, " %s=%s", key, quoted);
+}
+
+static void print_event(struct ctl *ctl, const json_t *event)
+{
+	long long at_us = number_at(event, "at_us");
+	CLEANUP(buf_fini) struct buf line;
+	char second[32] = "";
+	const json_t *value;
+	const char *key;
+	struct tm tm;
+
+	if (gmtime_r(&(time_t){ at_us / US_PER_S }, &tm))
+		strftime(second, sizeof(second), "%FT%T", &tm);
+	buf_init(&line, COMMAND_MAX_OUTPUT_BYTES);
+	buf_printf(&line, "%s.%03lldZ  %-14s  %-5s  %s", second, at_us % US_PER_S / US_PER_MS,
+		   string_at(event, "member"), string_at(event, "level"),
+		   string_at(event, "event"));
+	json_object_foreach(json_object_get(event, "fields"), key, value)
+	{
+		if (strcmp(key, "hash") != 0) /* of the audit log's chain */
+			print_field(&line, field_label(key), value);
+	}
+	if (number_at(event, "times"))
+		buf_printf(&line, " (last of %lld similar events)", number_at(event, "times"));
+	const char *text = buf_text(&line);
+	text_add_plain(&ctl->out, text ? text : "out of memory");
+	buf_add_byte(&ctl->out, '\n');
+}
+
+static int compare_times(const void *a, const void *b)
+{
+	const json_t *const *x = a, *const *y = b;
+	long long x_us = number_at(*x, "at_us"), y_us = number_at(*y, "at_us");
+
+	return (x_us > y_us) - (x_us < y_us);
+}
+
+static int show(struct ctl *ctl, void *arg)
+{
+	struct reading *reading = arg;
+	CLEANUP(json_drop) json_t *first = NULL;
+	CLEANUP(buf_fini) struct buf path;
+
+	path_for(reading, "", &path);
+	int status = command_ask(ctl, &(struct ask){ .path = buf_text(&path) }, &first);
+	if (status != COMMAND_OK)
+		return status;
+	take(reading, "", first);
+	if (reading->of_all)
+		status = ask_all(ctl, reading, string_at(first, "member"));
+	else if (!ctl->door.at)
+		ask_other(ctl, reading, "@gtm", string_at(first, "member"));
+
+	CLEANUP(json_drop) json_t *events = list_sorted(reading->news, compare_times);
+	for (size_t i = 0; i < json_array_size(events); i++)
+		(ctl->as_json ? command_print_json : print_event)(ctl, json_array_get(events, i));
+	json_array_clear(reading->news);
+	return status;
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	CLEANUP(json_drop)
+	json_t *last_us = json_object(), *silent = json_object(), *news = json_array();
+	struct reading reading = { .last_us = last_us, .silent = silent, .news = news };
+	const char *since = NULL;
+	bool follows = false;
+	int64_t since_ms = 0;
+	const struct command_option options[] = {
+		{ "since", &since, NULL },
+		{ "all", NULL, &reading.of_all },
+		{ "follow", NULL, &follows },
+		{ .name = NULL },
+	};
+
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	if (argc != 1)
+		return command_usage(ctl);
+	if (since && !conf_parse_duration_ms(span_str(since), &since_ms))
+		return command_fail(ctl, COMMAND_USAGE,
+				    "--since: expected a duration with a unit, such as 15m");
+	int64_t now_ms = wall_read_us() / US_PER_MS;
+	if (since && since_ms < now_ms)
+		reading.since_us = (now_ms - since_ms) * US_PER_MS;
+	return follows ? watch_run(ctl, &(struct watch){ .round = show, .arg = &reading })
+		       : show(ctl, &reading);
+}
+
+/* clang-format off */
+const struct command command_events = {
+	.name = "events",
+	.summary = "show recent events in time order",
+	.forms = COMMAND_FORMS(
+		{ "[--since DURATION] [--all] [--follow]",
+		  "Shows recent events of the connected member and of one GTM: membership, steering "
+		  "decisions, changes, drills, certificates and errors. With --at, shows only that "
+		  "member's events." }),
+	.options = COMMAND_FORMS(
+		{ "--since DURATION",
+		  "Shows only events of this last period, such as 15m." },
+		{ "--all",
+		  "Collects events from every live member, in a cluster of up to 100 members." },
+		{ "--follow",
+		  "Keeps printing new events until interrupted." }),
+	.local = LOCAL_EITHER,
+	.run = run,
+};
+/* clang-format on */

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * meridianctl explain: the steps by which a GTM chose, as it tells them.
+ */
+#include "core/base/addr.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "ctl/lib/command.h"
+#include "ctl/lib/table.h"
+
+/* Without a region, the answer is the name's fallback, or SERVFAIL if that has no address. */
+static void print_answer(struct buf *out, const json_t *answer)
+{
+	const json_t *addresses = json_object_get(answer, "addresses"), *address;
+	const char *region = json_string_value(json_object_get(answer, "region"));
+	size_t i;
+
+	if (!region && json_array_size(addresses) == 0) {
+		buf_add_str(out, "Answer:  SERVFAIL\n");
+		return;
+	}
+	buf_add_str(out, "Region:  ");
+	text_add_plain(out, region ? region : "none (fallback addresses)");
+	buf_add_str(out, "\nAnswer: ");
+	json_array_foreach(addresses, i, address)
+	{
+		buf_add_byte(out, ' ');
+		text_add_plain(out, json_string_value(address) ? json_string_value(address) : "-");
+	}
+	buf_printf(out, " (TTL %lld s, ECS scope /%lld)\n", number_at(answer, "ttl_s"),
+		   number_at(answer, "scope"));
+}
+
+/* The step names in JSON are a stable interface. Two of them are shown under the standard term. */
+static const char *step_label(const char *step)
+{
+	if (strcmp(step, "room") == 0)
+		return "capacity";
+	return strcmp(step, "outside") == 0 ? "probe" : step;
+}
+
+static int print_explanation(struct buf *out, const json_t *root)
+{
+	static const char *const headings[] = { "STEP", "DETAIL" };
+	struct grid *table;
+	const json_t *step;
+	size_t i;
+
+	if (!json_is_array(json_object_get(root, "steps")))
+		return err_new(-ENOENT);
+	int r = grid_new(headings, ARRAY_LEN(headings), &table);
+	if (r < 0)
+		return err_pass(r);
+	buf_add_str(out, "Name:    ");
+	text_add_plain(out, string_at(root, "name"));
+	buf_add_str(out, "\nClient:  ");
+	text_add_plain(out, string_at(root, "client"));
+	buf_add_byte(out, '\n');
+	if (json_is_object(json_object_get(root, "answer")))
+		print_answer(out, json_object_get(root, "answer"));
+	buf_add_byte(out, '\n');
+	json_array_foreach(json_object_get(root, "steps"), i, step)
+	{
+		grid_cell(table, "%s", step_label(string_at(step, "step")));
+		grid_cell(table, "%s", string_at(step, "text"));
+	}
+	r = grid_print(table, out);
+	grid_free(table);
+	return err_pass(r);
+}
+
+static const struct command_view explanation_view = {
+	print_explanation, "the response has no explanation: is this a GTM?"
+};
+
+static bool is_client(const char *text)
+{
+	struct prefix prefix;
+	struct addr addr;
+
+	return addr_parse_ip(span_str(text), &addr) ||
+	       (prefix_parse(span_str(text), &prefix) && prefix.bits > 0);
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	const char *client = NULL;
+	const struct command_option options[] = { { "client", &client, NULL }, { .name = NULL } };
+	CLEANUP(buf_fini) struct buf path;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	if (!client)
+		command_warn(ctl, "--client is required: the client's IP address or prefix, such "
+				  "as 198.51.100.0/24");
+	if (argc != 2 || !client)
+		return command_usage(ctl);
+	if (!is_client(client))
+		return command_fail(ctl, COMMAND_FAILED,
+				    "--client expects an IP address or prefix, such as "
+				    "198.51.100.0/24, not '%s'",
+				    client);
+	buf_add_str(&path, "/explain");
+	path_add(&path, "name", argv[1]);
+	path_add(&path, "client", client);
+	return command_show(ctl, &(struct ask){ .path = buf_text(&path), .at = "@gtm" },
+			    &explanation_view);
+}
+
+/* clang-format off */
+const struct command command_explain = {
+	.name = "explain",
+	.summary = "show which region a client gets, and why",
+	.forms = COMMAND_FORMS(
+		{ "NAME --client PREFIX",
+		  "Shows the DNS answer that a client gets for a steered name, and each step of the decision: "
+		  "location, latency, ranking, health and capacity. PREFIX is the client's subnet, such as "
+		  "198.51.100.0/24, or the address of a resolver." }),
+	.run = run,
+};
+/* clang-format on */

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * meridianctl keyring: the cluster's secrets are replaced while it runs: install a new one, use it
+ * when all have it, remove the old one.
+ */
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "ctl/lib/command.h"
+#include "ctl/lib/table.h"
+
+/* "eu-west-2 (dead), …" */
+static void add_missing(struct grid *table, const json_t *without)
+{
+	const json_t *member;
+	struct buf text;
+	size_t i;
+
+	buf_init(&text, COMMAND_MAX_OUTPUT_BYTES);
+	json_array_foreach(without, i, member)
+	{
+		buf_printf(&text, "%s%s (%s)", i ? ", " : "", string_at(member, "name"),
+			   string_at(member, "state"));
+	}
+	grid_cell(table, "%s", text.len ? buf_text(&text) : "-");
+	buf_fini(&text);
+}
+
+static int print_secrets(struct buf *out, const json_t *root)
+{
+	static const char *const headings[] = { ">SECRET", "FINGERPRINT", "IN USE", ">LIVE MEMBERS",
+						"MISSING ON" };
+	const json_t *secrets = json_object_get(root, "secrets"), *secret;
+	struct grid *table;
+	size_t i;
+
+	if (!json_is_array(secrets))
+		return err_new(-ENOENT);
+	int r = grid_new(headings, ARRAY_LEN(headings), &table);
+	if (r < 0)
+		return err_pass(r);
+	json_array_foreach(secrets, i, secret)
+	{
+		grid_cell(table, "%lld",
+			  (long long)json_integer_value(json_object_get(secret, "id")));
+		grid_cell(table, "%s", string_at(secret, "mark"));
+		grid_cell(table, "%s",
+			  json_is_true(json_object_get(secret, "in_use")) ? "yes" : "-");
+		grid_cell(table, "%lld of %lld",
+			  (long long)json_integer_value(json_object_get(secret, "members")),
+			  (long long)json_integer_value(json_object_get(root, "members")));
+		add_missing(table, json_object_get(secret, "without"));
+	}
+	r = grid_print(table, out);
+	grid_free(table);
+	return err_pass(r);
+}
+
+static int print_installed(struct buf *out, const json_t *root)
+{
+	long long id = json_integer_value(json_object_get(root, "id"));
+
+	buf_printf(out,
+		   "secret %lld is being distributed. When `meridianctl keyring list` shows that "
+		   "all members have it, run:\nmeridianctl keyring use %lld\n",
+		   id, id);
+	return 0;
+}
+
+static int print_used(struct buf *out, const json_t *root)
+{
+	buf_printf(out,
+		   "secret %lld is now in use; the other secrets are accepted until they are "
+		   "removed\n",
+		   json_integer_value(json_object_get(root, "id")));
+	return 0;
+}
+
+static int print_removed(struct buf *out, const json_t *root)
+{
+	buf_printf(out, "secret %lld is removed and is no longer accepted\n",
+		   json_integer_value(json_object_get(root, "id")));
+	return 0;
+}
+
+static const struct verb {
+	const char *name;
+	const char *method;
+	const char *path;
+	bool has_id;
+	struct command_view view;
+} verbs[] = {
+	{ "list", NULL, "/keyring", false, { print_secrets, "the member has no keyring" } },
+	{ "install", "POST", "/keyring?install=1", false, { print_installed, NULL } },
+	{ "use", "POST", "/keyring?use=", true, { print_used, NULL } },
+	{ "remove", "POST", "/keyring?remove=", true, { print_removed, NULL } },
+};
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	bool force = false;
+	const struct command_option options[] = { { "force", NULL, &force }, { .name = NULL } };
+	uint64_t id = 0;
+	char path[64];
+
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	const char *word = argc > 1 ? argv[1] : "list";
+	for (size_t i = 0; i < ARRAY_LEN(verbs); i++) {
+		const struct verb *verb = &verbs[i];
+
+		if (strcmp(word, verb->name) != 0 || argc > 2 + verb->has_id)
+			continue;
+		if (verb->has_id && (argc != 3 || !span_to_u64(span_str(argv[2]), UINT8_MAX, &id)))
+			break;
+		snprintf(path, sizeof(path), "%s%.0llu%s", verb->path, (unsigned long long)id,
+			 force ? "&force=1" : "");
+		return command_show(ctl, &(struct ask){ .path = path, .method = verb->method },
+				    &verb->view);
+	}
+	return command_usage(ctl);
+}
+
+/* clang-format off */
+const struct command command_keyring = {
+	.name = "keyring",
+	.summary = "list or rotate the cluster's gossip secrets",
+	.forms = COMMAND_FORMS(
+		{ "[list]",
+		  "Lists the secrets, and the members that lack each one." },
+		{ "install",
+		  "Creates a secret and distributes it to all members." },
+		{ "use|remove N [--force]",
+		  "With use, switches the cluster to secret N. With remove, revokes secret N. A change "
+		  "that would cut members off is refused." }),
+	.options = COMMAND_FORMS(
+		{ "--force",
+		  "Makes the change even if it cuts members off." }),
+	.run = run,
+};
+/* clang-format on */

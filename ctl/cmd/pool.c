@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * meridianctl pool: the servers of an edge's pools: who they are, and changes by hand.
+ */
+#include "core/base/error.h"
+#include "ctl/lib/suggest.h"
+#include "ctl/lib/table.h"
+
+struct wish {
+	const char *weight, *max_connections, *zone;
+	bool backup;
+};
+
+/* What is asked of a server, and what is said when it is done. */
+static const struct verb {
+	const char *name, *method, *query, *done;
+} verbs[] = {
+	{ "add", "POST", "", "was added" },
+	{ "set", "PUT", "", "was changed" },
+	{ "reset", "PUT", "&reset=1", "was reset: manual changes are discarded" },
+	{ "remove", "DELETE", "", "was removed" },
+};
+
+/* ---- list --------------------------------------------------------------------------------------
+ */
+
+static const char *state_of(const json_t *origin)
+{
+	if (flag_at(origin, "draining"))
+		return "draining";
+	if (json_is_object(json_object_get(origin, "ejected")) &&
+	    !has_text(origin, "health", "down"))
+		return "ejected";
+	return string_at(origin, "health");
+}
+
+static const char *reason_of(const json_t *origin)
+{
+	bool is_ejected = strcmp(state_of(origin), "ejected") == 0;
+
+	return string_at(is_ejected ? json_object_get(origin, "ejected") : origin, "reason");
+}
+
+static const char *role_of(const json_t *origin)
+{
+	if (has_text(origin, "tier", "far"))
+		return "primary, other zone";
+	return has_text(origin, "tier", "near") ? "primary" : string_at(origin, "tier");
+}
+
+static void origin_row(struct grid *table, const char *pool, const json_t *origin)
+{
+	const json_t *load = json_object_get(origin, "load");
+
+	grid_cell(table, "%.40s", pool);
+	grid_cell(table, "%.60s", string_at(origin, "server"));
+	grid_cell(table, "%.60s", string_at(origin, "address"));
+	grid_cell(table, "%.20s", string_at(origin, "by"));
+	grid_cell(table, "%s", role_of(origin));
+	grid_cell(table, "%s", state_of(origin));
+	grid_cell(table, "%lld", (long long)json_integer_value(json_object_get(origin, "weight")));
+	grid_cell(table, "%lld", (long long)json_integer_value(json_object_get(load, "in_hand")));
+	grid_cell(table, "%s", reason_of(origin));
+}
+
+static void removed_row(struct grid *table, const char *pool, const json_t *server)
+{
+	grid_cell(table, "%.40s", pool);
+	grid_cell(table, "%.60s", json_string_value(server) ? json_string_value(server) : "");
+	grid_cell(table, "-");
+	grid_cell(table, "-");
+	grid_cell(table, "-");
+	grid_cell(table, "removed");
+	grid_cell(table, "-");
+	grid_cell(table, "-");
+	grid_cell(table, "-");
+}
+
+static void pool_rows(struct grid *table, const json_t *pool)
+{
+	const json_t *item;
+	size_t i;
+
+	json_array_foreach(json_object_get(pool, "origins"), i, item)
+	{
+		origin_row(table, string_at(pool, "name"), item);
+	}
+	json_array_foreach(json_object_get(pool, "removed"), i, item)
+	{
+		removed_row(table, string_at(pool, "name"), item);
+	}
+}
+
+static int pools_print(struct buf *out, const json_t *pools)
+{
+	static const char *const headings[] = { "POOL",  "SERVER",  "ADDRESS",    "SOURCE", "ROLE",
+						"STATE", ">WEIGHT", ">IN FLIGHT", "REASON" };
+	const json_t *pool;
+	struct grid *table;
+	size_t i;
+	int r = grid_new(headings, ARRAY_LEN(headings), &table);
+
+	if (r < 0)
+		return err_pass(r);
+	json_array_foreach(pools, i, pool)
+	{
+		pool_rows(table, pool);
+	}
+	r = grid_print(table, out);
+	grid_free(table);
+	return err_pass(r);
+}
+
+static void troubles_print(struct buf *out, const json_t *pools)
+{
+	const json_t *pool;
+	size_t i;
+
+	json_array_foreach(pools, i, pool)
+	{
+		const char *trouble = json_string_value(
+			json_object_get(json_object_get(pool, "discover"), "trouble"));
+		if (!trouble || !trouble[0])
+			continue;
+		buf_add_str(out, "\n");
+		text_add_plain(out, string_at(pool, "name"));
+		buf_add_str(out, " may be out of date, because service discovery fails: ");
+		text_add_plain(out, trouble);
+		buf_add_byte(out, '\n');
+	}
+}
+
+static int list(struct ctl *ctl, const char *pool)
+{
+	CLEANUP(json_drop) json_t *pools = NULL;
+	int status = command_ask(ctl, &(struct ask){ .path = "/pools" }, &pools);
+
+	if (status != COMMAND_OK)
+		return status;
+	CLEANUP(json_drop) json_t *names = names_in(pools, "name");
+	if (pool && !json_object_get(names, pool))
+		suggest_report(ctl, "pool", pool, names);
+	for (size_t i = json_array_size(pools); pool && i-- > 0;) {
+		if (strcmp(string_at(json_array_get(pools, i), "name"), pool) != 0)
+			json_array_remove(pools, i);
+	}
+	if (ctl->as_json) {
+		command_print_json(ctl, pools);
+		return COMMAND_OK;
+	}
+	if (pool && json_array_size(pools) == 0)
+		return COMMAND_OK;
+	if (pools_print(&ctl->out, pools) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "out of memory");
+	troubles_print(&ctl->out, pools);
+	return COMMAND_OK;
+}
+
+/* ---- changes -----------------------------------------------------------------------------------
+ */
+
+static int change(struct ctl *ctl, const struct wish *wish, const struct verb *verb, char **argv)
+{
+	CLEANUP(buf_fini) struct buf path;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	buf_add_str(&path, "/pools");
+	path_add(&path, "pool", argv[2]);
+	path_add(&path, "server", argv[3]);
+	path_add(&path, "weight", wish->weight);
+	path_add(&path, "max_connections", wish->max_connections);
+	path_add(&path, "zone", wish->zone);
+	path_add(&path, "backup", wish->backup ? "true" : NULL);
+	buf_add_str(&path, verb->query);
+	return command_do(ctl, &(struct ask){ .path = buf_text(&path), .method = verb->method },
+			  "pool %s: %s %s", argv[2], argv[3], verb->done);
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	struct wish wish = { .weight = NULL };
+	const struct command_option options[] = {
+		{ "weight", &wish.weight, NULL },
+		{ "zone", &wish.zone, NULL },
+		{ "max-connections", &wish.max_connections, NULL },
+		{ "backup", NULL, &wish.backup },
+		{ .name = NULL },
+	};
+
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	const char *word = argc > 1 ? argv[1] : "list";
+	if (strcmp(word, "list") == 0 && argc <= 3)
+		return list(ctl, argc == 3 ? argv[2] : NULL);
+	if (strcmp(word, "save") == 0 && argc == 2)
+		return command_do(ctl, &(struct ask){ .path = "/pools/save", .method = "POST" },
+				  "saved: the pool changes will survive a restart");
+	for (size_t i = 0; i < ARRAY_LEN(verbs); i++) {
+		if (strcmp(word, verbs[i].name) == 0 && argc == 4)
+			return change(ctl, &wish, &verbs[i], argv);
+	}
+	return command_usage(ctl);
+}
+
+/* clang-format off */
+const struct command command_pool = {
+	.name = "pool",
+	.summary = "list or change the origins of an edge's pools",
+	.forms = COMMAND_FORMS(
+		{ "list [POOL]",
+		  "Lists the origins, with their source, health and requests in flight." },
+		{ "add|set POOL SERVER [--weight N] [--max-connections N] [--zone ZONE] [--backup]",
+		  "Adds an origin to a pool, or changes one. SERVER is a host and port. Changes need "
+		  "the edge's own admin endpoint, and survive a reload." },
+		{ "remove|reset POOL SERVER",
+		  "With remove, takes an origin out of the pool, even if the configuration or service "
+		  "discovery lists it. With reset, discards the manual changes to it." },
+		{ "save",
+		  "Writes the manual changes to state_directory, so that they survive a restart." }),
+	.options = COMMAND_FORMS(
+		{ "--weight N",
+		  "The origin's share of requests, relative to the other origins." },
+		{ "--max-connections N",
+		  "The origin's max_connections limit." },
+		{ "--zone ZONE",
+		  "The origin's availability zone." },
+		{ "--backup",
+		  "Uses the origin only when no primary origin is available." }),
+	.local = LOCAL_EDGE,
+	.run = run,
+};
+/* clang-format on */

@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * meridianctl purge: the cluster's edges forget what they have stored, or take it for stale. One
+ * edge tells all others; it is asked who has done it until all have, or patience ends.
+ */
+#include "ctl/lib/command.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "core/base/clock.h"
+
+enum { LOOK_MS = 100 };
+
+struct wish {
+	const char *url, *prefix, *tag, *source, *number;
+	bool all, soft, here, wait;
+};
+
+/* How many of them were said. */
+static unsigned n_said(const struct wish *wish)
+{
+	return (wish->url != NULL) + (wish->prefix != NULL) + (wish->tag != NULL) + wish->all;
+}
+
+static void path_compose(const struct wish *wish, struct buf *path)
+{
+	buf_add_str(path, "/purge");
+	path_add(path, "url", wish->url);
+	path_add(path, "prefix", wish->prefix);
+	path_add(path, "tag", wish->tag);
+	path_add(path, "all", wish->all ? "1" : NULL);
+	path_add(path, "soft", wish->soft ? "1" : NULL);
+	path_add(path, "source", wish->source);
+	path_add(path, "number", wish->number);
+	path_add(path, "here", wish->here ? "1" : NULL);
+}
+
+/* What has come of it. */
+static const char *outcome(const struct wish *wish, const json_t *answer)
+{
+	if (json_is_true(json_object_get(answer, "known")))
+		return "skipped: this purge number was already applied";
+	if (json_integer_value(json_object_get(answer, "records")) == 0)
+		return "nothing to purge: no cache store can hold a matching response";
+	return wish->soft ? "marked stale" : "purged";
+}
+
+/* A row of the answer is one edge, or a `count` of them that have no names here. */
+static size_t n_edges_in(const json_t *row)
+{
+	const json_t *count = json_object_get(row, "count");
+
+	return count ? (size_t)json_integer_value(count) : 1;
+}
+
+struct progress {
+	size_t n, n_confirmed;
+	bool is_complete;
+};
+
+static struct progress progress_of(const json_t *answer)
+{
+	struct progress progress = { .is_complete = true };
+	const json_t *row;
+	size_t i;
+
+	json_array_foreach(json_object_get(answer, "edges"), i, row)
+	{
+		bool confirmed = json_is_true(json_object_get(row, "confirmed"));
+
+		progress.n += n_edges_in(row);
+		progress.n_confirmed += confirmed ? n_edges_in(row) : 0;
+		progress.is_complete &= confirmed;
+	}
+	return progress;
+}
+
+static void print_laggards(struct buf *out, const json_t *answer)
+{
+	const json_t *edges = json_object_get(answer, "edges"), *edge;
+	const char *before = "; not confirmed: ";
+	size_t i;
+
+	json_array_foreach(edges, i, edge)
+	{
+		const char *name = json_string_value(json_object_get(edge, "name"));
+		const char *region = json_string_value(json_object_get(edge, "region"));
+		const char *state = json_string_value(json_object_get(edge, "state"));
+
+		if (json_is_true(json_object_get(edge, "confirmed")) || !name || !region || !state)
+			continue;
+		buf_add_str(out, before);
+		if (n_edges_in(edge) > 1)
+			buf_printf(out, "%zu ", n_edges_in(edge));
+		buf_printf(out, "%s (%s, %s)", name, region, state);
+		before = ", ";
+	}
+}
+
+/* Asks until all have confirmed, or patience ends; the answer is kept up to date. */
+static int wait_all(struct ctl *ctl, json_t *answer)
+{
+	const struct timespec pause = { .tv_nsec = LOOK_MS * NS_PER_MS };
+	mono_t until = mono_add_ms(mono_read(), ctl->patience_ms);
+	char path[64];
+
+	snprintf(path, sizeof(path), "/purge?number=%lld", number_at(answer, "number"));
+	while (!progress_of(answer).is_complete) {
+		CLEANUP(json_drop) json_t *next = NULL;
+
+		nanosleep(&pause, NULL);
+		int status = command_ask(ctl, &(struct ask){ .path = path }, &next);
+		if (status != COMMAND_OK)
+			return status;
+		json_object_update(answer, next);
+		if (!mono_before(mono_read(), until))
+			break;
+	}
+	return progress_of(answer).is_complete ? COMMAND_OK : COMMAND_FAILED;
+}
+
+static void print_outcome(struct ctl *ctl, const struct wish *wish, const json_t *answer)
+{
+	const struct progress progress = progress_of(answer);
+	size_t n = progress.n;
+
+	buf_printf(&ctl->out, "%s: %s", ask_address(&ctl->door), outcome(wish, answer));
+	if (n > 0 && wish->wait) {
+		buf_printf(&ctl->out, "; confirmed %zu/%zu", progress.n_confirmed, n);
+		print_laggards(&ctl->out, answer);
+	} else if (n != json_array_size(json_object_get(answer, "edges"))) {
+		buf_add_str(&ctl->out, "; sent to the edges of all regions");
+	} else if (n > 1) {
+		buf_printf(&ctl->out, "; sent to %zu other edge%s", n - 1, n > 2 ? "s" : "");
+	}
+	buf_add_byte(&ctl->out, '\n');
+}
+
+static int purge(struct ctl *ctl, const struct wish *wish)
+{
+	CLEANUP(json_drop) json_t *answer = NULL;
+	CLEANUP(buf_fini) struct buf path;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	path_compose(wish, &path);
+	int status = command_ask(
+		ctl, &(struct ask){ .path = buf_text(&path), .method = "POST", .at = "@edge" },
+		&answer);
+	if (status != COMMAND_OK)
+		return status;
+	if (wish->wait)
+		status = wait_all(ctl, answer);
+	if (ctl->as_json)
+		command_print_json(ctl, answer);
+	else
+		print_outcome(ctl, wish, answer);
+	return status;
+}
+
+/* command_options() keeps only the last value of an option. */
+static unsigned n_subject_options(int argc, char **argv)
+{
+	unsigned n = 0;
+
+	for (int i = 1; i < argc; i++) {
+		struct span word = span_str(argv[i]), name = span_first(word, span_find(word, '='));
+		n += span_eq(name, SPAN_LIT("--tag")) || span_eq(name, SPAN_LIT("--prefix"));
+	}
+	return n;
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	struct wish wish = { .url = NULL };
+	const struct command_option options[] = {
+		{ "prefix", &wish.prefix, NULL },
+		{ "tag", &wish.tag, NULL },
+		{ "all", NULL, &wish.all },
+		{ "soft", NULL, &wish.soft },
+		{ "source", &wish.source, NULL },
+		{ "number", &wish.number, NULL },
+		{ "here", NULL, &wish.here },
+		{ "wait", NULL, &wish.wait },
+		{ .name = NULL },
+	};
+
+	unsigned n_subjects = n_subject_options(argc, argv);
+
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	if (n_subjects > 1)
+		return command_fail(ctl, COMMAND_USAGE,
+				    "purge takes one --tag or --prefix; run it once for each");
+	if (argc == 2)
+		wish.url = argv[1];
+	if (argc > 2 || n_said(&wish) != 1 || !wish.source != !wish.number ||
+	    wish.wait + wish.here + (wish.source != NULL) > 1)
+		return command_usage(ctl);
+	return purge(ctl, &wish);
+}
+
+/* clang-format off */
+const struct command command_purge = {
+	.name = "purge",
+	.summary = "invalidate cached responses on all edges",
+	.forms = COMMAND_FORMS(
+		{ "URL | --prefix URL | --tag TAG | --all [--soft] [--wait | --here | --source NAME --number N]",
+		  "Removes cached responses on all edges. Connect to an edge, which tells the others. "
+		  "Write a URL with its scheme, or as //host/path for both http and https. A URL that "
+		  "ends in * is a prefix." }),
+	.options = COMMAND_FORMS(
+		{ "--prefix URL",
+		  "Purges every URL that begins with this one." },
+		{ "--tag TAG",
+		  "Purges responses that have this tag in a Surrogate-Key or Cache-Tag header." },
+		{ "--all",
+		  "Purges everything." },
+		{ "--soft",
+		  "Marks the responses as stale, so that they are revalidated, instead of removing "
+		  "them." },
+		{ "--wait",
+		  "Waits up to 10 seconds for all edges to confirm. If some do not, names them and "
+		  "exits with 1." },
+		{ "--here",
+		  "Purges only the connected edge." },
+		{ "--source NAME --number N",
+		  "Purges only the connected edge, as purge number N of this sender. A repeated number "
+		  "is ignored. A number is refused until the one before it has arrived." }),
+	.local = LOCAL_EDGE,
+	.run = run,
+};
+/* clang-format on */

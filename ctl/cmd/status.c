@@ -1,0 +1,369 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * meridianctl status: whether anything is wrong, then a table of regions. With --all, also the
+ * tables of members, services and steering.
+ */
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "ctl/cmd/overview.h"
+#include "ctl/cmd/status_problems.h"
+#include "ctl/lib/watch.h"
+
+static bool is_alive(const json_t *member)
+{
+	return has_text(member, "state", "alive") || has_text(member, "state", "suspect");
+}
+
+static const char *role_text(const json_t *member)
+{
+	bool edge = has_role(member, "edge"), gtm = has_role(member, "gtm");
+
+	if (json_object_get(member, "post"))
+		return has_text(member, "post", "ward") ? "edge (local)" : "edge (gateway)";
+	if (edge && gtm)
+		return "edge,gtm";
+	return edge ? "edge" : gtm ? "gtm" : "";
+}
+
+/* The last word of one who has gone counts no more. "~": not its own, but its share of its
+ * region's. */
+static void count_cell(struct grid *table, const json_t *member, long long n)
+{
+	if (is_alive(member))
+		grid_cell(table, "%s%lld",
+			  json_is_true(json_object_get(member, "load_is_share")) ? "~" : "", n);
+	else
+		grid_cell(table, "-");
+}
+
+static int print_members(struct buf *out, const json_t *members, const char *self)
+{
+	static const char *const headings[] = { "MEMBER",       "REGION",         "ROLE",
+						"STATE",        "GOSSIP ADDRESS", ">REQ/S",
+						">UTILIZATION", ">CONNECTIONS",   "VERSION" };
+	struct grid *table;
+	const json_t *member;
+	size_t i;
+	int r = grid_new(headings, ARRAY_LEN(headings), &table);
+
+	if (r < 0)
+		return err_pass(r);
+	json_array_foreach(members, i, member)
+	{
+		bool ours = strcmp(string_at(member, "id"), self) == 0;
+
+		grid_cell(table, "%.40s%s", string_at(member, "name"), ours ? " *" : "");
+		grid_cell(table, "%.24s", string_at(member, "region"));
+		grid_cell(table, "%s", role_text(member));
+		grid_cell(table, "%s%s%s%s", string_at(member, "state"),
+			  json_is_true(json_object_get(member, "stale")) ? ", stale" : "",
+			  flag_at(member, "draining") ? ", draining" : "",
+			  json_is_true(json_object_get(member, "remembered")) ? ", unconfirmed"
+									      : "");
+		grid_cell(table, "%s", string_at(member, "gossip"));
+		count_cell(table, member, number_at(member, "load_rps"));
+		load_cell(table, number_at(member, "load_rps"),
+			  is_alive(member) ? number_at(member, "capacity_rps") : 0);
+		count_cell(table, member, number_at(member, "open_connections"));
+		grid_cell(table, "%.16s", string_at(member, "version"));
+	}
+	r = grid_print(table, out);
+	grid_free(table);
+	return r < 0 ? err_pass(r) : 0;
+}
+
+typedef void (*row_fn)(struct grid *table, const json_t *owner, const json_t *item);
+
+/* A row for each item of the list that each of `owners` has at `key`. */
+static int print_items(struct buf *out, const char *const *headings, size_t n_headings,
+		       const json_t *owners, const char *key, row_fn row)
+{
+	const json_t *owner, *item;
+	struct grid *table;
+	size_t i, k;
+	int r = grid_new(headings, n_headings, &table);
+
+	if (r < 0)
+		return err_pass(r);
+	json_array_foreach(owners, i, owner)
+	{
+		json_array_foreach(json_object_get(owner, key), k, item) row(table, owner, item);
+	}
+	r = grid_print(table, out);
+	grid_free(table);
+	return r < 0 ? err_pass(r) : 0;
+}
+
+static void service_row(struct grid *table, const json_t *member, const json_t *service)
+{
+	grid_cell(table, "%.40s", string_at(service, "name"));
+	grid_cell(table, "%.24s", string_at(member, "region"));
+	grid_cell(table, "%.40s", string_at(member, "name"));
+	grid_cell(table, "%s", is_alive(member) ? string_at(service, "health") : "offline");
+	if (is_alive(member) && json_object_get(service, "origins")) {
+		grid_cell(table, "%lld/%lld", number_at(service, "origins_up"),
+			  number_at(service, "origins"));
+		grid_cell(table, "%lld%%", number_at(service, "share_pct"));
+	} else { /* gone, or known in its region alone */
+		grid_cell(table, "-");
+		grid_cell(table, "-");
+	}
+	count_cell(table, member, number_at(service, "load_rps"));
+}
+
+static int print_services(struct buf *out, const json_t *members)
+{
+	static const char *const headings[] = { "SERVICE",     "REGION",          "EDGE",  "HEALTH",
+						">ORIGINS UP", ">HEALTHY WEIGHT", ">REQ/S" };
+
+	return print_items(out, headings, ARRAY_LEN(headings), members, "services", service_row);
+}
+
+static void steering_row(struct grid *table, const json_t *name, const json_t *site)
+{
+	bool is_up = json_is_true(json_object_get(site, "up"));
+	const char *why = string_at(
+		site, json_is_string(json_object_get(site, "why_fewer")) ? "why_fewer" : "why");
+
+	grid_cell(table, "%s", string_at(name, "name"));
+	grid_cell(table, "%.24s", string_at(site, "region"));
+	grid_cell(table, "%s%s", is_up ? "up" : "down",
+		  json_is_true(json_object_get(name, "fail_open")) ? ", fail open" : "");
+	load_cell(table, number_at(site, "full_pct"), json_object_get(site, "full_pct") ? 100 : 0);
+	grid_cell(table, "%lld%%", number_at(site, "admits_own_pct"));
+	grid_cell(table, "%lld%%", number_at(site, "admits_guests_pct"));
+	grid_cell(table, "%s", strcmp(why, "up") == 0 ? "" : why);
+}
+
+/* Of a GTM. */
+static int print_steering(struct buf *out, const json_t *names)
+{
+	static const char *const headings[] = { "NAME",
+						"REGION",
+						"STATE",
+						">UTILIZATION",
+						">OWN CLIENTS KEPT",
+						">SPILLOVER ACCEPTED",
+						"REASON" };
+
+	buf_add_byte(out, '\n');
+	return print_items(out, headings, ARRAY_LEN(headings), names, "regions", steering_row);
+}
+
+/* Of an edge that has a part in it. */
+static void print_rescue(struct buf *out, const json_t *requests)
+{
+	if (requests)
+		buf_printf(out,
+			   "\nRequests forwarded to other regions (rescue): %lld with no origin "
+			   "up, %lld while drained, %lld over capacity, %lld after errors; %lld "
+			   "could not be forwarded\n"
+			   "Requests received from other regions: %lld accepted, %lld declined\n",
+			   number_at(requests, "no_origin"), number_at(requests, "drained"),
+			   number_at(requests, "excess"), number_at(requests, "errors"),
+			   number_at(requests, "missed"), number_at(requests, "taken"),
+			   number_at(requests, "declined"));
+}
+
+/* By region and name, as people look for them; the view has them by id. */
+static int compare_members(const void *a, const void *b)
+{
+	const json_t *const *x = a, *const *y = b;
+	int by_region = strcmp(string_at(*x, "region"), string_at(*y, "region"));
+
+	return by_region != 0 ? by_region : strcmp(string_at(*x, "name"), string_at(*y, "name"));
+}
+
+static void print_source(struct buf *out, const json_t *root, bool shows_all)
+{
+	const json_t *view = json_object_get(root, "view");
+	char text[256];
+
+	snprintf(text, sizeof(text), "%s by %s (%s %s%s).",
+		 view && shows_all ? "* Reported" : "Reported", string_at(root, "node"),
+		 string_at(root, "program"), string_at(root, "version"),
+		 view ? "" : ", standalone");
+	buf_add_byte(out, '\n');
+	text_add_plain(out, text);
+	if (!view && json_object_get(root, "pools"))
+		buf_add_str(out, " For origins, run: meridianctl pool list");
+	else if (!shows_all)
+		buf_add_str(out, " For details, add --all.");
+	buf_add_byte(out, '\n');
+	if (flag_at(view, "regional"))
+		buf_add_str(out, "This edge knows only the members of its own region. For all "
+				 "members, add --at @gtm.\n");
+}
+
+static void standalone_row(struct grid *table, const json_t *edge, const json_t *service)
+{
+	(void)edge;
+	grid_cell(table, "%.40s", string_at(service, "name"));
+	grid_cell(table, "%s", string_at(service, "health"));
+	grid_cell(table, "%lld/%lld", number_at(service, "origins_up"),
+		  number_at(service, "origins"));
+	grid_cell(table, "%lld%%", number_at(service, "share_pct"));
+}
+
+/* A standalone edge knows no regions, so its services take their place. */
+static int print_main_table(struct buf *out, json_t *root)
+{
+	static const char *const headings[] = { "SERVICE", "HEALTH", ">ORIGINS UP",
+						">HEALTHY WEIGHT" };
+
+	buf_add_byte(out, '\n');
+	if (json_object_get(root, "view") || !json_object_get(root, "services"))
+		return glance_regions(out, json_object_get(root, "overview"));
+	CLEANUP(json_drop) json_t *edges = json_pack("[O]", root);
+	return print_items(out, headings, ARRAY_LEN(headings), edges, "services", standalone_row);
+}
+
+static int print_view(struct buf *out, const json_t *view)
+{
+	CLEANUP(json_drop)
+	json_t *members = list_sorted(json_object_get(view, "members"), compare_members);
+
+	buf_add_byte(out, '\n');
+	int r = print_members(out, members, string_at(view, "self"));
+	buf_add_byte(out, '\n');
+	return r < 0 ? err_pass(r) : print_services(out, members);
+}
+
+static int print_details(struct buf *out, const json_t *root)
+{
+	const json_t *view = json_object_get(root, "view");
+	int r = view ? print_view(out, view) : 0;
+
+	if (r == 0 && json_array_size(json_object_get(root, "steering")))
+		r = print_steering(out, json_object_get(root, "steering"));
+	if (r == 0)
+		r = glance_answers(out, json_object_get(root, "overview"));
+	print_rescue(out, json_object_get(json_object_get(root, "rescue"), "requests"));
+	return err_pass(r);
+}
+
+static void print_unchecked(struct buf *out, const json_t *pools)
+{
+	const json_t *pool, *origin;
+	size_t i, k, n = 0;
+
+	json_array_foreach(pools, i, pool)
+	{
+		json_array_foreach(json_object_get(pool, "origins"), k, origin) n +=
+			has_text(origin, "health", "unknown") &&
+			!json_is_object(json_object_get(origin, "check")) &&
+			!has_text(origin, "reason", "not checked yet");
+	}
+	if (n > 0)
+		buf_printf(out,
+			   "Note: %zu origin%s not health-checked, and may be shown as up while "
+			   "down. See pools[].health_check.\n",
+			   n, n == 1 ? " is" : "s are");
+}
+
+static int print_status(struct buf *out, json_t *root, bool shows_all)
+{
+	problems_print(out, root, json_object_get(root, "overview"), shows_all);
+	int r = print_main_table(out, root);
+	if (r == 0 && shows_all)
+		r = print_details(out, root);
+	print_source(out, root, shows_all);
+	print_unchecked(out, json_object_get(root, "pools"));
+	return err_pass(r);
+}
+
+/* The overview lists some edges for the dashboard. The status already has all members. */
+static void remove_edge_lists(json_t *overview)
+{
+	const char *name;
+	json_t *region;
+
+	json_object_foreach(json_object_get(overview, "regions"), name, region)
+	{
+		json_object_del(region, "edge_list");
+		json_object_del(region, "edges_left_out");
+	}
+}
+
+/* For the text output only. Only an edge, which has pools, reloads listener certificates. */
+static void add_reload_state(struct ctl *ctl, json_t *root)
+{
+	json_object_set_new(
+		root, "metrics",
+		command_look_up(ctl, (struct ask){ .path = "/metrics", .wants_text = true }));
+	if (json_object_get(root, "pools"))
+		json_object_set_new(root, "timeline",
+				    command_look_up(ctl, (struct ask){ .path = "/events" }));
+}
+
+/* If the overview is unavailable, the error is printed and the rest is still shown. */
+static int show(struct ctl *ctl, void *arg)
+{
+	const bool *shows_all = arg;
+	CLEANUP(json_drop) json_t *root = NULL, *overview = NULL;
+	int status = command_ask(ctl, &(struct ask){ .path = "/status" }, &root);
+
+	if (status != COMMAND_OK)
+		return status;
+	if (!ctl->as_json)
+		add_reload_state(ctl, root);
+	status = command_ask(ctl, &(struct ask){ .path = "/overview" }, &overview);
+	remove_edge_lists(overview);
+	json_object_set(root, "overview", overview);
+	if (ctl->as_json)
+		command_print_json(ctl, root);
+	else if (!json_object_get(root, "view") && !json_object_get(root, "program"))
+		return command_fail(ctl, COMMAND_FAILED,
+				    "%s: the response is not the status of a Meridian member",
+				    ask_address(&ctl->door));
+	else if (print_status(&ctl->out, root, *shows_all) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "out of memory");
+	return status;
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	bool watches = false, shows_all = false;
+	struct watch watch = { .redraws = true, .round = show, .arg = &shows_all };
+	const struct command_option options[] = {
+		{ "all", NULL, &shows_all },
+		{ "watch", NULL, &watches },
+		{ "every", &watch.every, NULL },
+		{ "count", &watch.count, NULL },
+		{ .name = NULL },
+	};
+
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	if (argc != 1)
+		return command_usage(ctl);
+	return watches || watch.every || watch.count ? watch_run(ctl, &watch)
+						     : show(ctl, &shows_all);
+}
+
+/* clang-format off */
+const struct command command_status = {
+	.name = "status",
+	.summary = "show problems and the state of each region",
+	.forms = COMMAND_FORMS(
+		{ "[--all] [--watch] [--every DURATION] [--count N]",
+		  "Shows whether anything is wrong, one line for each problem, and a table of regions. "
+		  "The member that answers also reports its failed reloads and keys that need a restart, "
+		  "and an edge its origins and certificates. A standalone edge lists its services in "
+		  "place of regions. Problems do not change the exit status." }),
+	.options = COMMAND_FORMS(
+		{ "--all",
+		  "Lists every problem, and adds the tables of members, services and steering. HEALTHY "
+		  "WEIGHT is the share of the origins' weight that is up. OWN CLIENTS KEPT and "
+		  "SPILLOVER ACCEPTED are the shares of a region's own clients and of other regions' "
+		  "clients that DNS sends to it. A ~ marks an estimate from the region's total." },
+		{ "--watch",
+		  "Refreshes the output until interrupted. --every and --count imply it." },
+		{ "--every DURATION",
+		  "The refresh interval, from 100ms to 1h. The default is 1s." },
+		{ "--count N",
+		  "Exits after N refreshes." }),
+	.local = LOCAL_EITHER,
+	.run = run,
+};
+/* clang-format on */

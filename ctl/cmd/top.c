@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * meridianctl top: how requests fare in each region, live.
+ */
+#include "core/base/error.h"
+#include "ctl/cmd/overview.h"
+#include "ctl/cmd/status_problems.h"
+#include "ctl/lib/watch.h"
+
+static bool is_standalone(const json_t *overview)
+{
+	const json_t *warning;
+	size_t i;
+
+	json_array_foreach(json_object_get(overview, "warnings"), i, warning)
+	{
+		if (json_is_string(warning) &&
+		    strstr(json_string_value(warning), "is in no cluster"))
+			return true;
+	}
+	return false;
+}
+
+static int print_top(struct buf *out, const json_t *overview)
+{
+	if (!json_is_object(json_object_get(overview, "regions")))
+		return err_new(-ENOENT);
+	int r = json_object_size(json_object_get(overview, "regions")) || !is_standalone(overview)
+			? glance_traffic(out, overview)
+			: 0;
+	if (is_standalone(overview))
+		buf_add_str(out, "This member is standalone, and top shows traffic only in a "
+				 "cluster. Use its /metrics or its logs.\n");
+	problems_print_notices(out, overview);
+	return err_pass(r);
+}
+
+static int show(struct ctl *ctl, void *arg)
+{
+	static const struct command_view view = { print_top, "the response lists no regions" };
+
+	(void)arg;
+	return command_show(ctl, &(struct ask){ .path = "/overview" }, &view);
+}
+
+static int run(struct ctl *ctl, int argc, char **argv)
+{
+	struct watch watch = { .redraws = true, .round = show };
+	const struct command_option options[] = {
+		{ "every", &watch.every, NULL },
+		{ "count", &watch.count, NULL },
+		{ .name = NULL },
+	};
+
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	return argc == 1 ? watch_run(ctl, &watch) : command_usage(ctl);
+}
+
+/* clang-format off */
+const struct command command_top = {
+	.name = "top",
+	.summary = "show live traffic, cache hits and latency by region",
+	.forms = COMMAND_FORMS(
+		{ "[--every DURATION] [--count N]",
+		  "Shows each region's traffic over the last 5 seconds, and refreshes until "
+		  "interrupted. P50, P90 and P99 are percentiles of the request duration at the edges. "
+		  "CLIENT RTT is the median round-trip time of clients." }),
+	.options = COMMAND_FORMS(
+		{ "--every DURATION",
+		  "The refresh interval, from 100ms to 1h. The default is 1s." },
+		{ "--count N",
+		  "Exits after N refreshes." }),
+	.local = LOCAL_EITHER,
+	.run = run,
+};
+/* clang-format on */

@@ -1,0 +1,367 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * defaults: a value in the file or on the command line always wins over a discovered one.
+ */
+#include "ctl/drill/defaults.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+enum {
+	TARGET_CLIENTS = 10,
+	OTHER_CLIENTS = 10, /* shared by the other regions, with at least one each */
+	MAX_RESOLVERS = 3,
+	MAX_TEXT_BYTES = 320,
+};
+/* For a name whose answer does not depend on the client's location (RFC 2544). */
+#define ANY_SUBNET "198.18.0.0/20"
+
+struct search {
+	struct ctl *ctl;
+	struct conf *conf;
+	struct drill *drill;
+	const char *gtm;
+	json_t *settings;
+	bool is_out_of_memory;
+};
+
+static void *allocate(struct search *search, size_t bytes)
+{
+	void *memory = conf_alloc(search->conf, bytes);
+
+	search->is_out_of_memory |= !memory;
+	return memory;
+}
+
+static char *keep(struct search *search, const char *text)
+{
+	char *kept = allocate(search, strlen(text) + 1);
+
+	return kept ? memcpy(kept, text, strlen(text) + 1) : NULL;
+}
+
+/* NULL if the member does not answer. */
+static json_t *ask_settings(struct ctl *ctl, const char *member, const char *key, const char *value,
+			    struct ask_answer *ret_answer)
+{
+	CLEANUP(buf_fini) struct buf path;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	buf_add_str(&path, "/drill/settings");
+	path_add(&path, key, value);
+	*ret_answer = (struct ask_answer){ .r = -E2BIG, .error = "the name is too long" };
+	if (buf_text(&path))
+		ctl->ask(&ctl->door, &(struct ask){ .path = buf_text(&path), .at = member },
+			 ret_answer);
+	return ret_answer->r == 0 ? TAKE(ret_answer->json) : NULL;
+}
+
+static json_t *ask_member(const struct search *search, const char *member, const char *key,
+			  const char *value)
+{
+	struct ask_answer answer;
+	json_t *settings = ask_settings(search->ctl, member, key, value, &answer);
+
+	json_decref(answer.json);
+	return settings;
+}
+
+static bool is_target_region(const struct drill *drill, const json_t *region)
+{
+	return span_eq(span_str(drill->target.region), span_str(string_at(region, "region")));
+}
+
+/* ---- the target ---- */
+
+static void set_target(struct search *search, const char *name, bool is_member)
+{
+	struct drill_target *target = &search->drill->target;
+
+	target->region = is_member ? NULL : keep(search, name);
+	target->members = is_member ? allocate(search, sizeof(*target->members)) : NULL;
+	target->n_members = target->members ? 1 : 0;
+	if (target->members)
+		target->members[0] = keep(search, name);
+}
+
+static int pick_region(struct search *search)
+{
+	const json_t *regions = json_object_get(search->settings, "regions");
+	const char *name = NULL;
+
+	JSON_EACH (region, regions) {
+		if (!json_object_get(region, "edge"))
+			continue;
+		if (json_object_get(region, "subnet")) {
+			name = string_at(region, "region");
+			break;
+		}
+		name = name ? name : string_at(region, "region");
+	}
+	if (!name)
+		return command_fail(search->ctl, COMMAND_FAILED,
+				    "no live edge has the service %s, so there is no region to "
+				    "pick; see `meridianctl status`",
+				    string_at(search->settings, "service"));
+	set_target(search, name, false);
+	return COMMAND_OK;
+}
+
+static int pick_gtm(struct search *search)
+{
+	json_t *gtms = json_object_get(search->settings, "gtms");
+	const char *first = NULL;
+	const char *name;
+	json_t *value;
+
+	json_object_foreach(gtms, name, value)
+	{
+		if (strcmp(name, search->gtm) != 0 && (!first || strcmp(name, first) < 0))
+			first = name;
+	}
+	if (!first)
+		return command_fail(search->ctl, COMMAND_FAILED,
+				    "%s is the only live GTM, and this drill needs a second one",
+				    search->gtm);
+	set_target(search, first, true);
+	return COMMAND_OK;
+}
+
+static void cut_from_all_others(struct search *search)
+{
+	json_t *regions = json_object_get(search->settings, "member_regions");
+	struct drill_fault *fault = &search->drill->fault;
+	const char *name;
+	json_t *value;
+
+	fault->from = allocate(search, (json_object_size(regions) + 1) * sizeof(*fault->from));
+	json_object_foreach(regions, name, value)
+	{
+		if (fault->from && !span_eq(span_str(name), span_str(search->drill->target.region)))
+			fault->from[fault->n_from++] = keep(search, name);
+	}
+}
+
+static int fill_target(struct search *search)
+{
+	struct drill *drill = search->drill;
+	int status = COMMAND_OK;
+
+	if (!drill->target.pick)
+		return COMMAND_OK;
+	if (!drill->target.region && !drill->target.n_members)
+		status = drill->target.pick == DRILL_PICK_GTM ? pick_gtm(search)
+							      : pick_region(search);
+	drill->target.pick = DRILL_PICK_NONE;
+	if (drill_hits_origins(drill) && !drill->target.service)
+		drill->target.service = keep(search, string_at(search->settings, "service"));
+	if (drill->fault.kind == DRILL_PARTITION && !drill->fault.n_from)
+		cut_from_all_others(search);
+	return status;
+}
+
+/* ---- the clients ---- */
+
+/* Prefers an edge of the target region. */
+static json_t *ask_an_edge(const struct search *search)
+{
+	const char *service = search->drill->target.service;
+	json_t *edge = NULL;
+
+	for (int pass = 0; pass < 2; pass++) {
+		JSON_EACH (region, json_object_get(search->settings, "regions")) {
+			if (!edge && json_object_get(region, "edge") &&
+			    is_target_region(search->drill, region) == (pass == 0))
+				edge = ask_member(search, string_at(region, "edge"), "service",
+						  service ? service
+							  : string_at(search->settings, "service"));
+		}
+	}
+	return edge;
+}
+
+static int fill_url(struct search *search)
+{
+	const json_t *edge = json_object_get(search->settings, "edge");
+	struct drill_clients *clients = &search->drill->clients;
+	const bool is_tls = strcmp(string_at(edge, "scheme"), "https") == 0;
+	char url[MAX_TEXT_BYTES];
+	char port[32] = "";
+
+	if (!has_number_at(edge, "port"))
+		return command_fail(search->ctl, COMMAND_FAILED,
+				    "no edge has reported a public HTTP listener for %s; give the "
+				    "URL with --url",
+				    string_at(search->settings, "name"));
+	if (number_at(edge, "port") != (is_tls ? 443 : 80))
+		snprintf(port, sizeof(port), ":%lld", number_at(edge, "port"));
+	snprintf(url, sizeof(url), "%s://%s%s/", is_tls ? "https" : "http",
+		 string_at(search->settings, "name"), port);
+	clients->url = keep(search, url);
+	clients->skip_verify = is_tls && !clients->ca;
+	return COMMAND_OK;
+}
+
+static bool is_target_member(const struct drill *drill, const char *name)
+{
+	for (size_t i = 0; i < drill->target.n_members; i++) {
+		if (span_eq(span_str(drill->target.members[i]), span_str(name)))
+			return true;
+	}
+	return false;
+}
+
+/* Adds the GTMs that are targets, or those that are not. One place stays free for the latter. */
+static void add_resolvers(struct search *search, bool are_targets)
+{
+	json_t *gtms = json_object_get(search->settings, "gtms");
+	struct drill_clients *clients = &search->drill->clients;
+	const char *name;
+	json_t *value;
+
+	json_object_foreach(gtms, name, value)
+	{
+		if (is_target_member(search->drill, name) != are_targets ||
+		    clients->n_resolvers + are_targets >= MAX_RESOLVERS)
+			continue;
+		CLEANUP(json_drop)
+		json_t *theirs =
+			ask_member(search, name, "name", string_at(search->settings, "name"));
+		clients->n_resolvers += addr_parse(span_str(string_at(theirs, "dns")),
+						   &clients->resolvers[clients->n_resolvers]);
+	}
+}
+
+/* A target comes first, or no client would notice its loss. */
+static int fill_resolvers(struct search *search)
+{
+	struct drill_clients *clients = &search->drill->clients;
+
+	clients->resolvers = allocate(search, MAX_RESOLVERS * sizeof(*clients->resolvers));
+	if (!clients->resolvers)
+		return COMMAND_OK;
+	add_resolvers(search, true);
+	add_resolvers(search, false);
+	if (clients->n_resolvers == 0)
+		return command_fail(
+			search->ctl, COMMAND_FAILED,
+			"no GTM has reported its DNS address; set `clients.resolvers` in the file");
+	return COMMAND_OK;
+}
+
+static void add_observer(struct search *search, const char *region, const char *subnet,
+			 uint32_t n_clients)
+{
+	struct drill *drill = search->drill;
+	char *name = keep(search, region);
+
+	if (!name || drill->n_observers == DRILL_MAX_OBSERVERS)
+		return;
+	for (char *at = name; *at; at++) {
+		if (!isalnum((unsigned char)*at))
+			*at = '-';
+	}
+	struct drill_observer *observer = &drill->observers[drill->n_observers++];
+	*observer = (struct drill_observer){ .name = name,
+					     .clients = n_clients,
+					     .ipv6 = flag_at(search->settings, "ipv6") };
+	(void)prefix_parse(span_str(subnet), &observer->subnet);
+}
+
+static void fill_observers(struct search *search)
+{
+	const json_t *regions = json_object_get(search->settings, "regions");
+	struct drill *drill = search->drill;
+	uint32_t n_others = 0;
+	uint32_t n_other_clients = 0;
+
+	drill->observers = allocate(search, DRILL_MAX_OBSERVERS * sizeof(*drill->observers));
+	if (!drill->observers)
+		return;
+	JSON_EACH (region, regions) {
+		if (!json_object_get(region, "subnet"))
+			continue;
+		if (is_target_region(drill, region))
+			add_observer(search, drill->target.region, string_at(region, "subnet"),
+				     TARGET_CLIENTS);
+		else
+			n_others++;
+	}
+	const size_t n_at_target = drill->n_observers;
+	JSON_EACH (region, regions) {
+		if (json_object_get(region, "subnet") && !is_target_region(drill, region))
+			add_observer(search, string_at(region, "region"),
+				     string_at(region, "subnet"),
+				     (OTHER_CLIENTS + n_others - 1) / MAX(n_others, 1U));
+	}
+	for (size_t i = n_at_target; i < drill->n_observers; i++)
+		n_other_clients += drill->observers[i].clients;
+	if (n_at_target)
+		drill->other_clients_pct =
+			100 * n_other_clients / (n_other_clients + TARGET_CLIENTS);
+	if (drill->n_observers == 0)
+		add_observer(search, "anywhere", ANY_SUBNET, TARGET_CLIENTS);
+}
+
+static int fill(struct search *search)
+{
+	struct drill *drill = search->drill;
+	int status = fill_target(search);
+
+	if (status != COMMAND_OK)
+		return status;
+	json_object_set_new(search->settings, "edge", ask_an_edge(search));
+	if (drill->fault.kind == DRILL_ORIGINS && drill_has_auto(drill) &&
+	    !json_object_get(search->settings, "edge"))
+		return command_fail(search->ctl, COMMAND_FAILED,
+				    "no edge has reported its health check settings; upgrade the "
+				    "edges, or replace `auto` with numbers");
+	if (!drill->clients.url)
+		status = fill_url(search);
+	if (status != COMMAND_OK || drill->n_observers)
+		return status;
+	fill_observers(search);
+	return drill->clients.n_resolvers ? COMMAND_OK : fill_resolvers(search);
+}
+
+static int fail_without_settings(const struct search *search, const struct ask_answer *answer)
+{
+	static const char too_old[] = "it is too old to report them; upgrade it, or state the "
+				      "target, clients, observers and objectives in the file";
+
+	return command_fail(search->ctl, COMMAND_FAILED,
+			    "cannot read the cluster's settings from %s: %s", search->gtm,
+			    answer->status == 404 ? too_old : refusal_of(answer));
+}
+
+int discover(struct ctl *ctl, const struct discovery *discovery, json_t **ret_settings)
+{
+	struct drill *drill = discovery->drill;
+	const bool needs_settings = drill->target.pick || !drill->clients.url ||
+				    !drill->n_observers || drill_has_auto(drill);
+	struct ask_answer answer;
+	CLEANUP(json_drop)
+	json_t *settings = ask_settings(ctl, NULL, "name", drill->clients.steered_name, &answer);
+	struct search search = { ctl, discovery->conf, drill, discovery->gtm, settings, false };
+	int status =
+		!settings && needs_settings ? fail_without_settings(&search, &answer) : COMMAND_OK;
+
+	json_decref(answer.json);
+	if (status != COMMAND_OK)
+		return status;
+	if (discovery->target)
+		set_target(&search, discovery->target,
+			   drill->target.n_members || drill->target.pick == DRILL_PICK_GTM);
+	status = settings ? fill(&search) : COMMAND_OK;
+	if (status != COMMAND_OK)
+		return status;
+	if (search.is_out_of_memory)
+		return command_fail(ctl, COMMAND_FAILED, "out of memory");
+	drill_check(discovery->conf, drill);
+	if (conf_n_errors(discovery->conf) > 0) {
+		conf_print_errors(discovery->conf, &ctl->err);
+		return COMMAND_CONFIG;
+	}
+	*ret_settings = TAKE(settings);
+	return COMMAND_OK;
+}

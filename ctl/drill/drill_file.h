@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * drill_file: a drill as its owner has written it. docs/reference/drill.md is printed from its
+ * tables.
+ */
+#pragma once
+
+#include "core/conf/conf.h"
+#include "daemon/drill/client_script.h"
+
+enum { DRILL_MAX_OBSERVERS = 16, DRILL_TEXT_MAX = 120 };
+
+enum drill_kind {
+	DRILL_DRAIN = 1,
+	DRILL_STOP,
+	DRILL_KILL,
+	DRILL_BLACKHOLE,
+	DRILL_PARTITION,
+	DRILL_BROWNOUT,
+	DRILL_ORIGINS,
+	DRILL_PORT_BLACKHOLE,
+	DRILL_ORIGIN_ERRORS,
+	DRILL_ORIGIN_HANG,
+};
+enum drill_pick { DRILL_PICK_NONE, DRILL_PICK_REGION, DRILL_PICK_GTM };
+
+/* Shares are in percent. What each field means stands in drill_file_keys.c. A key that may be
+ * `auto` is kept as text, beside the number that is parsed or derived from it. */
+struct drill {
+	const char *name, *owner, *hypothesis;
+	struct drill_target {
+		const char *region, *service;
+		const char **members;
+		size_t n_members;
+		uint32_t share;
+		int pick; /* enum drill_pick */
+	} target;
+	struct drill_fault {
+		int kind; /* enum drill_kind */
+		bool real;
+		const char **from;
+		size_t n_from;
+		int direction;
+		int64_t latency_ms;
+		uint32_t errors, capacity_cut;
+	} fault;
+	const char *duration;
+	int64_t baseline_ms, ramp_ms, duration_ms;
+	struct drill_schedule {
+		const char **days;
+		size_t n_days;
+		uint32_t from_hour, until_hour;
+		unsigned weekdays; /* derived: bit 0 is Sunday */
+	} schedule;
+	struct drill_limits {
+		uint32_t regions, regions_up, capacity, full;
+	} limits;
+	struct drill_abort {
+		const char *errors_text;
+		double errors, p99_factor;
+		int64_t p99_floor_ms, blind_ms;
+		uint32_t full;
+	} abort;
+	struct drill_objectives {
+		const char *decided_within, *moved_within, *errors_end_within, *recovered_within;
+		const char *availability_text;
+		int64_t decided_ms, moved_ms, errors_end_ms, p99_ms, recovered_ms;
+		double availability;
+	} objectives;
+	struct drill_budget {
+		double availability;
+		int64_t period_ms;
+	} budget;
+	struct drill_clients {
+		const char *url, *steered_name, *ca, *expect;
+		struct addr *resolvers;
+		size_t n_resolvers;
+		int64_t timeout_ms, max_age_ms;
+		bool bypass_cache;
+		bool skip_verify; /* derived */
+	} clients;
+	struct drill_observer {
+		const char *name, *member;
+		struct addr *resolvers;
+		const char **regions;
+		size_t n_resolvers, n_regions;
+		struct prefix subnet;
+		bool ipv6;
+		uint32_t clients;
+		struct script script; /* derived */
+	} * observers;
+	size_t n_observers;
+	uint32_t other_clients_pct; /* derived: the share that is known to use other regions */
+	char target_text[DRILL_TEXT_MAX]; /* derived: for people */
+};
+extern const struct conf_section drill_section;
+const char *drill_kind_word(const struct drill *drill);
+const char *drill_direction_word(const struct drill *drill);
+
+/* What no table can check, as errors of `conf`; and all that is derived. What is left to the
+ * cluster stays empty; call it again when that has been filled in (defaults.h). */
+void drill_check(struct conf *conf, struct drill *drill);
+
+/* As the members' pages want them (docs/internals/drills.md): "fault=…&…", and "&region=…". */
+void drill_add_fault_query(const struct drill *drill, struct buf *out);
+void drill_add_target_query(const struct drill *drill, struct buf *out);
+bool drill_hits_origins(const struct drill *drill);
+bool drill_is_gradual(const struct drill *drill); /* else it is all or nothing at one member */
+
+static inline bool drill_is_auto(const char *text)
+{
+	return text && strcmp(text, "auto") == 0;
+}
+bool drill_has_auto(const struct drill *drill);
+
+static inline int64_t drill_fault_ms(const struct drill *drill)
+{
+	return drill->ramp_ms + drill->duration_ms;
+}
+
+/* The latest of the objectives that count from the start of the fault. */
+static inline int64_t drill_failover_ms(const struct drill *drill)
+{
+	const int64_t steering_ms = MAX(drill->objectives.decided_ms, drill->objectives.moved_ms);
+
+	return MAX(steering_ms, drill->objectives.errors_end_ms);
+}

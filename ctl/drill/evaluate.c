@@ -1,0 +1,274 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * evaluate: traffic is followed client by client, since each keeps its own answer. So its stamps
+ * need no window to average over; they are late by a second at most, the time between two visits.
+ */
+#include "ctl/drill/evaluate.h"
+
+#include <math.h>
+#include <stdio.h>
+
+#include "ctl/drill/diagnose.h"
+#include "ctl/drill/gtm_status.h"
+#include "ctl/drill/objectives.h"
+
+enum {
+	MAX_CLIENTS = DRILL_MAX_OBSERVERS * SCRIPT_MAX_CLIENTS,
+	BASELINE_MAX_FAILED_PCT = 10,
+	STEADY_PCT = 5,
+	IN_THE_POST_MS = 2000, /* from the end of one visit until the next is heard of */
+};
+
+bool judge_baseline(struct record *record)
+{
+	const char *error = json_object_iter_key(json_object_iter(record->errors));
+	struct window window = record_baseline(record);
+	uint32_t n_at_target = 0;
+
+	for (size_t i = 0; i < record->drill->n_observers; i++) {
+		window.observer = &record->drill->observers[i];
+		const struct tally tally = record_tally(record, window);
+
+		n_at_target += tally.n_at_target;
+		if (tally.n_visits > 0 &&
+		    tally_pct(&tally, tally.n_failed) <= BASELINE_MAX_FAILED_PCT)
+			continue;
+		snprintf(record->inconclusive, sizeof(record->inconclusive),
+			 "only %u of %u baseline requests from %s succeeded%s%s; check the URL %s, "
+			 "or give another with --url",
+			 tally.by_fate[FATE_SERVED], tally.n_visits, window.observer->name,
+			 error ? "; the first error: " : "", error ? error : "",
+			 record->drill->clients.url);
+		return false;
+	}
+	if (n_at_target > 0 || !plan_targets_edges(record->plan))
+		return true;
+	snprintf(record->inconclusive, sizeof(record->inconclusive),
+		 "no synthetic client uses the target, so the fault cannot be measured; add an "
+		 "observer near the target");
+	return false;
+}
+
+/* NULL: it has had all of it. Who has really died remembers nothing. */
+static const char *why_spared(const struct drill *drill, const char *id, const json_t *last)
+{
+	if (strcmp(string_at(last, "id"), id) != 0)
+		return drill->fault.real ? NULL : "the member was restarted or upgraded";
+	if (!flag_at(last, "began"))
+		return "the fault never started; check that the member can connect to the "
+		       "coordinating GTM";
+	return drill->fault.real ? "the process did not exit"
+				 : json_string_value(json_object_get(last, "cut_short"));
+}
+
+void judge_target(struct record *record, const char *id, const json_t *said)
+{
+	const char *why = why_spared(record->drill, id, json_object_get(said, "last"));
+
+	if (why && !record->inconclusive[0])
+		snprintf(record->inconclusive, sizeof(record->inconclusive),
+			 "the fault did not run to completion on %s: %s", string_at(said, "member"),
+			 why);
+}
+
+static size_t client_of(const struct entry *entry)
+{
+	return (size_t)entry->observer * SCRIPT_MAX_CLIENTS + entry->client;
+}
+
+/* Of each client's last visit then, or of the last one that was served. */
+static struct tally last_visits(const struct record *record, struct window window, bool only_served)
+{
+	bool is_counted[MAX_CLIENTS] = { false };
+	struct tally tally = { 0 };
+
+	for (size_t i = record->n_entries; i-- > 0;) {
+		const struct entry *entry = &record->entries[i];
+		const bool is_served = entry->fate == FATE_SERVED;
+
+		if (is_counted[client_of(entry)] || entry->at_ms < window.from_ms ||
+		    entry->at_ms >= window.until_ms || (only_served && !is_served))
+			continue;
+		is_counted[client_of(entry)] = true;
+		tally.n_visits++;
+		tally.n_failed += !is_served;
+		tally.by_region[entry->region] += is_served;
+	}
+	return tally;
+}
+
+bool judge_is_steady(const struct record *record, int64_t now_ms)
+{
+	const struct window lately = {
+		.from_ms = MAX(now_ms - record->drill->clients.timeout_ms - IN_THE_POST_MS,
+			       record->stamps_ms[STAMP_RESTORED]),
+		.until_ms = NEVER_MS,
+	};
+	const struct tally before = last_visits(record, record_baseline(record), true);
+	const struct tally now = last_visits(record, lately, false);
+
+	for (size_t i = 0; i < ARRAY_LEN(now.by_region); i++) {
+		if (now.by_region[i] < before.by_region[i] &&
+		    tally_pct(&before, before.by_region[i] - now.by_region[i]) > STEADY_PCT)
+			return false;
+	}
+	return now.n_visits >= before.n_visits && tally_pct(&now, now.n_failed) <= STEADY_PCT &&
+	       sights_are_as_before(record);
+}
+
+/* One client during the fault. */
+struct way {
+	bool was_at_target;
+	int64_t last_at_target_ms, moved_ms;
+};
+
+/* A client has moved with its first visit elsewhere after which it does not come back. */
+static void follow_clients(const struct record *record, struct way *ways)
+{
+	const struct window fault = record_fault(record);
+
+	for (size_t i = 0; i < record->n_entries; i++) {
+		const struct entry *entry = &record->entries[i];
+		struct way *way = &ways[client_of(entry)];
+
+		if (entry->is_at_target && entry->at_ms >= fault.from_ms - MS_PER_S &&
+		    entry->at_ms < fault.until_ms)
+			*way = (struct way){ true, MAX(way->last_at_target_ms, entry->at_ms),
+					     NEVER_MS };
+	}
+	for (size_t i = 0; i < record->n_entries; i++) {
+		const struct entry *entry = &record->entries[i];
+		struct way *way = &ways[client_of(entry)];
+
+		if (entry->fate != FATE_DNS && entry->at_ms > way->last_at_target_ms &&
+		    entry->at_ms >= fault.from_ms && entry->at_ms < fault.until_ms)
+			way->moved_ms = MIN(way->moved_ms, entry->at_ms);
+	}
+}
+
+static int by_moved(const void *a, const void *b)
+{
+	const struct way *left = a, *right = b;
+
+	return (left->moved_ms > right->moved_ms) - (left->moved_ms < right->moved_ms);
+}
+
+static void stamp_moves(struct record *record)
+{
+	static const size_t pcts[] = { 50, 90, 95, 99 }; /* as in milestones.def */
+	struct way ways[MAX_CLIENTS] = { 0 };
+	size_t n = 0;
+
+	follow_clients(record, ways);
+	for (size_t i = 0; i < ARRAY_LEN(ways); i++) {
+		if (ways[i].was_at_target)
+			ways[n++] = ways[i];
+	}
+	if (n == 0)
+		return;
+	qsort(ways, n, sizeof(*ways), by_moved);
+	record_stamp(record, STAMP_ANSWER, ways[0].moved_ms);
+	for (unsigned i = 0; i < ARRAY_LEN(pcts); i++)
+		record_stamp(record, STAMP_MOVED_50 + i,
+			     ways[percentile_index(n, pcts[i])].moved_ms);
+}
+
+void judge_stamps(struct record *record)
+{
+	int64_t last_error_ms = -1;
+
+	stamp_moves(record);
+	for (size_t i = 0; i < record->n_entries; i++) {
+		if (record->entries[i].fate != FATE_SERVED)
+			last_error_ms = MAX(last_error_ms, record->entries[i].at_ms);
+	}
+	if (last_error_ms >= record->stamps_ms[STAMP_INJECTED])
+		record_stamp(record, STAMP_LAST_ERROR, last_error_ms);
+}
+
+double judge_outage_ms(const struct record *record)
+{
+	const struct window since = { .from_ms = record->stamps_ms[STAMP_INJECTED],
+				      .until_ms = NEVER_MS };
+	double visits_per_ms = 0;
+
+	for (size_t i = 0; i < record->drill->n_observers; i++)
+		visits_per_ms += record->drill->observers[i].clients / 1e3;
+	return record_tally(record, since).n_failed / visits_per_ms;
+}
+
+/* ---- objectives ----------------------------------------------------------------------------- */
+
+/* NAN, which meets no objective, if either has not come. */
+static double between_ms(const struct record *record, enum stamp from, enum stamp to)
+{
+	const int64_t *at_ms = record->stamps_ms;
+
+	return at_ms[from] == NEVER_MS || at_ms[to] == NEVER_MS ? NAN
+								: (double)(at_ms[to] - at_ms[from]);
+}
+
+/* json_real() makes nothing of NAN. */
+static json_t *measures_json(const struct record *record)
+{
+	const struct tally tally = record_tally(record, record_fault(record));
+	const uint32_t n_served = tally.by_fate[FATE_SERVED];
+	const bool is_clean = tally.n_visits > 0 && record->stamps_ms[STAMP_LAST_ERROR] == NEVER_MS;
+
+	return json_pack(
+		"{s:o?, s:o?, s:o?, s:o?, s:o?, s:o?}", "decided_ms",
+		json_real(between_ms(record, STAMP_INJECTED, STAMP_ALL_DECIDED)), "moved_ms",
+		json_real(between_ms(record, STAMP_INJECTED, STAMP_MOVED_95)), "errors_end_ms",
+		json_real(is_clean ? 0 : between_ms(record, STAMP_INJECTED, STAMP_LAST_ERROR)),
+		"availability_pct", json_real(tally.n_visits ? tally_pct(&tally, n_served) : NAN),
+		"p99_ms", json_real(n_served ? tally.p99_ms : NAN), "recovered_ms",
+		json_real(between_ms(record, STAMP_RESTORED, STAMP_STEADY)));
+}
+
+static json_t *objectives_json(const struct record *record, const json_t *measures)
+{
+	json_t *objectives = objectives_list(record->drill, record->plan);
+
+	JSON_EACH (objective, objectives) {
+		const char *measure = string_at(objective, "measure");
+		const double found = real_at(measures, measure);
+		const double wanted = real_at(objective, "wanted");
+		const bool is_met = has_number_at(measures, measure) &&
+				    (strcmp(measure, "availability_pct") == 0 ? found >= wanted
+									      : found <= wanted);
+
+		json_object_set_new(objective, "ok", json_boolean(is_met));
+		if (!is_met)
+			json_object_set_new(objective, "why",
+					    diagnose(record, objective, measures));
+	}
+	return objectives;
+}
+
+static json_t *conclude(json_t *verdict, const char *outcome, const char *reason)
+{
+	json_object_set_new(verdict, "outcome", json_string(outcome));
+	json_set_span(verdict, "reason", span_str(reason));
+	return verdict;
+}
+
+json_t *judge_verdict(const struct record *record)
+{
+	json_t *measures = measures_json(record);
+	json_t *verdict = json_pack("{s:o, s:o}", "measures", measures, "objectives",
+				    objectives_json(record, measures));
+	char missed[RECORD_REASON_MAX];
+
+	if (record->aborted[0])
+		return conclude(verdict, "aborted", record->aborted);
+	if (record->inconclusive[0])
+		return conclude(verdict, "inconclusive", record->inconclusive);
+	JSON_EACH (objective, json_object_get(verdict, "objectives")) {
+		if (flag_at(objective, "ok"))
+			continue;
+		snprintf(missed, sizeof(missed), "not met: %s: %s", string_at(objective, "text"),
+			 string_at(objective, "why"));
+		return conclude(verdict, "fail", missed);
+	}
+	return conclude(verdict, "pass", "all objectives are met");
+}

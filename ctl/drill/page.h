@@ -1,9 +1,0 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * page: a report as one HTML file, without a script and without a request to anybody. Pure.
- */
-#pragma once
-
-#include "core/json.h"
-
-void page_write(struct buf *out, const json_t *report); /* any JSON is safe */

@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * report_json: a series is {"name", "values"}, with a value for each step; the fault begins between
+ * two.
+ */
+#include "ctl/drill/report_json.h"
+
+#include "ctl/drill/evaluate.h"
+
+enum { MAX_STEPS = 180 };
+
+struct steps {
+	const struct record *record;
+	int64_t zero_ms, from_ms, step_ms;
+	size_t n;
+	struct tally *tallies; /* one for each, of the observer last asked for */
+};
+
+static void steps_tally(const struct steps *steps, const struct drill_observer *observer)
+{
+	struct window window = { .until_ms = steps->from_ms, .observer = observer };
+
+	for (size_t i = 0; i < steps->n; i++) {
+		window.from_ms = window.until_ms;
+		window.until_ms += steps->step_ms;
+		steps->tallies[i] = record_tally(steps->record, window);
+	}
+}
+
+/* Returns its values, to be filled. */
+static json_t *add_series(json_t *list, const char *name)
+{
+	json_t *series = json_pack("{s:s, s:[]}", "name", name, "values");
+
+	return json_array_append_new(list, series) < 0 ? NULL : json_object_get(series, "values");
+}
+
+static void add_rate(json_t *values, const struct steps *steps, uint32_t n)
+{
+	json_array_append_new(values, json_real(n * 1e3 / (double)steps->step_ms));
+}
+
+static json_t *traffic_json(const struct steps *steps)
+{
+	const size_t n_regions = record_n_regions(steps->record);
+	json_t *list = json_array(), *values;
+
+	for (size_t r = 0; r <= n_regions; r++) {
+		const size_t region = r < n_regions ? r : REGION_ELSEWHERE;
+
+		values = add_series(list, record_region_name(steps->record, region));
+		for (size_t i = 0; i < steps->n; i++)
+			add_rate(values, steps, steps->tallies[i].by_region[region]);
+	}
+	values = add_series(list, "failed");
+	for (size_t i = 0; i < steps->n; i++)
+		add_rate(values, steps, steps->tallies[i].n_failed);
+	return list;
+}
+
+static json_t *errors_json(const struct steps *steps)
+{
+	json_t *list = json_array();
+
+	for (enum fate fate = FATE_SERVED + 1; fate < N_FATES; fate++) {
+		json_t *values = add_series(list, fate_text(fate));
+
+		for (size_t i = 0; i < steps->n; i++)
+			add_rate(values, steps, steps->tallies[i].by_fate[fate]);
+	}
+	return list;
+}
+
+static json_t *latency_json(const struct tally *tally, double ms)
+{
+	return tally->by_fate[FATE_SERVED] ? json_real(ms) : json_null();
+}
+
+static json_t *latencies_json(const struct steps *steps)
+{
+	json_t *list = json_array();
+	json_t *p50 = add_series(list, "p50"), *p99 = add_series(list, "p99");
+
+	for (const struct tally *tally = steps->tallies; tally < steps->tallies + steps->n;
+	     tally++) {
+		json_array_append_new(p50, latency_json(tally, tally->p50_ms));
+		json_array_append_new(p99, latency_json(tally, tally->p99_ms));
+	}
+	return list;
+}
+
+static json_t *loads_json(const struct steps *steps)
+{
+	json_t *list = json_array();
+
+	for (size_t region = 0; region < record_n_regions(steps->record); region++) {
+		json_t *values = add_series(list, record_region_name(steps->record, region));
+
+		for (size_t i = 0; i < steps->n; i++) {
+			const size_t second =
+				(steps->from_ms + (i + 1) * steps->step_ms) / MS_PER_S;
+			json_t *load = json_array_get(json_array_get(steps->record->loads, second),
+						      region);
+
+			json_array_append(values, load ? load : json_null());
+		}
+	}
+	return list;
+}
+
+static json_t *series_json(const struct steps *steps)
+{
+	steps_tally(steps, NULL);
+	return json_pack("{s:I, s:I, s:o, s:o, s:o, s:o}", "from_ms",
+			 (json_int_t)(steps->from_ms - steps->zero_ms), "step_ms",
+			 (json_int_t)steps->step_ms, "traffic", traffic_json(steps), "errors",
+			 errors_json(steps), "latency_ms", latencies_json(steps), "load_rps",
+			 loads_json(steps));
+}
+
+static json_t *tally_json(const struct record *record, struct window window,
+			  const struct drill_observer *observer)
+{
+	json_t *fates = json_object(), *regions = json_object();
+
+	window.observer = observer;
+	const struct tally tally = record_tally(record, window);
+	for (enum fate fate = FATE_SERVED + 1; fate < N_FATES; fate++) {
+		if (tally.by_fate[fate])
+			json_object_set_new(fates, fate_word(fate),
+					    json_integer(tally.by_fate[fate]));
+	}
+	for (size_t i = 0; i < ARRAY_LEN(tally.by_region); i++) {
+		if (tally.by_region[i])
+			json_object_set_new(regions, record_region_name(record, i),
+					    json_integer(tally.by_region[i]));
+	}
+	return json_pack("{s:I, s:I, s:o, s:o, s:o, s:o}", "visits", (json_int_t)tally.n_visits,
+			 "failed", (json_int_t)tally.n_failed, "errors", fates, "regions", regions,
+			 "p50_ms", latency_json(&tally, tally.p50_ms), "p99_ms",
+			 latency_json(&tally, tally.p99_ms));
+}
+
+static json_t *periods_json(const struct record *record, const struct drill_observer *observer)
+{
+	const struct window recovery = { .from_ms = record->stamps_ms[STAMP_RESTORED],
+					 .until_ms = NEVER_MS };
+
+	return json_pack("{s:o, s:o, s:o}", "baseline",
+			 tally_json(record, record_baseline(record), observer), "fault",
+			 tally_json(record, record_fault(record), observer), "recovery",
+			 tally_json(record, recovery, observer));
+}
+
+static json_t *observers_json(const struct steps *steps)
+{
+	const struct drill *drill = steps->record->drill;
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < drill->n_observers; i++) {
+		const struct drill_observer *observer = &drill->observers[i];
+
+		steps_tally(steps, observer);
+		json_array_append_new(list,
+				      json_pack("{s:s, s:s, s:i, s:o, s:o}", "name", observer->name,
+						"run_by",
+						observer->member ? observer->member : "meridianctl",
+						"clients", (int)observer->clients, "visits",
+						periods_json(steps->record, observer), "traffic",
+						traffic_json(steps)));
+	}
+	return list;
+}
+
+/* In the order of time. */
+static json_t *timeline_json(const struct record *record, int64_t zero_ms)
+{
+	static const struct {
+		const char *word, *side, *text;
+	} stamps[] = {
+#define STAMP(name, word, side, text) { word, side, text },
+#include "ctl/drill/milestones.def"
+#undef STAMP
+	};
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < N_STAMPS; i++) {
+		const json_int_t at_ms = record->stamps_ms[i] - zero_ms;
+		size_t place = json_array_size(list);
+
+		if (record->stamps_ms[i] == NEVER_MS)
+			continue;
+		while (place > 0 && number_at(json_array_get(list, place - 1), "at_ms") > at_ms)
+			place--;
+		json_array_insert_new(list, place,
+				      json_pack("{s:s, s:s, s:s, s:I}", "stamp", stamps[i].word,
+						"side", stamps[i].side, "text", stamps[i].text,
+						"at_ms", at_ms));
+	}
+	return list;
+}
+
+static json_t *steering_json(const struct record *record, int64_t zero_ms)
+{
+	json_t *events = json_deep_copy(record->events), *decided = json_deep_copy(record->decided);
+	const char *gtm;
+	json_t *at_ms;
+
+	JSON_EACH (event, events)
+		json_integer_set(json_object_get(event, "at_ms"),
+				 number_at(event, "at_ms") - zero_ms);
+	json_object_foreach(decided, gtm, at_ms)
+		json_integer_set(at_ms, json_integer_value(at_ms) - zero_ms);
+	return json_pack("{s:o, s:o}", "answer_changed_ms", decided, "events", events);
+}
+
+static json_t *budget_json(const struct record *record)
+{
+	const struct drill_budget *budget = &record->drill->budget;
+	const double allowed_ms = (double)budget->period_ms * (100 - budget->availability) / 100;
+	const double spent_ms = judge_outage_ms(record);
+
+	return json_pack("{s:f, s:I, s:f, s:f, s:f}", "availability_pct", budget->availability,
+			 "period_ms", (json_int_t)budget->period_ms, "allowed_ms", allowed_ms,
+			 "spent_ms", spent_ms, "spent_pct", 100 * spent_ms / allowed_ms);
+}
+
+static json_t *drill_json(const struct drill *drill)
+{
+	CLEANUP(buf_fini) struct buf order;
+
+	buf_init(&order, REPORT_MAX_BYTES);
+	drill_add_fault_query(drill, &order);
+	drill_add_target_query(drill, &order);
+	return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:I, s:I, s:s}", "name", drill->name,
+			 "owner", drill->owner, "hypothesis", drill->hypothesis, "target",
+			 drill->target_text, "fault", drill_kind_word(drill), "order",
+			 buf_text(&order), "ramp_ms", (json_int_t)drill->ramp_ms, "duration_ms",
+			 (json_int_t)drill->duration_ms, "url", drill->clients.url);
+}
+
+json_t *report_of(const struct record *record, const char *id, int64_t began_wall_ms)
+{
+	CLEANUP(free_drop) struct tally *tallies = calloc(MAX_STEPS, sizeof(*tallies));
+	CLEANUP(json_drop)
+	json_t *report =
+		json_pack("{s:i, s:s, s:I, s:I}", "report", REPORT_VERSION, "id", id, "began_at_ms",
+			  (json_int_t)began_wall_ms, "took_ms", (json_int_t)record->end_ms);
+	struct steps steps = {
+		.record = record,
+		.zero_ms = MIN(record->stamps_ms[STAMP_INJECTED], record->end_ms),
+		.step_ms = (record->end_ms / MS_PER_S / MAX_STEPS + 1) * MS_PER_S,
+		.tallies = tallies,
+	};
+
+	if (!tallies || json_object_update_new(report, drill_json(record->drill)) < 0 ||
+	    json_object_update_new(report, judge_verdict(record)) < 0)
+		return NULL;
+	/* Whole steps alone, and not the last second, of which not all visits are heard. */
+	steps.from_ms = steps.zero_ms % steps.step_ms;
+	steps.n = MAX(record->end_ms - MS_PER_S - steps.from_ms, 0) / steps.step_ms;
+	json_t *seen = json_pack(
+		"{s:o, s:o, s:O, s:o, s:o, s:o, s:o, s:O}", "timeline",
+		timeline_json(record, steps.zero_ms), "visits", periods_json(record, NULL),
+		"errors", record->errors, "budget", budget_json(record), "steering",
+		steering_json(record, steps.zero_ms), "series", series_json(&steps), "observers",
+		observers_json(&steps), "plan", record->plan);
+	return json_object_update_new(report, seen) < 0 ? NULL : TAKE(report);
+}
+
+json_t *report_summary(const json_t *report)
+{
+	static const char *const keys[] = { "id", "began_at_ms", "outcome", "measures" };
+	json_t *summary = json_object();
+
+	for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+		json_object_set(summary, keys[i], json_object_get(report, keys[i]));
+	return summary;
+}
+
+void report_add_json(struct buf *out, const json_t *report)
+{
+	CLEANUP(free_drop) char *text = json_dumps(report, JSON_COMPACT | JSON_REAL_PRECISION(9));
+
+	if (text)
+		buf_printf(out, "%s\n", text);
+	else
+		out->failed = true;
+}

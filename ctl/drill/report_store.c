@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * report_store: what else lies in the folder is passed over.
+ */
+#include "ctl/drill/report_store.h"
+
+#include <dirent.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "core/base/error.h"
+#include "core/state/format_version.h"
+#include "ctl/drill/report_html.h"
+#include "ctl/drill/report_json.h"
+
+enum { MAX_EARLIER = 8 };
+
+int shelf_prepare(const char *folder)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	int r = folder[0] ? small_file_path(folder, "", path) : err_new(-ENOENT);
+
+	if (r < 0)
+		return err_pass(r);
+	for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+		*slash = '\0';
+		if (mkdir(path, 0777) < 0 && errno != EEXIST)
+			return err_new(-errno);
+		*slash = '/';
+	}
+	return access(path, W_OK | X_OK) < 0 ? err_new(-errno) : 0;
+}
+
+static uint64_t file_version(struct span start)
+{
+	return format_number_in_json(start, "report");
+}
+
+static const struct format report_format = { file_version, REPORT_MAX_BYTES };
+
+json_t *shelf_read(const char *path)
+{
+	CLEANUP(buf_fini) struct buf text;
+	char error[160];
+
+	buf_init(&text, REPORT_MAX_BYTES);
+	if (small_file_check_plain(path) < 0 || format_read(&report_format, path, &text) < 0)
+		return NULL;
+	CLEANUP(json_drop)
+	json_t *report = json_from(buf_span(&text), REPORT_MAX_BYTES, error, sizeof(error));
+	return number_at(report, "report") == REPORT_VERSION ? TAKE(report) : NULL;
+}
+
+static bool is_called(const char *file, const char *which)
+{
+	struct span rest = span_str(file), part;
+
+	if (!span_ends(rest, SPAN_LIT(".json")))
+		return false;
+	while (which && span_cut(&rest, '.', &part)) {
+		if (rest.len > 0 && span_eq(part, span_str(which)))
+			return true;
+	}
+	return !which;
+}
+
+static json_t *read_newest(const char *folder, const char *which, size_t max)
+{
+	json_t *reports = json_array();
+	struct dirent **files = NULL;
+	char path[SMALL_FILE_PATH_MAX];
+
+	for (int i = scandir(folder, &files, NULL, alphasort) - 1; i >= 0; i--) {
+		if (json_array_size(reports) < max && is_called(files[i]->d_name, which) &&
+		    small_file_path(folder, files[i]->d_name, path) == 0)
+			json_array_append_new(reports, shelf_read(path));
+		free(files[i]);
+	}
+	free(files);
+	return reports;
+}
+
+json_t *shelf_find(const char *folder, const char *which)
+{
+	CLEANUP(json_drop) json_t *reports = read_newest(folder, which, 1);
+
+	return json_incref(json_array_get(reports, 0));
+}
+
+static int put_as(const char *folder, const json_t *report, const char *ending,
+		  void (*compose)(struct buf *, const json_t *), char *ret_path)
+{
+	const time_t began_s = number_at(report, "began_at_ms") / MS_PER_S;
+	CLEANUP(buf_fini) struct buf name, text;
+	char date[32];
+
+	buf_init(&name, NAME_MAX);
+	buf_init(&text, REPORT_MAX_BYTES);
+	strftime(date, sizeof(date), "%Y%m%d-%H%M%S", gmtime_r(&began_s, &(struct tm){ 0 }));
+	buf_printf(&name, "%s.%s.", date, string_at(report, "name"));
+	buf_add_percent(&name, span_str(string_at(report, "id")));
+	buf_add_str(&name, ending);
+	compose(&text, report);
+	if (text.failed || !buf_text(&name))
+		return err_new(-ENOMEM);
+	int r = small_file_path(folder, buf_text(&name), ret_path);
+	return err_pass(r < 0 ? r : format_write(&report_format, ret_path, buf_span(&text), 0644));
+}
+
+int shelf_put(const char *folder, json_t *report)
+{
+	CLEANUP(json_drop)
+	json_t *runs = read_newest(folder, string_at(report, "name"), MAX_EARLIER);
+	json_t *earlier = json_array();
+	char path[SMALL_FILE_PATH_MAX];
+
+	JSON_EACH (run, runs)
+		json_array_append_new(earlier, report_summary(run));
+	json_object_set_new(report, "earlier", earlier);
+	int r = put_as(folder, report, ".html", page_write, path);
+	if (r < 0)
+		return err_pass(r);
+	json_set_span(report, "page", span_str(path));
+	return err_pass(put_as(folder, report, ".json", report_add_json, path));
+}

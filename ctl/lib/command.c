@@ -1,0 +1,404 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * command: finds the command, reads options. Options are few and long, so a dozen lines do; and
+ * a misspelt one is said in our own words.
+ */
+#include "ctl/lib/command.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "ctl/lib/suggest.h"
+#include "ctl/lib/table.h"
+
+enum { LOOKUP_TIMEOUT_MS = 2000 };
+
+const struct command *const commands[] = {
+#define X(name) &command_##name,
+#include "ctl/lib/commands.def"
+#undef X
+	NULL
+};
+const struct command_option command_no_options[] = { { .name = NULL } };
+
+/* ---- what is said ---- */
+
+int command_fail(struct ctl *ctl, int status, const char *fmt, ...)
+{
+	char text[1024];
+	va_list args;
+
+	va_start(args, fmt);
+	(void)vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	buf_add_str(&ctl->err, "meridianctl: ");
+	buf_add_str(&ctl->err, text);
+	buf_add_byte(&ctl->err, '\n');
+	return status;
+}
+
+void command_warn(struct ctl *ctl, const char *fmt, ...)
+{
+	char text[1024];
+	va_list args;
+
+	va_start(args, fmt);
+	(void)vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	size_t start = ctl->err.len;
+	buf_add_str(&ctl->err, "meridianctl: ");
+	text_add_plain(&ctl->err, text);
+	buf_add_byte(&ctl->err, '\n');
+	if (start && memmem(ctl->err.at, start, ctl->err.at + start, ctl->err.len - start))
+		ctl->err.len = start;
+}
+
+int command_usage(struct ctl *ctl)
+{
+	suggest_subcommand(ctl);
+	for (const struct command_form *form = ctl->command->forms; form->usage; form++)
+		buf_printf(&ctl->err, "%6s meridianctl %s %s\n",
+			   form == ctl->command->forms ? "usage:" : "", ctl->command->name,
+			   form->usage);
+	return COMMAND_USAGE;
+}
+
+static bool flush(struct buf *buf, FILE *to)
+{
+	if (!to)
+		return true;
+	bool is_written = buf->len == 0 || fwrite(buf->at, 1, buf->len, to) == buf->len;
+	buf_empty(buf);
+	return fflush(to) == 0 && is_written;
+}
+
+bool command_flush(struct ctl *ctl)
+{
+	bool is_written = flush(&ctl->out, ctl->out_file);
+
+	(void)flush(&ctl->err, ctl->err_file);
+	return is_written;
+}
+
+void command_print_json(struct ctl *ctl, const json_t *json)
+{
+	if (json)
+		json_into(&ctl->out, json);
+	buf_add_str(&ctl->out, json ? "\n" : "{}\n");
+}
+
+/* ---- the command line ---- */
+
+static const struct command_option *find(const struct command_option *options, struct span name)
+{
+	for (; options->name; options++) {
+		if (span_eq(span_str(options->name), name))
+			return options;
+	}
+	return NULL;
+}
+
+/* Others stay, as does all behind a "--". */
+static int take_options(struct ctl *ctl, const struct command_option *options, int *argc,
+			char **argv)
+{
+	bool has_ended = false;
+	int n = 1;
+
+	for (int i = 1; i < *argc; i++) {
+		struct span word = span_str(argv[i]), rest = SPAN_NONE, name = SPAN_NONE;
+
+		has_ended |= span_eq(word, SPAN_LIT("--"));
+		if (!has_ended && span_starts(word, SPAN_LIT("--")))
+			rest = span_from(word, 2);
+		const struct command_option *option =
+			span_cut(&rest, '=', &name) ? find(options, name) : NULL;
+		if (!option)
+			argv[n++] = argv[i];
+		else if (option->flag && rest.at)
+			return command_fail(ctl, COMMAND_USAGE, "--%s takes no value",
+					    option->name);
+		else if (option->flag)
+			*option->flag = true;
+		else if (rest.at)
+			*option->value = (const char *)rest.at;
+		else if (i + 1 < *argc)
+			*option->value = argv[++i];
+		else
+			return command_fail(ctl, COMMAND_USAGE, "--%s needs a value", option->name);
+	}
+	*argc = n;
+	return COMMAND_OK;
+}
+
+int command_options(struct ctl *ctl, const struct command_option *options, int *argc, char **argv)
+{
+	if (take_options(ctl, options, argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	for (int i = 1; i < *argc; i++) {
+		if (strncmp(argv[i], "--", 2) == 0 && argv[i][2])
+			return suggest_option(ctl, argv[i], options);
+	}
+	if (ctl->words) /* argv ends where they do */
+		ctl->n_words = (size_t)(argv + *argc - ctl->words);
+	return COMMAND_OK;
+}
+
+static const char *or_variable(const char *given, const char *variable)
+{
+	const char *set = given ? given : getenv(variable);
+
+	return set && set[0] ? set : NULL;
+}
+
+static int door_complete(struct ctl *ctl)
+{
+	struct ask_door *door = &ctl->door;
+
+	if (door->at && !door->at[0]) /* a script's empty variable must not mean another member */
+		return command_fail(ctl, COMMAND_USAGE, "--at needs a value");
+#define X(field, option, value, variable, help) door->field = or_variable(door->field, variable);
+#include "ctl/lib/admin_options.def"
+#undef X
+	if (door->admin)
+		door->local = NULL;
+	else
+		door->admin = LOCAL_ADMIN_PORT;
+	const char *const files[] = { door->token_file, door->ca, door->certificate, door->key };
+	for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+		if (files[i] && access(files[i], R_OK) < 0)
+			return command_fail(ctl, COMMAND_USAGE, "cannot read %s: %s", files[i],
+					    err_text(-errno));
+	}
+	return COMMAND_OK;
+}
+
+const struct command *command_find(const char *name)
+{
+	const struct command *const *command = commands;
+
+	while (*command && strcmp((*command)->name, name) != 0)
+		command++;
+	return *command;
+}
+
+void command_prefer(struct ctl *ctl, enum local_choice choice)
+{
+	if (ctl->door.local)
+		ctl->door.local->choice = choice;
+}
+
+/* Whether the word is an option that some form shows with a value, as in "--reason TEXT". */
+static bool expects_value(const char *word)
+{
+	size_t len = strlen(word);
+
+	for (const struct command *const *command = commands; *command; command++) {
+		for (const struct command_form *form = (*command)->forms; form->usage; form++) {
+			for (const char *at = form->usage; (at = strstr(at, "--")); at++) {
+				if (strncmp(at, word, len) == 0 && at[len] == ' ' &&
+				    isalpha(at[len + 1]))
+					return true;
+			}
+		}
+	}
+	return false;
+}
+
+/* Removes -h, unless it is an option's value or follows "--". */
+static bool take_short_help(int *argc, char **argv)
+{
+	for (int i = 1; i < *argc && strcmp(argv[i], "--") != 0; i++) {
+		if (strcmp(argv[i], "-h") == 0) {
+			memmove(argv + i, argv + i + 1, (size_t)(--*argc - i) * sizeof(*argv));
+			return true;
+		}
+		i += expects_value(argv[i]);
+	}
+	return false;
+}
+
+int command_run(struct ctl *ctl, int argc, char **argv)
+{
+	bool help = false, version = false;
+	const struct command_option options[] = {
+#define X(field, option, value, variable, help) { option, &ctl->door.field, NULL },
+#include "ctl/lib/admin_options.def"
+#undef X
+		{ "json", NULL, &ctl->as_json },
+		{ "help", NULL, &help },
+		{ "version", NULL, &version },
+		{ .name = NULL },
+	};
+
+	if (take_options(ctl, options, &argc, argv) != COMMAND_OK ||
+	    door_complete(ctl) != COMMAND_OK)
+		return COMMAND_USAGE;
+	if (version) {
+		buf_add_str(&ctl->out, "meridianctl " MERIDIAN_VERSION "\n");
+		return COMMAND_OK;
+	}
+	help |= take_short_help(&argc, argv);
+	if (help || argc == 1)
+		return command_help.run(ctl, argc, argv) == COMMAND_OK && help ? COMMAND_OK
+									       : COMMAND_USAGE;
+	ctl->command = command_find(argv[1]);
+	if (!ctl->command)
+		return suggest_command(ctl, argv[1]);
+	ctl->words = argv + 2;
+	ctl->n_words = (size_t)argc - 2;
+	command_prefer(ctl, ctl->command->local);
+	return ctl->command->run(ctl, argc - 1, argv + 1);
+}
+
+/* ---- asking ---- */
+
+int command_ask(struct ctl *ctl, const struct ask *ask, json_t **ret_json)
+{
+	struct ask_answer answer;
+
+	if (!ask->path)
+		return command_fail(ctl, COMMAND_USAGE,
+				    "the arguments are too long for one request");
+	ctl->ask(&ctl->door, ask, &answer);
+	if (answer.r == 0) {
+		*ret_json = answer.json;
+		return COMMAND_OK;
+	}
+	json_decref(answer.json);
+	return command_refused(ctl, ask, &answer);
+}
+
+json_t *command_look_up(struct ctl *ctl, struct ask ask)
+{
+	struct ask_answer answer;
+
+	ask.timeout_ms = LOOKUP_TIMEOUT_MS;
+	ctl->ask(&ctl->door, &ask, &answer);
+	if (answer.r < 0)
+		json_decref(TAKE(answer.json));
+	return answer.json;
+}
+
+bool is_standalone_error(const struct ask_answer *answer)
+{
+	return answer->r < 0 && strstr(answer->error, "this member is in no cluster");
+}
+
+int command_refused(struct ctl *ctl, const struct ask *ask, const struct ask_answer *answer)
+{
+	if (is_standalone_error(answer))
+		command_warn(ctl,
+			     "%s: this command needs a cluster, but the member is standalone (it "
+			     "has no `cluster` section)",
+			     ask_address(&ctl->door));
+	else if (!suggest_names(ctl, ask, answer))
+		command_warn(ctl, "%s", answer->error);
+	return answer->r == -EHOSTUNREACH ? COMMAND_UNREACHABLE
+	       : answer->r == -EACCES     ? COMMAND_FORBIDDEN
+					  : COMMAND_FAILED;
+}
+
+int command_do(struct ctl *ctl, const struct ask *ask, const char *fmt, ...)
+{
+	CLEANUP(json_drop) json_t *answer = NULL;
+	int status = command_ask(ctl, ask, &answer);
+	char text[1024];
+	va_list args;
+
+	if (status != COMMAND_OK)
+		return status;
+	va_start(args, fmt);
+	(void)vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	if (ctl->as_json)
+		command_print_json(ctl, answer);
+	else
+		buf_printf(&ctl->out, "%s\n", text);
+	return COMMAND_OK;
+}
+
+int command_show(struct ctl *ctl, const struct ask *ask, const struct command_view *view)
+{
+	CLEANUP(json_drop) json_t *root = NULL;
+	int status = command_ask(ctl, ask, &root);
+
+	if (status != COMMAND_OK)
+		return status;
+	if (ctl->as_json) {
+		command_print_json(ctl, root);
+		return COMMAND_OK;
+	}
+	int r = view->print(&ctl->out, root);
+	if (r == -ENOENT)
+		return command_fail(ctl, COMMAND_FAILED, "%s: %s", ask_address(&ctl->door),
+				    view->absent);
+	return r < 0 ? command_fail(ctl, COMMAND_FAILED, "out of memory") : COMMAND_OK;
+}
+
+int command_show_done(struct ctl *ctl, const struct ask *ask, const struct command_view *view,
+		      const char *done)
+{
+	size_t start = ctl->out.len;
+
+	if (done[0] && !ctl->as_json) {
+		text_add_plain(&ctl->out, done);
+		buf_add_byte(&ctl->out, '\n');
+	}
+	int status = command_show(ctl, ask, view);
+	if (status != COMMAND_OK)
+		ctl->out.len = start;
+	return status;
+}
+
+const char *string_at(const json_t *object, const char *key)
+{
+	const char *text = json_string_value(json_object_get(object, key));
+
+	return text ? text : "-";
+}
+
+long long number_at(const json_t *object, const char *key)
+{
+	return (long long)json_integer_value(json_object_get(object, key));
+}
+
+bool flag_at(const json_t *object, const char *key)
+{
+	return json_is_true(json_object_get(object, key));
+}
+
+bool has_text(const json_t *object, const char *key, const char *text)
+{
+	return strcmp(string_at(object, key), text) == 0;
+}
+
+bool has_role(const json_t *member, const char *role)
+{
+	const json_t *roles = json_object_get(member, "roles");
+
+	for (size_t i = 0; i < json_array_size(roles); i++) {
+		if (span_eq(span_str(json_string_value(json_array_get(roles, i))), span_str(role)))
+			return true;
+	}
+	return false;
+}
+
+json_t *list_sorted(const json_t *items, int (*compare)(const void *a, const void *b))
+{
+	size_t n = json_array_size(items);
+	json_t **list = calloc(n + 1, sizeof(json_t *)), *result = json_array();
+
+	for (size_t i = 0; list && i < n; i++)
+		list[i] = json_array_get(items, i);
+	if (list)
+		qsort(list, n, sizeof(json_t *), compare);
+	for (size_t i = 0; list && i < n; i++)
+		json_array_append(result, list[i]);
+	free(list);
+	return result;
+}

@@ -1,0 +1,260 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * dashboard: overviews are made in rounds, one for all who wait or watch, with a rest between that
+ * grows with what the last one cost: no number of readers keeps the control thread from its work.
+ * In a round an edge asks a GTM, who knows steering and all regions; without an answer it shows
+ * what it knows itself, and says so.
+ */
+#include "daemon/dashboard/dashboard.h"
+
+#include "core/admin/admin_sse.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/log/timeline.h"
+#include "daemon/dashboard/assets.h"
+#include "daemon/dashboard/overview.h"
+
+#define DASHBOARD_KIND OBJ_KIND('d', 'a', 's', 'h')
+
+enum {
+	PERIOD_MS = 400,
+	PATIENCE_MS = 1500,
+	REST_PER_WORK = 20,
+	MAX_WAITING = 256,
+	MAX_BYTES = 1 << 20,
+	N_EVENTS = 50, /* of each timeline */
+};
+
+struct dashboard {
+	uint32_t kind;
+	struct dashboard_setup setup;
+	struct admin_later *waiting[MAX_WAITING];
+	size_t n_waiting;
+	struct admin_stream stream;
+	uint64_t streamed;       /* the hash of what all its readers have */
+	struct call *call;       /* to a GTM; NULL: no round is under way */
+	struct loop_timer timer; /* the next round, or the end of our patience with this one */
+	mono_t rested_at;
+};
+
+/* ---- events ---- */
+
+/* Who has made a change, and its query, are for those who may read the audit log. */
+static void hide_author(json_t *event)
+{
+	json_t *fields = json_object_get(event, "fields");
+	struct span name = span_str(json_string_value(json_object_get(event, "event"))),
+		    target = span_str(json_string_value(json_object_get(fields, "target")));
+
+	if (!span_eq(name, SPAN_LIT("admin.change")))
+		return;
+	json_object_del(fields, "who");
+	json_object_del(fields, "hash");
+	json_set_span(fields, "target", span_first(target, span_find(target, '?')));
+}
+
+static json_t *own_events(const struct dashboard *dashboard, int64_t after_us, size_t max,
+			  bool may_audit)
+{
+	json_t *events = timeline_to_json(after_us, max);
+
+	for (size_t i = 0; i < json_array_size(events); i++) {
+		json_set_span(json_array_get(events, i), "member", span_str(dashboard->setup.name));
+		if (!may_audit)
+			hide_author(json_array_get(events, i));
+	}
+	return events;
+}
+
+static void serve_events(struct admin_request *request, void *arg)
+{
+	const struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
+	const char *after = admin_query(request, "after");
+	uint64_t after_us = 0;
+
+	if (after && !span_to_u64(span_str(after), INT64_MAX, &after_us)) {
+		admin_fail(request, 400, "after: expected the at_us of an event");
+		return;
+	}
+	json_t *events = own_events(dashboard, (int64_t)after_us, TIMELINE_MAX_EVENTS,
+				    request->caller.may_change);
+	admin_say(request,
+		  json_pack("{s:s, s:o}", "member", dashboard->setup.name, "events", events));
+}
+
+/* ---- a round ---- */
+
+/* Time in which we were kept from running is no work. */
+static int64_t thread_time_us(void)
+{
+	struct timespec ts = { 0 };
+
+	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
+	return ts.tv_sec * 1000000 + ts.tv_nsec / NS_PER_US;
+}
+
+static void say_text(struct admin_request *request, void *arg)
+{
+	const struct buf *text = arg;
+
+	request->content_type = "application/json";
+	buf_add(request->out, buf_span(text));
+	request->out->failed |= text->failed;
+}
+
+/* A view without a cluster is one that a successor keeps up now: readers come again, and to him. */
+static void stream_text(struct dashboard *dashboard, const struct buf *text)
+{
+	uint64_t hash = hash_fixed(buf_span(text), 0);
+
+	if (text->failed || (*dashboard->setup.view && !*dashboard->setup.cluster))
+		admin_stream_hang_up(&dashboard->stream);
+	else if (hash != dashboard->streamed)
+		admin_stream_send(&dashboard->stream, buf_span(text));
+	dashboard->streamed = hash;
+}
+
+/* `overview` NULL: there was no memory. */
+static void round_end(struct dashboard *dashboard, json_t *overview, int64_t began_us)
+{
+	CLEANUP(json_drop) json_t *events = own_events(dashboard, 0, N_EVENTS, false);
+	CLEANUP(buf_fini) struct buf text;
+
+	json_set_span(overview, "member", span_str(dashboard->setup.name));
+	json_array_extend(json_object_get(overview, "events"), events);
+	buf_init(&text, MAX_BYTES);
+	json_into(&text, overview);
+	while (dashboard->n_waiting > 0)
+		admin_answer(dashboard->waiting[--dashboard->n_waiting], say_text, &text);
+	stream_text(dashboard, &text);
+
+	mono_t now = mono_read();
+	dashboard->rested_at = mono_add_us(now, REST_PER_WORK * (thread_time_us() - began_us));
+	if (admin_stream_is_read(&dashboard->stream))
+		loop_timer_set(&dashboard->timer,
+			       mono_max(dashboard->rested_at, mono_add_ms(now, PERIOD_MS)));
+	else
+		loop_timer_stop(&dashboard->timer);
+}
+
+static void round_end_by_ourselves(struct dashboard *dashboard)
+{
+	const struct dashboard_setup *setup = &dashboard->setup;
+	int64_t began_us = thread_time_us();
+	CLEANUP(json_drop) json_t *decided = setup->decide ? setup->decide(setup->arg) : NULL;
+	CLEANUP(json_drop) json_t *overview = overview_new(*setup->view, decided);
+
+	if (!decided && *setup->view)
+		overview_warn(overview, "No GTM answers, so only the edges' reports are shown. "
+					"Steering, overrides and drills are unknown.");
+	round_end(dashboard, overview, began_us);
+}
+
+static void on_answer(const struct call_answer *answer, void *arg)
+{
+	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
+	int64_t began_us = thread_time_us();
+	char error[160];
+	CLEANUP(json_drop)
+	json_t *overview = json_from(answer->body, MAX_BYTES, error, sizeof(error));
+
+	dashboard->call = NULL;
+	if (answer->status == 200 && json_object_get(overview, "steered_by"))
+		round_end(dashboard, overview, began_us);
+	else
+		round_end_by_ourselves(dashboard);
+}
+
+static void on_timer(void *arg)
+{
+	static const struct call_request ask = { .at = "@gtm",
+						 .method = ADMIN_GET,
+						 .target = "/overview" };
+	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
+	const struct dashboard_setup *setup = &dashboard->setup;
+
+	if (!dashboard->call && !setup->decide &&
+	    call_start(setup->calls, &ask, on_answer, dashboard, &dashboard->call) == 0) {
+		loop_timer_set(&dashboard->timer, mono_add_ms(loop_now(setup->loop), PATIENCE_MS));
+		return;
+	}
+	call_cancel(TAKE(dashboard->call));
+	round_end_by_ourselves(dashboard);
+}
+
+static void round_want(struct dashboard *dashboard)
+{
+	if (!dashboard->call)
+		loop_timer_set(&dashboard->timer, dashboard->rested_at);
+}
+
+/* ---- pages ---- */
+
+static void serve_overview(struct admin_request *request, void *arg)
+{
+	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
+	struct admin_later *later =
+		dashboard->n_waiting < MAX_WAITING ? admin_later(request) : NULL;
+
+	if (!later) {
+		admin_fail(request, 503, "too many overview requests are waiting; try again");
+		return;
+	}
+	dashboard->waiting[dashboard->n_waiting++] = later;
+	round_want(dashboard);
+}
+
+static void serve_stream(struct admin_request *request, void *arg)
+{
+	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
+
+	admin_stream_join(&dashboard->stream, request);
+	dashboard->streamed = 0;
+	round_want(dashboard);
+}
+
+static int pages_open(struct dashboard *dashboard, struct admin *admin)
+{
+	int r = dashboard_files_open(admin);
+
+	if (r == 0)
+		r = admin_page(admin, "/overview", ADMIN_GET, serve_overview, dashboard,
+			       "regions, services, traffic and steering, as JSON");
+	if (r == 0)
+		r = admin_page(admin, "/overview/stream", ADMIN_GET, serve_stream, dashboard,
+			       "the same whenever it changes, as server-sent events");
+	if (r == 0)
+		r = admin_page(admin, "/events", ADMIN_GET, serve_events, dashboard,
+			       "[?after=AT_US]: this member's recent events");
+	if (r < 0)
+		return err_pass(r);
+	admin_share(admin, "/overview", 0);
+	admin_share(admin, "/events", 0);
+	return 0;
+}
+
+int dashboard_new(const struct dashboard_setup *setup, struct dashboard **ret_dashboard)
+{
+	CLEANUP(free_drop) struct dashboard *dashboard = OBJ_NEW(struct dashboard, DASHBOARD_KIND);
+
+	if (!dashboard)
+		return err_new(-ENOMEM);
+	dashboard->setup = *setup;
+	admin_stream_init(&dashboard->stream, setup->loop);
+	loop_timer_init(&dashboard->timer, setup->loop, on_timer, dashboard);
+	int r = pages_open(dashboard, setup->admin);
+	if (r == 0)
+		*ret_dashboard = TAKE(dashboard);
+	return err_pass(r);
+}
+
+/* Who waits is answered by admin_close(). */
+void dashboard_free(struct dashboard *dashboard)
+{
+	if (!dashboard)
+		return;
+	call_cancel(dashboard->call);
+	loop_timer_stop(&dashboard->timer);
+	admin_stream_hang_up(&dashboard->stream);
+	OBJ_FREE(dashboard);
+}

@@ -1,0 +1,436 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * overview: edges are summed by region, a GTM's word is laid over that, and then each region is
+ * judged by its sites. Regions and services are keyed by name, so that laying over is a merge.
+ */
+#include "daemon/dashboard/overview.h"
+
+#include <stdio.h>
+
+#include "core/base/arena.h"
+#include "core/base/hash_table.h"
+
+static const char *const condition_names[N_CONDITIONS] = { "up", "degraded", "drained", "down" };
+
+json_t *condition_to_json(enum condition condition, const char *why)
+{
+	return json_pack("{s:s, s:s?}", "state", condition_names[condition], "why", why);
+}
+
+static enum condition condition_of(const json_t *site)
+{
+	struct span state = span_str(json_string_value(json_object_get(site, "state")));
+	enum condition condition = CONDITION_UP;
+
+	while (condition < CONDITION_DOWN && !span_eq(state, span_str(condition_names[condition])))
+		condition++;
+	return condition;
+}
+
+/* Made, if it is not there. */
+static json_t *object_at(json_t *parent, const char *key)
+{
+	if (!json_object_get(parent, key))
+		json_object_set_new(parent, key, json_object());
+	return json_object_get(parent, key);
+}
+
+/* ---- what the edges say ---- */
+
+struct edges_sum {
+	json_int_t n, n_live, n_draining, load_rps, capacity_rps, n_connections;
+	struct traffic traffic;
+};
+
+/* Who has said goodbye is not missed. */
+static void edges_add(struct edges_sum *sum, const struct view_member *edge)
+{
+	sum->n += edge->state != MEMBER_LEFT;
+	if (!member_is_live(edge->state))
+		return;
+	sum->n_live++;
+	sum->n_draining += edge->draining;
+	sum->load_rps += edge->load_rps;
+	sum->capacity_rps += edge->capacity_rps;
+	sum->n_connections += edge->open_connections;
+	traffic_add(&sum->traffic, &edge->traffic);
+}
+
+static json_t *ratio_json(uint64_t part, uint64_t whole)
+{
+	return whole ? json_real((double)MIN(part, whole) / (double)whole) : json_null();
+}
+
+static json_t *quantiles_json(const struct traffic *traffic, enum traffic_count first)
+{
+	if (traffic_n(traffic, first) == 0)
+		return json_null();
+	return json_pack("{s:I, s:I, s:I}", "p50",
+			 (json_int_t)traffic_quantile_us(traffic, first, 50), "p90",
+			 (json_int_t)traffic_quantile_us(traffic, first, 90), "p99",
+			 (json_int_t)traffic_quantile_us(traffic, first, 99));
+}
+
+static json_t *edges_json(const struct edges_sum *sum)
+{
+	const struct traffic *traffic = &sum->traffic;
+	uint64_t n_hits = traffic->counts[TRAFFIC_HITS];
+	json_t *json =
+		json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "edges", sum->n, "edges_live",
+			  sum->n_live, "edges_draining", sum->n_draining, "load_rps", sum->load_rps,
+			  "capacity_rps", sum->capacity_rps, "connections", sum->n_connections);
+
+	json_object_set_new(json, "hit_ratio",
+			    ratio_json(n_hits, n_hits + traffic->counts[TRAFFIC_MISSES]));
+	json_object_set_new(
+		json, "error_ratio",
+		ratio_json(traffic->counts[TRAFFIC_ERRORS], traffic_n(traffic, TRAFFIC_TIMES)));
+	json_object_set_new(json, "latency_us", quantiles_json(traffic, TRAFFIC_TIMES));
+	json_object_set_new(json, "rtt_us", quantiles_json(traffic, TRAFFIC_RTTS));
+	return json;
+}
+
+struct region_sum {
+	struct edges_sum edges;
+	const struct view_member *located; /* one of its edges that has a location; NULL: none */
+	struct site_sum {
+		const char *service;
+		json_int_t n_live, n_serving, n_working, n_well, load_rps;
+		UT_hash_handle hh;
+	} * sites;
+	struct arena *arena; /* of the sites */
+};
+
+static struct site_sum *site_find(const struct region_sum *sum, const char *service)
+{
+	struct site_sum *site;
+
+	TABLE_FIND(sum->sites, span_str(service), site);
+	return site;
+}
+
+/* NULL: out of memory. */
+static struct site_sum *site_of(struct region_sum *sum, const char *service)
+{
+	struct site_sum *site = site_find(sum, service);
+
+	if (site)
+		return site;
+	site = ARENA_NEW(sum->arena, struct site_sum);
+	if (!site)
+		return NULL;
+	site->service = service;
+	return TABLE_ADD(sum->sites, span_str(service), site) ? site : NULL;
+}
+
+static void region_add(struct region_sum *sum, const struct view_member *edge)
+{
+	edges_add(&sum->edges, edge);
+	if (edge->has_location)
+		sum->located = edge;
+	for (size_t i = 0; i < edge->n_services && edge->state != MEMBER_LEFT; i++) {
+		const struct view_service *service = &edge->services[i];
+		struct site_sum *site = site_of(sum, service->name);
+
+		if (!site || !member_is_live(edge->state))
+			continue;
+		site->n_live++;
+		site->load_rps += service->load_rps;
+		if (edge->draining)
+			continue;
+		site->n_serving++;
+		site->n_working += service->health != HEALTH_DOWN;
+		site->n_well += service->health == HEALTH_UP;
+	}
+}
+
+static json_t *site_condition(const struct site_sum *site)
+{
+	if (site->n_live == 0)
+		return condition_to_json(CONDITION_DOWN, "no live edge");
+	if (site->n_serving == 0)
+		return condition_to_json(CONDITION_DRAINED, "all its edges are draining");
+	if (site->n_working == 0)
+		return condition_to_json(CONDITION_DOWN,
+					 "its edges report the service as unhealthy");
+	if (site->n_well < site->n_serving)
+		return condition_to_json(CONDITION_DEGRADED, "some of its origins are not up");
+	return condition_to_json(CONDITION_UP, NULL);
+}
+
+static void region_tell(json_t *overview, const char *name, const struct region_sum *sum)
+{
+	json_t *region = edges_json(&sum->edges);
+
+	if (sum->located)
+		json_object_set_new(region, "location",
+				    json_pack("{s:f, s:f}", "latitude", sum->located->latitude,
+					      "longitude", sum->located->longitude));
+	json_object_set_new(object_at(overview, "regions"), name, region);
+	for (const struct site_sum *each = sum->sites; each; each = each->hh.next) {
+		json_t *service = object_at(object_at(overview, "services"), each->service);
+		json_t *site = site_condition(each);
+
+		json_object_set_new(site, "load_rps", json_integer(each->load_rps));
+		json_object_set_new(object_at(service, "regions"), name, site);
+	}
+}
+
+/* ---- the list of a region's edges ---- */
+
+/* The worst first. */
+enum edge_state {
+	EDGE_DEAD,
+	EDGE_STALE,
+	EDGE_SUSPECT,
+	EDGE_DOWN,
+	EDGE_DEGRADED,
+	EDGE_DRAINING,
+	EDGE_UP,
+	EDGE_LEFT,
+};
+static const char *const edge_state_names[] = { "dead",     "stale",    "suspect", "down",
+						"degraded", "draining", "up",      "left" };
+
+struct edge_row {
+	const struct view_member *member;
+	enum edge_state state;
+};
+
+static enum edge_state edge_state_of(const struct view_member *edge)
+{
+	size_t n_up = 0, n_down = 0;
+
+	if (!member_is_live(edge->state))
+		return edge->state == MEMBER_LEFT ? EDGE_LEFT : EDGE_DEAD;
+	if (member_is_stale(edge))
+		return EDGE_STALE;
+	if (edge->state == MEMBER_SUSPECT)
+		return EDGE_SUSPECT;
+	if (edge->draining)
+		return EDGE_DRAINING;
+	for (size_t i = 0; i < edge->n_services; i++) {
+		n_up += edge->services[i].health == HEALTH_UP;
+		n_down += edge->services[i].health == HEALTH_DOWN;
+	}
+	if (n_up == edge->n_services)
+		return EDGE_UP;
+	return n_down == edge->n_services ? EDGE_DOWN : EDGE_DEGRADED;
+}
+
+static int compare_rows(const void *a, const void *b)
+{
+	const struct edge_row *x = a, *y = b;
+	int order = strcmp(x->member->region, y->member->region);
+
+	if (order == 0)
+		order = (int)x->state - (int)y->state;
+	return order != 0 ? order : strcmp(x->member->name, y->member->name);
+}
+
+/* How many of the sorted rows are in the region of the first. */
+static size_t region_length(const struct edge_row *rows, size_t n_rows)
+{
+	size_t n = 1;
+
+	while (n < n_rows && strcmp(rows[n].member->region, rows[0].member->region) == 0)
+		n++;
+	return n;
+}
+
+static size_t max_listed(const struct edge_row *rows, size_t n_rows)
+{
+	size_t n_regions = 0;
+
+	for (size_t i = 0; i < n_rows; i += region_length(rows + i, n_rows - i))
+		n_regions++;
+	return MIN((size_t)OVERVIEW_MAX_REGION_EDGES, OVERVIEW_MAX_EDGES / MAX(n_regions, 1));
+}
+
+/* The last place goes to a reachable edge if no other has one: the page asks it for the origins. */
+static void list_edges(json_t *region, const struct edge_row *rows, size_t n_rows, size_t max)
+{
+	size_t n = MIN(n_rows, max), reachable = 0;
+	json_t *list = json_array();
+
+	while (reachable < n_rows && rows[reachable].state < EDGE_DOWN)
+		reachable++;
+	if (reachable == n_rows || rows[reachable].state == EDGE_LEFT)
+		reachable = 0;
+	for (size_t i = 0; i < n; i++) {
+		const struct edge_row *row = &rows[i + 1 == n ? MAX(i, reachable) : i];
+		json_int_t load_rps =
+			member_is_live(row->member->state) ? row->member->load_rps : 0;
+
+		json_array_append_new(list, json_pack("{s:s, s:s, s:I}", "name", row->member->name,
+						      "state", edge_state_names[row->state],
+						      "load_rps", load_rps));
+	}
+	json_object_set_new(region, "edge_list", list);
+	json_object_set_new(region, "edges_left_out", json_integer((json_int_t)(n_rows - n)));
+}
+
+/* False: out of memory. */
+static bool tell_members(json_t *overview, const struct view_member *members, size_t n_members)
+{
+	CLEANUP(free_drop) struct edge_row *rows = calloc(n_members + 1, sizeof(*rows));
+	CLEANUP(arena_fini) struct arena arena;
+	struct edges_sum total = { 0 };
+	size_t n = 0;
+
+	arena_init(&arena, SIZE_MAX / 2);
+	if (!rows)
+		return false;
+	for (size_t i = 0; i < n_members; i++) {
+		if (members[i].roles & ROLE_EDGE)
+			rows[n++] = (struct edge_row){ &members[i], edge_state_of(&members[i]) };
+		if (members[i].roles & ROLE_GTM)
+			json_object_set_new(object_at(overview, "gtms"), members[i].name,
+					    json_string(member_state_name(members[i].state)));
+	}
+	qsort(rows, n, sizeof(*rows), compare_rows);
+	size_t max = max_listed(rows, n);
+	for (size_t first = 0, length; first < n; first += length) {
+		const char *region = rows[first].member->region;
+		struct region_sum sum = { .arena = &arena };
+
+		length = region_length(rows + first, n - first);
+		for (size_t i = first; i < first + length; i++) {
+			edges_add(&total, rows[i].member);
+			region_add(&sum, rows[i].member);
+		}
+		region_tell(overview, region, &sum);
+		list_edges(json_object_get(object_at(overview, "regions"), region), rows + first,
+			   length, max);
+		TABLE_CLEAR(sum.sites);
+	}
+	return json_object_set_new(overview, "total", edges_json(&total)) == 0;
+}
+
+/* ---- what comes of it ---- */
+
+static json_t *region_condition(json_t *services, const char *name, const json_t *region)
+{
+	json_int_t n_edges = json_integer_value(json_object_get(region, "edges")),
+		   n_live = json_integer_value(json_object_get(region, "edges_live"));
+	enum condition best = CONDITION_DOWN, worst = CONDITION_UP;
+	const char *key, *why = NULL;
+	json_t *service;
+
+	json_object_foreach(services, key, service)
+	{
+		const json_t *site = json_object_get(json_object_get(service, "regions"), name);
+		enum condition its = condition_of(site);
+
+		best = MIN(best, its);
+		if (site && its > worst) {
+			worst = its;
+			why = json_string_value(json_object_get(site, "why"));
+		}
+	}
+	if (worst == CONDITION_UP && best == CONDITION_DOWN) /* it has no sites */
+		return condition_to_json(CONDITION_DOWN,
+					 n_live ? "its edges report no service" : "no live edge");
+	if (best >= CONDITION_DRAINED && n_edges > 0 && n_live == 0)
+		return condition_to_json(CONDITION_DOWN,
+					 worst == CONDITION_DOWN ? why : "no live edge");
+	if (worst != CONDITION_UP)
+		return condition_to_json(MAX(best, CONDITION_DEGRADED), why);
+	if (n_live < n_edges)
+		return condition_to_json(CONDITION_DEGRADED, "some of its edges are dead");
+	return condition_to_json(CONDITION_UP, NULL);
+}
+
+static bool is_up_everywhere(json_t *service)
+{
+	const char *region;
+	json_t *site;
+
+	json_object_foreach(json_object_get(service, "regions"), region, site)
+	{
+		if (condition_of(site) != CONDITION_UP)
+			return false;
+	}
+	return true;
+}
+
+static void leave_out(json_t *services, size_t max, bool also_troubled)
+{
+	const char *name;
+	json_t *service;
+	void *next;
+
+	json_object_foreach_safe(services, next, name, service)
+	{
+		if (json_object_size(services) > max &&
+		    (also_troubled || is_up_everywhere(service)))
+			json_object_del(services, name);
+	}
+}
+
+static void conclude(json_t *overview)
+{
+	json_t *regions = object_at(overview, "regions"),
+	       *services = object_at(overview, "services"), *region;
+	size_t n_regions = json_object_size(regions), n = json_object_size(services),
+	       max = OVERVIEW_MAX_SITES / MAX(n_regions, 1);
+	const char *name;
+
+	json_object_foreach(regions, name, region)
+	{
+		json_object_update_missing_new(region, edges_json(&(struct edges_sum){ 0 }));
+		json_object_update_new(region, region_condition(services, name, region));
+	}
+	leave_out(services, max, false);
+	leave_out(services, max, true);
+	json_object_set_new(overview, "services_left_out",
+			    json_integer((json_int_t)(n - json_object_size(services))));
+}
+
+static void warn_of_stale(json_t *overview, const struct view *view)
+{
+	const char *name = NULL;
+	size_t n = 0;
+	char text[256];
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		if (member_is_stale(&view->members[i]) && n++ == 0)
+			name = view->members[i].name;
+	}
+	if (!name)
+		return;
+	snprintf(text, sizeof(text),
+		 "The control thread of %s has stalled, so its health reports are stale. Stale "
+		 "members: %zu.",
+		 name, n);
+	overview_warn(overview, text);
+}
+
+json_t *overview_new(const struct view *view, json_t *decided)
+{
+	CLEANUP(json_drop)
+	json_t *overview =
+		json_pack("{s:{}, s:[], s:[], s:[]}", "gtms", "overrides", "warnings", "events");
+
+	if (!tell_members(overview, view ? view->members : NULL, view ? view->n_members : 0) ||
+	    (decided && json_object_update_recursive(overview, decided) < 0))
+		return NULL;
+	conclude(overview);
+	if (!view)
+		overview_warn(overview, "This member is in no cluster.");
+	if (view && view->is_regional)
+		overview_warn(overview, "This edge knows only the members of its own region.");
+	if (view && view->is_incomplete)
+		overview_warn(overview, "A large region has not reported all its edges yet.");
+	if (view && view->is_deaf)
+		overview_warn(overview, "This member receives no gossip from any other. Members "
+					"shown as dead may be running.");
+	if (view)
+		warn_of_stale(overview, view);
+	return TAKE(overview);
+}
+
+void overview_warn(json_t *overview, const char *text)
+{
+	json_array_append_new(json_object_get(overview, "warnings"), json_string(text));
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * synthetic_request: what one probing client saw once. Its time travels as an age, so that no two
+ * clocks have to agree. Pure.
+ */
+#pragma once
+
+#include "core/net/http_client.h"
+#include "daemon/drill/client_script.h"
+
+enum fate {
+#define FATE(name, word, text) FATE_##name,
+#include "daemon/drill/request_outcomes.def"
+#undef FATE
+	N_FATES
+};
+const char *fate_word(enum fate fate);
+const char *fate_text(enum fate fate);
+/* The response's first field is its Age. */
+enum fate fate_of(const struct script *script, const struct fetch_response *response);
+
+struct visit {
+	mono_t at; /* when it was due */
+	uint32_t took_us;
+	uint8_t client;
+	enum fate fate;
+	char ip[IP_TEXT_MAX]; /* where it went; "": nowhere */
+	char error[128];      /* printable; "": the fate says all */
+};
+void visit_set_error(struct visit *visit, const char *error);
+
+json_t *visit_to_json(const struct visit *visit, mono_t now);
+bool visit_from_json(json_t *json, mono_t now, struct visit *ret_visit); /* false: it is none */

@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * address_assignment: a region's addresses are hashed into shards, and vantage points are chosen
+ * for each shard, so the cost of the choice does not grow with the number of edges. Only members
+ * that have published a NOTE_REACH are chosen, which leaves out those of release 0.1.0. IPv6
+ * addresses go only to members that have IPv6.
+ */
+#include "daemon/probe/address_assignment.h"
+
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "daemon/probe/vantage_points.h"
+
+enum { N_SHARDS = 32, N_FAMILIES = 2, MAX_REQUESTS = 8 };
+
+/* When a member has more targets than it may probe, the later classes give way. */
+enum class { CLASS_FIRST_PORT, CLASS_EXPLICIT, CLASS_OTHER_PORT, N_CLASSES };
+
+struct chooser {
+	const struct view *view;
+	struct arena *arena;
+	struct assignment *assignment;
+	struct vantage *vantages[N_FAMILIES];
+	struct buf classes[N_CLASSES]; /* of struct assigned */
+	size_t n_found, n_http;
+	/* Of the request at hand: */
+	const struct reach_request *request;
+	const struct ask *asks[REACH_MAX_CHECKS];
+	uint8_t ranks[REACH_MAX_REGIONS][N_FAMILIES][N_SHARDS]; /* plus 1; 0: not computed yet */
+	uint64_t sampled_regions;
+};
+
+/* ---- who may probe -------------------------------------------------------------------------- */
+
+static bool read_note(const struct view *view, const struct view_member *member,
+		      struct arena *arena, struct reach_note *ret_note)
+{
+	return vantage_may_look(view, member) &&
+	       reach_note_read(member->notes[NOTE_REACH], arena, ret_note);
+}
+
+static bool probes_ipv4(const struct view_member *member)
+{
+	return member->notes[NOTE_REACH].len > 0;
+}
+
+static bool probes_ipv6(const struct view_member *member)
+{
+	CLEANUP(arena_fini) struct arena arena;
+	struct reach_note note;
+
+	arena_init(&arena, REACH_ARENA_BYTES);
+	return reach_note_read(member->notes[NOTE_REACH], &arena, &note) && note.has_ipv6;
+}
+
+/* ---- one request ---------------------------------------------------------------------------- */
+
+static bool is_ours(struct chooser *chooser, const struct reach_target *target, bool is_v6)
+{
+	const struct reach_check *check = target->check;
+	unsigned shard = (unsigned)(hash_fixed(addr_ip(&target->addr), 0) % N_SHARDS);
+	uint8_t *rank = &chooser->ranks[target->region][is_v6][shard];
+	char name[16];
+
+	if (!*rank) {
+		snprintf(name, sizeof(name), "%u", shard);
+		size_t its = vantage_rank(chooser->vantages[is_v6], name,
+					  chooser->request->regions[target->region].name);
+		*rank = (uint8_t)(1 + MIN(its, (size_t)ASK_MAX_VANTAGE_POINTS));
+	}
+	return *rank <=
+	       (check && !check->is_http ? check->n_vantage_points : DEFAULT_PROBE_VANTAGE_POINTS);
+}
+
+static void sample_ipv6(struct chooser *chooser, const struct reach_target *target)
+{
+	struct assignment *assignment = chooser->assignment;
+	uint64_t bit = UINT64_C(1) << target->region;
+
+	if (!(chooser->sampled_regions & bit) && assignment->n_ipv6_samples < REACH_MAX_REGIONS)
+		assignment->ipv6_samples[assignment->n_ipv6_samples++] = target->addr;
+	chooser->sampled_regions |= bit;
+}
+
+static void on_target(const struct reach_target *target, void *arg)
+{
+	struct chooser *chooser = arg;
+	const struct reach_check *check = target->check;
+	bool is_v6 = addr_ip(&target->addr).len == 16, is_http = check && check->is_http;
+	const struct assigned assigned = { *target,
+					   is_http ? chooser->asks[check - chooser->request->checks]
+						   : NULL };
+	enum class class = target->is_first_port ? CLASS_FIRST_PORT : CLASS_OTHER_PORT;
+	struct buf *list = &chooser->classes[check ? CLASS_EXPLICIT : class];
+
+	if (is_v6)
+		sample_ipv6(chooser, target);
+	if (!target->is_probed || (is_http && !assigned.ask) || !is_ours(chooser, target, is_v6))
+		return;
+	chooser->n_found++;
+	chooser->n_http += is_http;
+	if (list->len < REACH_MAX_RESULTS * sizeof(assigned) &&
+	    (!is_http || chooser->n_http <= ASSIGNMENT_MAX_HTTP))
+		buf_add(list, span_of(&assigned, sizeof(assigned)));
+}
+
+static void on_ask(const struct ask *ask, void *arg)
+{
+	struct chooser *chooser = arg;
+
+	for (size_t i = 0; i < chooser->request->n_checks; i++) {
+		const struct reach_check *check = &chooser->request->checks[i];
+
+		if (check->port == ask->port && strcmp(check->service, ask->service) == 0)
+			chooser->asks[i] = ask;
+	}
+}
+
+static void take_request(struct chooser *chooser, const struct view_member *gtm, struct span bytes)
+{
+	const struct view *view = chooser->view;
+
+	chooser->request = reach_request_read(bytes, chooser->arena);
+	if (!chooser->request)
+		return;
+	chooser->assignment->is_requested = true;
+	memset(chooser->asks, 0, sizeof(chooser->asks));
+	memset(chooser->ranks, 0, sizeof(chooser->ranks));
+	chooser->sampled_regions = 0;
+	asks_read(gtm->notes[NOTE_ASKS], chooser->arena, on_ask, chooser);
+	/* Members start at different edges, so those with too many targets drop different ones. */
+	size_t first = hash_fixed(span_of(view->self.bytes, MEMBER_ID_BYTES), 0) % view->n_members;
+	(void)reach_targets_each(chooser->request, view, first, on_target, chooser);
+}
+
+/* ---- all requests --------------------------------------------------------------------------- */
+
+/* GTMs with the same configuration publish the same request. */
+static void take_requests(struct chooser *chooser)
+{
+	const struct view *view = chooser->view;
+	struct span taken[MAX_REQUESTS];
+	size_t n_taken = 0;
+
+	for (size_t i = 0; i < view->n_members && n_taken < MAX_REQUESTS; i++) {
+		const struct view_member *gtm = &view->members[i];
+		struct reach_note note;
+		size_t at = 0;
+
+		if (!(gtm->roles & ROLE_GTM) || !read_note(view, gtm, chooser->arena, &note))
+			continue;
+		while (at < n_taken && !span_eq(taken[at], note.request))
+			at++;
+		if (at < n_taken)
+			continue;
+		taken[n_taken++] = note.request;
+		take_request(chooser, gtm, note.request);
+	}
+}
+
+static int gather(const struct chooser *chooser)
+{
+	struct assignment *assignment = chooser->assignment;
+	size_t most = MIN(chooser->n_found, (size_t)REACH_MAX_RESULTS);
+
+	assignment->all = arena_take(chooser->arena, (most + 1) * sizeof(struct assigned));
+	for (size_t i = 0; i < N_CLASSES; i++) {
+		const struct buf *list = &chooser->classes[i];
+		size_t n = MIN(list->len / sizeof(struct assigned), most - assignment->n);
+
+		if (list->failed || !assignment->all)
+			return err_new(-ENOMEM);
+		if (n > 0)
+			memcpy(assignment->all + assignment->n, list->at,
+			       n * sizeof(struct assigned));
+		assignment->n += n;
+	}
+	assignment->n_left_out = chooser->n_found - assignment->n;
+	return 0;
+}
+
+int assignment_make(const struct view *view, struct arena *arena, struct assignment *assignment)
+{
+	struct chooser chooser = { .view = view, .arena = arena, .assignment = assignment };
+	const struct view_member *self = view_member_by_id(view, &view->self);
+
+	*assignment = (struct assignment){ .n = 0 };
+	if (!self || !vantage_may_look(view, self))
+		return 0;
+	for (size_t i = 0; i < N_CLASSES; i++)
+		buf_init(&chooser.classes[i], REACH_MAX_RESULTS * sizeof(struct assigned));
+	int r = vantage_new_among(view, probes_ipv4, &chooser.vantages[0]);
+	if (r == 0)
+		r = vantage_new_among(view, probes_ipv6, &chooser.vantages[1]);
+	if (r == 0) {
+		take_requests(&chooser);
+		r = gather(&chooser);
+	}
+	for (size_t i = 0; i < N_FAMILIES; i++)
+		vantage_free(chooser.vantages[i]);
+	for (size_t i = 0; i < N_CLASSES; i++)
+		buf_fini(&chooser.classes[i]);
+	return err_pass(r);
+}
+
+static uint64_t stamp_edge(const struct view_member *edge, bool has_checks, uint64_t stamp)
+{
+	for (size_t i = 0; i < edge->n_addresses; i++)
+		stamp = hash_fixed(addr_ip(&edge->addresses[i]), stamp);
+	for (size_t i = 0; i < edge->ports.n; i++)
+		stamp = stamp * 31 +
+			((uint64_t)edge->ports.at[i].port << 8 | edge->ports.at[i].addresses);
+	for (size_t i = 0; has_checks && i < edge->n_services; i++)
+		stamp = hash_fixed(span_str(edge->services[i].name),
+				   stamp + edge->services[i].health);
+	return stamp * 31 + (edge->draining ? 2U : 0U) + edge->ports.is_published;
+}
+
+uint64_t assignment_stamp(const struct view *view)
+{
+	CLEANUP(arena_fini) struct arena arena;
+	uint64_t stamp = 0;
+	bool has_checks = false;
+
+	arena_init(&arena, REACH_ARENA_BYTES);
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+		struct reach_note note;
+
+		arena_empty(&arena);
+		if (!read_note(view, member, &arena, &note))
+			continue;
+		const struct reach_request *request = reach_request_read(note.request, &arena);
+		has_checks |= request && request->n_checks > 0;
+		stamp = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES),
+				   stamp + note.has_ipv6);
+		stamp = hash_fixed(note.request, hash_fixed(member->notes[NOTE_ASKS], stamp));
+	}
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if (member_is_known_live(member))
+			stamp = stamp_edge(member, has_checks, stamp + (member->post == POST_WARD));
+	}
+	return stamp;
+}

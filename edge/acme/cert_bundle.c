@@ -1,0 +1,298 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cert_bundle: see the header. OpenSSL's readers of PEM pass over blocks that are not theirs.
+ */
+#include "edge/acme/cert_bundle.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include "core/base/crypto.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/acme/jws.h"
+
+static char no_password[] = ""; /* without one, OpenSSL asks at the terminal */
+
+void bundle_init(struct buf *bundle)
+{
+	buf_init(bundle, BUNDLE_MAX_BYTES);
+	buf_room(bundle, BUNDLE_MAX_BYTES - 1); /* so it never moves */
+}
+
+void bundle_fini(struct buf *bundle)
+{
+	if (bundle->at)
+		crypto_wipe(bundle->at, bundle->cap);
+	buf_fini(bundle);
+}
+
+static BIO *reader_of(struct span bundle)
+{
+	return bundle.len && bundle.len <= BUNDLE_MAX_BYTES
+		       ? BIO_new_mem_buf(bundle.at, (int)bundle.len)
+		       : NULL;
+}
+
+/* ---- asking for one ------------------------------------------------------------------------- */
+
+int bundle_add_key(struct buf *bundle)
+{
+	EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
+	BIO *pem = BIO_new(BIO_s_secmem());
+	bool made =
+		key && pem && PEM_write_bio_PrivateKey(pem, key, NULL, NULL, 0, NULL, NULL) == 1;
+
+	if (made) {
+		char *text;
+		long len = BIO_get_mem_data(pem, &text);
+		buf_add(bundle, span_of(text, (size_t)len));
+	}
+	BIO_free(pem);
+	EVP_PKEY_free(key);
+	if (!made)
+		return err_new(-EIO);
+	return bundle->failed ? err_new(-ENOMEM) : 0;
+}
+
+EVP_PKEY *bundle_key(struct span bundle)
+{
+	BIO *reader = reader_of(bundle);
+	EVP_PKEY *key = reader ? PEM_read_bio_PrivateKey(reader, NULL, NULL, no_password) : NULL;
+
+	BIO_free(reader);
+	return key;
+}
+
+static bool hosts_add(X509_REQ *request, const struct acme_certificate_conf *wanted)
+{
+	STACK_OF(X509_EXTENSION) *extensions = NULL;
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, BUNDLE_MAX_BYTES);
+	buf_add_str(&text, "critical"); /* there is no subject: RFC 5280 4.2.1.6 */
+	for (size_t i = 0; i < wanted->n_hosts; i++)
+		buf_printf(&text, ",DNS:%s", wanted->hosts[i]);
+	if (!buf_text(&text))
+		return false;
+	X509_EXTENSION *names =
+		X509V3_EXT_conf_nid(NULL, NULL, NID_subject_alt_name, buf_text(&text));
+	bool added = names && X509v3_add_ext(&extensions, names, -1) &&
+		     X509_REQ_add_extensions(request, extensions) == 1;
+	X509_EXTENSION_free(names);
+	sk_X509_EXTENSION_pop_free(extensions, X509_EXTENSION_free);
+	return added;
+}
+
+int bundle_request(struct span bundle, const struct acme_certificate_conf *wanted, struct buf *out)
+{
+	EVP_PKEY *key = bundle_key(bundle);
+	X509_REQ *request = X509_REQ_new();
+	uint8_t *der = NULL;
+	bool made = key && request && X509_REQ_set_pubkey(request, key) == 1 &&
+		    hosts_add(request, wanted) && X509_REQ_sign(request, key, EVP_sha256()) > 0;
+	int len = made ? i2d_X509_REQ(request, &der) : 0;
+
+	if (len > 0)
+		buf_add(out, span_of(der, (size_t)len));
+	OPENSSL_free(der);
+	X509_REQ_free(request);
+	EVP_PKEY_free(key);
+	if (len <= 0)
+		return err_new(-EIO);
+	return out->failed ? err_new(-ENOMEM) : 0;
+}
+
+/* ---- judging one ---------------------------------------------------------------------------- */
+
+struct issued {
+	STACK_OF(X509) * chain;
+	X509 *leaf; /* its first; NULL: there is none, or some part cannot be read */
+};
+
+static struct issued issued_read(struct span bundle)
+{
+	struct issued issued = { .chain = sk_X509_new_null() };
+	BIO *reader = issued.chain ? reader_of(bundle) : NULL;
+	X509 *next = NULL;
+
+	ERR_clear_error();
+	while (reader && (next = PEM_read_bio_X509(reader, NULL, NULL, no_password)) &&
+	       sk_X509_push(issued.chain, next) > 0)
+		continue;
+	if (ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE)
+		issued.leaf = sk_X509_value(issued.chain, 0);
+	X509_free(next);
+	BIO_free(reader);
+	return issued;
+}
+
+static void issued_fini(struct issued *issued)
+{
+	sk_X509_pop_free(issued->chain, X509_free);
+	ERR_clear_error();
+}
+
+static bool names_have(const GENERAL_NAMES *names, const char *host)
+{
+	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+		const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+		if (name->type == GEN_DNS &&
+		    span_ieq(span_of(ASN1_STRING_get0_data(name->d.dNSName),
+				     (size_t)ASN1_STRING_length(name->d.dNSName)),
+			     span_str(host)))
+			return true;
+	}
+	return false;
+}
+
+static bool hosts_match(const X509 *leaf, const struct acme_certificate_conf *wanted)
+{
+	GENERAL_NAMES *names = X509_get_ext_d2i(leaf, NID_subject_alt_name, NULL, NULL);
+	bool match = sk_GENERAL_NAME_num(names) == (int)wanted->n_hosts;
+
+	for (size_t i = 0; match && i < wanted->n_hosts; i++)
+		match = names_have(names, wanted->hosts[i]);
+	GENERAL_NAMES_free(names);
+	return match;
+}
+
+/* A private key names its public half, which need not be true. */
+static bool key_matches(const X509 *leaf, struct span bundle)
+{
+	EVP_PKEY *key = bundle_key(bundle);
+	EVP_PKEY_CTX *context = key ? EVP_PKEY_CTX_new(key, NULL) : NULL;
+	bool matches = context && EVP_PKEY_is_a(key, "EC") &&
+		       X509_check_private_key(leaf, key) == 1 &&
+		       EVP_PKEY_pairwise_check(context) == 1;
+
+	EVP_PKEY_CTX_free(context);
+	EVP_PKEY_free(key);
+	return matches;
+}
+
+const char *bundle_read(struct span bundle, const struct acme_certificate_conf *wanted,
+			struct validity *ret_validity)
+{
+	CLEANUP(issued_fini) struct issued issued = issued_read(bundle);
+
+	if (!issued.leaf)
+		return "it is not a PEM certificate chain";
+	if (!key_matches(issued.leaf, bundle))
+		return "it does not match the private key";
+	if (!hosts_match(issued.leaf, wanted))
+		return "it does not match the configured hosts";
+	*ret_validity = validity_of(issued.leaf);
+	return NULL;
+}
+
+static const char *chain_verify(const struct issued *issued, X509_STORE *roots, int64_t at_s)
+{
+	X509_STORE_CTX *context = X509_STORE_CTX_new();
+	const char *wrong = "out of memory";
+
+	if (context && X509_STORE_CTX_init(context, roots, issued->leaf, issued->chain) == 1) {
+		X509_STORE_CTX_set_purpose(context, X509_PURPOSE_SSL_SERVER);
+		X509_STORE_CTX_set_time(context, 0, at_s);
+		wrong = X509_verify_cert(context) == 1
+				? NULL
+				: X509_verify_cert_error_string(X509_STORE_CTX_get_error(context));
+	}
+	X509_STORE_CTX_free(context);
+	return wrong;
+}
+
+const char *bundle_verify(struct span bundle, const char *roots, int64_t at_s)
+{
+	CLEANUP(issued_fini) struct issued issued = issued_read(bundle);
+	X509_STORE *store = X509_STORE_new();
+	bool has_roots = store && (roots ? X509_STORE_load_file(store, roots)
+					 : X509_STORE_set_default_paths(store)) == 1;
+	const char *wrong =
+		has_roots ? chain_verify(&issued, store, at_s) : "the root CAs cannot be read";
+
+	X509_STORE_free(store);
+	return wrong;
+}
+
+void bundle_cert_id(struct span bundle, char ret_id[BUNDLE_CERT_ID_TEXT])
+{
+	enum { DER_HEADER_BYTES = 2, DER_SHORT_LENGTH = 127 };
+	CLEANUP(issued_fini) struct issued issued = issued_read(bundle);
+	const ASN1_OCTET_STRING *key_id =
+		issued.leaf ? X509_get0_authority_key_id(issued.leaf) : NULL;
+	/* The DER content, unlike the magnitude, has a zero byte before a high first bit. */
+	uint8_t *serial = NULL;
+	int len = key_id ? i2d_ASN1_INTEGER(X509_get0_serialNumber(issued.leaf), &serial) : 0;
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, BUNDLE_CERT_ID_TEXT - 1);
+	if (len > DER_HEADER_BYTES && len <= DER_HEADER_BYTES + DER_SHORT_LENGTH) {
+		jws_add_base64url(&text, span_of(ASN1_STRING_get0_data(key_id),
+						 (size_t)ASN1_STRING_length(key_id)));
+		buf_add_byte(&text, '.');
+		jws_add_base64url(&text, span_from(span_of(serial, (size_t)len), DER_HEADER_BYTES));
+	}
+	OPENSSL_free(serial);
+	const char *id = buf_text(&text);
+	snprintf(ret_id, BUNDLE_CERT_ID_TEXT, "%s", id ? id : "");
+}
+
+/* ---- on its way: a public key that is used once, then the bundle under AES-256-GCM ------------
+ */
+
+static const uint8_t only_nonce[CRYPTO_NONCE_BYTES]; /* each key seals once */
+
+static int cipher_new(const uint8_t *private_key, const uint8_t *public_key, struct aead **ret_aead)
+{
+	uint8_t secret[CRYPTO_KEY_BYTES], key[CRYPTO_KEY_BYTES];
+	int r = exchange_agree(private_key, public_key, secret);
+
+	if (r == 0)
+		r = crypto_hkdf_sha256(span_of(secret, sizeof(secret)), SPAN_NONE,
+				       SPAN_LIT("meridian certificate 1"), key, sizeof(key));
+	if (r == 0)
+		r = aead_new(key, ret_aead);
+	crypto_wipe(secret, sizeof(secret));
+	crypto_wipe(key, sizeof(key));
+	return err_pass(r);
+}
+
+int bundle_seal(struct span bundle, const uint8_t *public_key, struct buf *out)
+{
+	size_t len = CRYPTO_KEY_BYTES + bundle.len + CRYPTO_TAG_BYTES;
+	uint8_t once[CRYPTO_KEY_BYTES], *room = buf_room(out, len);
+	struct aead *aead = NULL;
+
+	if (!room)
+		return err_new(-ENOMEM);
+	int r = exchange_generate(once, room);
+	if (r == 0)
+		r = cipher_new(once, public_key, &aead);
+	if (r == 0)
+		r = aead_seal(aead, only_nonce, span_of(room, CRYPTO_KEY_BYTES), bundle,
+			      room + CRYPTO_KEY_BYTES);
+	if (r == 0)
+		buf_grew(out, len);
+	crypto_wipe(once, sizeof(once));
+	aead_free(aead);
+	return err_pass(r);
+}
+
+bool bundle_open(struct span sealed, const uint8_t *private_key, struct buf *bundle)
+{
+	struct aead *aead = NULL;
+
+	if (sealed.len <= CRYPTO_KEY_BYTES + CRYPTO_TAG_BYTES)
+		return false;
+	size_t len = sealed.len - CRYPTO_KEY_BYTES - CRYPTO_TAG_BYTES;
+	uint8_t *room = buf_room(bundle, len);
+	bool opened = room && cipher_new(private_key, sealed.at, &aead) == 0 &&
+		      aead_open(aead, only_nonce, span_first(sealed, CRYPTO_KEY_BYTES),
+				span_from(sealed, CRYPTO_KEY_BYTES), room);
+	if (opened)
+		buf_grew(bundle, len);
+	aead_free(aead);
+	return opened;
+}

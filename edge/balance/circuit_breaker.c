@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * circuit_breaker: it looks, and then somebody counts: workers that look at the same moment may
+ * exceed a limit by as many as they are. It is a limit against floods, not a quota.
+ */
+#include "edge/balance/circuit_breaker.h"
+
+static bool is_over(const _Atomic uint32_t *n, uint32_t max)
+{
+	return max && atomic_load_explicit(n, memory_order_relaxed) >= max;
+}
+
+enum breaker breaker_for_request(const struct pool_breaker_conf *conf,
+				 const struct origin_stats *stats, bool is_retry)
+{
+	if (conf->requests && origin_stats_busy(stats) > conf->requests)
+		return BREAKER_REQUESTS;
+	if (is_retry && is_over(&stats->n_retries, conf->retries))
+		return BREAKER_RETRIES;
+	return BREAKER_CLOSED;
+}
+
+enum breaker breaker_for_connection(const struct pool_breaker_conf *conf,
+				    const struct origin_stats *stats)
+{
+	if (is_over(&stats->n_connections, conf->connections))
+		return BREAKER_CONNECTIONS;
+	if (is_over(&stats->n_connecting, conf->connecting))
+		return BREAKER_CONNECTING;
+	return BREAKER_CLOSED;
+}

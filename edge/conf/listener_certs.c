@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * listener_certs: from the configuration to sets of certificates.
+ */
+#include "edge/conf/listener_certs.h"
+
+#include <sys/stat.h>
+
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "edge/listen/listener.h"
+#include "edge/tcp/client_hello.h"
+
+enum { ALPN_MAX_BYTES = UINT16_MAX }; /* RFC 7301 3.1 */
+
+static void certs_free(struct snapshot *snapshot)
+{
+	struct edge_certs *certs = CONTAINER_OF(snapshot, struct edge_certs, snapshot);
+
+	for (size_t i = 0; i < certs->n_sets; i++)
+		cert_set_unref(certs->sets[i]);
+	free(certs);
+}
+
+/* Once. */
+static void protocol_add(struct buf *list, struct span protocol)
+{
+	struct span rest = buf_span(list), known;
+
+	while (tls_alpn_next(&rest, &known)) {
+		if (span_eq(known, protocol))
+			return;
+	}
+	buf_add_byte(list, (uint8_t)protocol.len);
+	buf_add(list, protocol);
+}
+
+/* What routes look for is what is agreed to. */
+static struct span tcp_alpn(const struct tcp_conf *tcp, struct buf *room)
+{
+	for (size_t i = 0; i < tcp->n_routes; i++) {
+		const struct tcp_route_conf *route = &tcp->routes[i];
+		for (size_t k = 0; k < route->n_alpn && route->alpn[k]; k++)
+			protocol_add(room, span_str(route->alpn[k]));
+	}
+	return buf_span(room);
+}
+
+static struct span listener_alpn(const struct listener_section *listener, struct buf *room)
+{
+	if (listener->tcp.set)
+		return tcp_alpn(&listener->tcp, room);
+	switch ((enum listener_http)listener->http) {
+	case LISTENER_HTTP_BOTH:
+		return SPAN_LIT("\x02h2\x08http/1.1\x08http/1.0");
+	case LISTENER_HTTP1:
+		return SPAN_LIT("\x08http/1.1\x08http/1.0");
+	case LISTENER_HTTP2:
+		return SPAN_LIT("\x02h2");
+	}
+	UNREACHABLE();
+}
+
+static struct cert_set_conf set_conf(const struct edge_conf *edge,
+				     const struct listener_section *listener,
+				     struct tls_tickets *tickets, struct buf *room)
+{
+	const struct listener_tls_conf *tls = &listener->tls;
+	const struct client_certificate_conf *client = &tls->client_certificate;
+	const struct span alpn = listener_alpn(listener, room);
+
+	return (struct cert_set_conf){
+		.server = { .min_version = tls->min_version,
+			    .max_version = tls->max_version,
+			    .ciphers = tls->ciphers,
+			    .cipher_suites = tls->cipher_suites,
+			    .groups = tls->groups,
+			    .alpn = alpn.at,
+			    .alpn_len = alpn.len,
+			    .tickets = tickets,
+			    .session_timeout_s = edge->tls.session_timeout_ms / MS_PER_S,
+			    .policy = listener->name,
+			    .client_ca_file = client->set ? client->ca : NULL,
+			    .client_required = client->verify == CLIENT_VERIFY_REQUIRED,
+			    .client_crl_file = client->set ? client->crl : NULL,
+			    .client_depth = (int)client->depth },
+		.strict_sni = tls->strict_sni,
+		.staples = tls->ocsp_stapling,
+	};
+}
+
+struct making {
+	struct edge_certs_reload reload;
+	edge_certs_fault_fn fault;
+	void *arg;
+};
+
+/* Reports a fault at `place`. Only a lack of memory is an error. */
+static int report(const struct making *making, int r, const void *place, const char *text)
+{
+	if (r < 0 && r != -ENOMEM)
+		making->fault(making->arg, place, text);
+	return r == -ENOMEM ? err_pass(r) : 0;
+}
+
+static int set_fill(const struct making *making, const struct listener_tls_conf *tls,
+		    struct cert_set *set)
+{
+	const struct certificate_conf *awaited = NULL; /* edge/acme sees to it, and says so */
+	char text[CERT_ERROR_TEXT] = "";
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && i < tls->n_certificates; i++) {
+		const struct certificate_conf *certificate = &tls->certificates[i];
+		if (making->reload.is_cancelled && *making->reload.is_cancelled)
+			return err_new(-ECANCELED);
+		if (!certificate->certificate)
+			continue; /* that was said */
+		int added = cert_set_add(set, certificate->certificate, certificate->key, text);
+		if (certificate->acme && (added == -ENOENT || added == -EINVAL))
+			awaited = certificate;
+		else
+			r = report(making, added, &certificate->certificate, text);
+	}
+	if (r == 0 && awaited && cert_set_count(set) == 0)
+		r = report(making, cert_set_add(set, NULL, NULL, text), &awaited->acme, text);
+	if (r == 0)
+		r = report(making, cert_set_finish(set, text), &tls->certificates, text);
+	return err_pass(r);
+}
+
+static int set_make(const struct making *making, const struct cert_set_conf *conf,
+		    const struct listener_tls_conf *tls, struct cert_set **ret_set)
+{
+	const struct edge_certs *before = making->reload.before;
+	int r = cert_set_new(conf, ret_set);
+
+	if (r < 0)
+		return err_pass(r);
+	for (size_t i = 0; before && i < before->n_sets; i++)
+		cert_set_reuse(*ret_set, before->sets[i]);
+	return err_pass(set_fill(making, tls, *ret_set));
+}
+
+int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
+		   struct edge_certs_reload reload, edge_certs_fault_fn fault, void *arg,
+		   struct edge_certs **ret_certs)
+{
+	const struct making making = { reload, fault, arg };
+	struct edge_certs *certs =
+		calloc(1, sizeof(*certs) + edge->n_listeners * sizeof(struct cert_set *));
+
+	if (!certs)
+		return err_new(-ENOMEM);
+	snapshot_init(&certs->snapshot, certs_free);
+	certs->n_sets = edge->n_listeners;
+	certs->stamp = edge_certs_stamp(edge);
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		const struct listener_section *listener = &edge->listeners[i];
+		if (!listener->tls.set)
+			continue;
+		struct buf room; /* what conf points to */
+		buf_init(&room, ALPN_MAX_BYTES);
+		const struct cert_set_conf conf = set_conf(edge, listener, tickets, &room);
+		int r = room.failed ? err_new(-ENOMEM)
+				    : set_make(&making, &conf, &listener->tls, &certs->sets[i]);
+		buf_fini(&room);
+		if (r < 0) {
+			edge_certs_unref(certs);
+			return err_pass(r);
+		}
+		certs->n_loaded += cert_set_n_loaded(certs->sets[i]);
+	}
+	*ret_certs = certs;
+	return 0;
+}
+
+/* Unlike hash_file_stamp() it uses the status change time, which `cp -p` and `touch` cannot keep.
+ */
+static uint64_t file_stamp(const char *path, uint64_t seed)
+{
+	struct stat st;
+
+	if (!path || stat(path, &st) < 0)
+		st = (struct stat){ 0 };
+	const uint64_t facts[] = { st.st_dev,
+				   st.st_ino,
+				   (uint64_t)st.st_size,
+				   (uint64_t)st.st_mtim.tv_sec,
+				   (uint64_t)st.st_mtim.tv_nsec,
+				   (uint64_t)st.st_ctim.tv_sec,
+				   (uint64_t)st.st_ctim.tv_nsec };
+	return hash_fixed(span_of(facts, sizeof(facts)), seed);
+}
+
+uint64_t edge_certs_stamp(const struct edge_conf *edge)
+{
+	uint64_t stamp = 0;
+
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		const struct listener_tls_conf *tls = &edge->listeners[i].tls;
+		for (size_t k = 0; tls->set && k < tls->n_certificates; k++) {
+			stamp = file_stamp(tls->certificates[k].certificate, stamp);
+			stamp = file_stamp(tls->certificates[k].key, stamp);
+		}
+		stamp = file_stamp(tls->client_certificate.ca, stamp);
+		stamp = file_stamp(tls->client_certificate.crl, stamp);
+	}
+	return stamp;
+}

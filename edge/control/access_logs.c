@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * access_logs: the writers of access logs. A target keeps its writer over reloads; one that no
+ * plan has any more is ended when the next plan comes, or the next rotation.
+ */
+#include "edge/control/control_priv.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+
+static void writer_end(struct access_log_writer *writer)
+{
+	access_log_writer_end(writer);
+	access_log_writer_unref(writer);
+}
+
+static void sweep(struct control *control)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < control->n_logs; i++) {
+		if (access_log_writer_is_alone(control->logs[i]))
+			writer_end(control->logs[i]);
+		else
+			control->logs[n++] = control->logs[i];
+	}
+	control->n_logs = n;
+}
+
+static int writer_for(struct control *control, const struct access_log_target *target,
+		      struct access_log_writer **ret_writer)
+{
+	for (size_t i = 0; i < control->n_logs; i++) {
+		if (access_log_writer_is_for(control->logs[i], target)) {
+			*ret_writer = control->logs[i];
+			return 0;
+		}
+	}
+	size_t size = (control->n_logs + 1) * sizeof(struct access_log_writer *);
+	struct access_log_writer **logs = realloc(control->logs, size);
+	if (!logs)
+		return err_new(-ENOMEM);
+	control->logs = logs;
+	int r = access_log_writer_new(target, ret_writer);
+	if (r < 0) {
+		LOG_ERROR("access_log.open", kv_str("file", target->file), kv_err(r));
+		return err_pass(r);
+	}
+	logs[control->n_logs++] = *ret_writer;
+	return 0;
+}
+
+int control_logs_open(struct control *control, struct edge_plan *plan)
+{
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && i < plan->edge->n_access_logs; i++) {
+		struct access_log_rules *rules = &plan->logs[i];
+		struct access_log_writer *writer;
+		if (rules->writer)
+			continue;
+		r = writer_for(control, &rules->conf->target, &writer);
+		if (r == 0)
+			rules->writer = access_log_writer_ref(writer);
+		else
+			conf_fault(plan->conf, &rules->conf->target.file, "cannot be opened: %s",
+				   err_text(r));
+	}
+	sweep(control);
+	return err_pass(r);
+}
+
+void control_logs_reopen(struct control *control)
+{
+	sweep(control);
+	for (size_t i = 0; i < control->n_logs; i++) {
+		int r = access_log_writer_reopen(control->logs[i]);
+		if (r < 0)
+			LOG_ERROR("access_log.reopen", kv_err(r));
+	}
+}
+
+void control_logs_end(struct control *control)
+{
+	for (size_t i = 0; i < control->n_logs; i++)
+		writer_end(control->logs[i]);
+	free(control->logs);
+	control->logs = NULL;
+	control->n_logs = 0;
+}

@@ -1,0 +1,248 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * admin_pools: pools and their servers: as they are, and as an operator changes them.
+ */
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "edge/balance/outlier_detection.h"
+#include "edge/control/admin_priv.h"
+
+enum { MAX_EDIT_BYTES = 16 * 1024 };
+
+/* ---- as they are -------------------------------------------------------------------------------
+ */
+
+/* What the choice of an origin looks at, of all workers. */
+static json_t *load_json(const struct origin_fact *fact)
+{
+	const struct origin_stats *stats = fact->stats;
+
+	if (!stats)
+		return json_null();
+	return json_pack("{s:i, s:i, s:i, s:f, s:I, s:I}", "in_hand", (int)origin_stats_busy(stats),
+			 "max", (int)fact->max_connections, "connections",
+			 (int)atomic_load(&stats->n_connections), "latency_ms",
+			 origin_stats_latency_us(stats, mono_read()) / 1000.0, "requests",
+			 (json_int_t)atomic_load(&stats->n_requests), "failed",
+			 (json_int_t)atomic_load(&stats->n_failed));
+}
+
+static const char *tier_name(const struct origin_fact *fact)
+{
+	if (fact->backup)
+		return "backup";
+	return fact->far ? "far" : "near";
+}
+
+/* The last check; null: there was none. */
+static json_t *check_json(const struct control *control, const struct origin_fact *fact)
+{
+	struct origin_probe_report report;
+
+	if (!control_origin_report(control, fact->id, &report) || report.checked_s == 0)
+		return json_null();
+	json_t *check = json_pack("{s:b, s:s, s:I, s:f}", "passed", report.passed, "reason",
+				  report.reason, "at_s", (json_int_t)report.checked_s, "took_ms",
+				  (double)report.took_us / 1000.0);
+	if (check && report.certificate_until_s)
+		json_object_set_new(check, "certificate_until_s",
+				    json_integer((json_int_t)report.certificate_until_s));
+	return check;
+}
+
+/* null: it is not ejected. */
+static json_t *ejection_json(const struct control *control, const struct origin_fact *fact)
+{
+	const struct outlier *outlier = control_outlier(control, fact->id);
+
+	if (!outlier || outlier->standing == ORIGIN_IN)
+		return json_null();
+	return json_pack("{s:s, s:b, s:f, s:i}", "reason", outlier->why, "on_trial",
+			 outlier->standing == ORIGIN_ON_TRIAL, "left_s",
+			 (double)MAX(0, mono_diff_ms(outlier->until, mono_read())) / MS_PER_S,
+			 "times", (int)outlier->n_ejections);
+}
+
+static json_t *origin_json(const struct control *control, const struct origin_fact *fact)
+{
+	char text[ADDR_TEXT_MAX];
+
+	return json_pack("{s:s, s:s, s:i, s:s, s:s, s:b, s:s, s:s, s:o, s:o, s:o}", "server",
+			 fact->server, "address", addr_text(&fact->addr, text), "weight",
+			 (int)fact->weight, "tier", tier_name(fact), "by", fact->by, "draining",
+			 fact->draining, "health", origin_state_name(fact->state), "reason",
+			 fact->held ? "not checked yet" : fact->reason, "check",
+			 check_json(control, fact), "ejected", ejection_json(control, fact), "load",
+			 load_json(fact));
+}
+
+/* Who tells of more servers; null: nobody does. */
+static json_t *discover_json(const struct discover *discover)
+{
+	if (!discover)
+		return json_null();
+	struct discover_report report = discover_report(discover);
+	return json_pack("{s:s, s:s}", "source", report.source, "trouble", report.trouble);
+}
+
+/* Whom the operator has taken out, though others list them. */
+static json_t *removed_json(const struct control *control, const char *pool)
+{
+	const struct origin_edits *edits = control_edits(control);
+	const struct origin_edit *edit;
+	json_t *removed = json_array();
+
+	for (size_t i = 0; (edit = origin_edits_at(edits, i)); i++) {
+		if (edit->removed && strcmp(edit->pool, pool) == 0)
+			json_array_append_new(removed, json_string(edit->address));
+	}
+	return removed;
+}
+
+static json_t *pool_json(const struct control *control, size_t number)
+{
+	const struct origin_pool_fact *pool = &control_origins(control)->pools[number];
+	const struct queue_hall *hall = control_plan(control)->pool_halls[number];
+	json_t *origins = json_array();
+
+	for (size_t i = 0; i < pool->n_origins; i++)
+		json_array_append_new(origins, origin_json(control, &pool->origins[i]));
+	return json_pack("{s:s, s:i, s:b, s:i, s:o, s:o, s:o}", "name", pool->name, "unresolved",
+			 (int)pool->n_servers_unresolved, "panics", pool->panics, "waiting",
+			 (int)queue_hall_waiting(hall), "discover",
+			 discover_json(control_discover(control, number)), "removed",
+			 removed_json(control, pool->name), "origins", origins);
+}
+
+json_t *edge_admin_pools_json(const struct control *control)
+{
+	json_t *pools = json_array();
+
+	for (size_t i = 0; i < control_origins(control)->n_pools; i++)
+		json_array_append_new(pools, pool_json(control, i));
+	return pools;
+}
+
+/* ---- as they are changed -----------------------------------------------------------------------
+ */
+
+/* The request's words as the reader of configurations wants them, which says what is wrong. */
+static void edit_text(const struct admin_request *request, struct buf *text)
+{
+	static const struct {
+		const char *query, *key;
+	} words[] = { { "pool", "pool" },     { "server", "address" },
+		      { "weight", "weight" }, { "max_connections", "max_connections" },
+		      { "backup", "backup" }, { "zone", "zone" } };
+	CLEANUP(json_drop) json_t *edit = json_object();
+
+	for (size_t i = 0; edit && i < ARRAY_LEN(words); i++) {
+		const char *value = admin_query(request, words[i].query);
+		if (value)
+			json_set_span(edit, words[i].key, span_str(value));
+	}
+	json_into(text, edit);
+}
+
+static enum origin_change change_of(const struct admin_request *request)
+{
+	if (request->method == ADMIN_POST)
+		return ORIGIN_ADD;
+	if (request->method == ADMIN_DELETE)
+		return ORIGIN_REMOVE;
+	return admin_query(request, "reset") ? ORIGIN_RESET : ORIGIN_SET;
+}
+
+static void fail(struct admin_request *request, const char *what, int r)
+{
+	char text[256];
+
+	snprintf(text, sizeof(text), "%s: %s", what, err_text(r));
+	admin_fail(request, 500, text);
+}
+
+static void change(struct admin_request *request, struct control *control,
+		   const struct origin_edit *edit)
+{
+	int r = control_change_origin(control, change_of(request), edit);
+
+	if (r < 0) {
+		fail(request, "cannot change the pool", r);
+		return;
+	}
+	switch ((enum origin_changed)r) {
+	case ORIGIN_CHANGED:
+		LOG_INFO("origin.by-hand", kv_str("pool", edit->pool),
+			 kv_str("server", edit->address),
+			 kv_str("change", origin_change_name(change_of(request))));
+		buf_add_str(request->out, "{}");
+		return;
+	case ORIGIN_NO_POOL:
+		admin_fail(request, 404, "no pool has this name");
+		return;
+	case ORIGIN_NO_SERVER:
+		admin_fail(request, 404, "the pool has no such server");
+		return;
+	case ORIGIN_IS_THERE:
+		admin_fail(request, 409, "the server is already in the pool");
+		return;
+	}
+	UNREACHABLE();
+}
+
+static void on_pools(struct admin_request *request, void *arg)
+{
+	struct control *control = arg;
+	struct origin_edit edit;
+	struct conf *conf;
+	struct buf text;
+
+	request->content_type = "application/json";
+	if (request->method == ADMIN_GET) {
+		CLEANUP(json_drop) json_t *pools = edge_admin_pools_json(control);
+		json_into(request->out, pools);
+		return;
+	}
+	buf_init(&text, MAX_EDIT_BYTES);
+	edit_text(request, &text);
+	int r = text.failed ? err_new(-ENOMEM) : origin_edit_read(buf_span(&text), &conf, &edit);
+	buf_fini(&text);
+	if (r < 0) {
+		fail(request, "cannot read the requested change", r);
+		return;
+	}
+	if (conf_n_errors(conf))
+		admin_fail(request, 400, conf_error_at(conf, 0)->text);
+	else
+		change(request, control, &edit);
+	conf_free(conf);
+}
+
+static void on_save(struct admin_request *request, void *arg)
+{
+	int r = control_save_origins(arg);
+
+	request->content_type = "application/json";
+	if (r == -ENOENT)
+		admin_fail(request, 409,
+			   "\"state_directory\" is not set, or the directory does not exist");
+	else if (r < 0)
+		fail(request, "cannot save origins.json in state_directory", r);
+	else
+		buf_add_str(request->out, "{}");
+}
+
+int edge_admin_pools(struct admin *admin, struct control *control)
+{
+	int r = admin_page(admin, "/pools", ADMIN_GET | ADMIN_POST | ADMIN_PUT | ADMIN_DELETE,
+			   on_pools, control,
+			   "lists pools and origins; with ?pool=&server=, POST adds an origin, "
+			   "DELETE removes it, and PUT sets its weight, max_connections, backup "
+			   "or zone (reset=1 undoes manual changes)");
+
+	if (r == 0)
+		r = admin_page(admin, "/pools/save", ADMIN_POST, on_save, control,
+			       "saves manual pool changes in the state directory");
+	return err_pass(r);
+}

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * drill_faults: the faults that only an edge can have. Each is made anew many times a second, so
+ * it follows reloads and origins that come and go.
+ */
+#include "core/base/error.h"
+#include "daemon/drill/fault_injection.h"
+#include "edge/control/admin_drill.h"
+#include "edge/control/control_priv.h"
+#include "edge/exchange/drill_brownout.h"
+
+struct control_drill {
+	struct fault_point *point;
+	struct fault_dose dose;
+	struct origin_view *marked; /* a reference: some of these play dead; NULL: none does */
+};
+
+/* ---- capacity ---- */
+
+static uint32_t capacity_of(const struct edge_conf *edge, const struct service_conf *service)
+{
+	return service->capacity.requests_per_second ? service->capacity.requests_per_second
+						     : edge->node.capacity.requests_per_second;
+}
+
+uint32_t control_drill_capacity_rps(const struct control *control,
+				    const struct service_conf *service)
+{
+	const struct fault_dose *dose = &control->drill->dose;
+
+	if (!dose->capacity_cut_pct || !fault_dose_is_for(dose, service->name))
+		return service->capacity.requests_per_second;
+	return fault_dose_capacity_rps(dose, capacity_of(control->plan->edge, service));
+}
+
+uint32_t control_drill_busy_permille(const struct control *control)
+{
+	const struct fault_dose *dose = &control->drill->dose;
+	uint32_t left_rps = fault_dose_capacity_rps(
+		dose, control->plan->edge->node.capacity.requests_per_second);
+
+	if (!dose->capacity_cut_pct || dose->service[0] || !left_rps)
+		return 0;
+	return (uint32_t)MIN(1000 * control->requests_per_s / left_rps,
+			     (double)MEMBER_MAX_BUSY_PERMILLE);
+}
+
+/* ---- origins ---- */
+
+/* By their ids, which are the same at each edge. */
+static bool is_among_first(const struct origin_pool_fact *pool, uint64_t id, size_t n)
+{
+	size_t n_before = 0;
+
+	for (size_t i = 0; n_before < n && i < pool->n_origins; i++)
+		n_before += pool->origins[i].id < id;
+	return n_before < n;
+}
+
+static void mark_pool(const struct origin_pool_fact *pool, size_t n_failing, enum fault_kind kind)
+{
+	const enum origin_drill drill = kind == FAULT_ORIGIN_ERRORS ? ORIGIN_DRILL_ERRORS
+					: kind == FAULT_ORIGIN_HANG ? ORIGIN_DRILL_HANG
+								    : ORIGIN_DRILL_NONE;
+
+	for (size_t i = 0; i < pool->n_origins; i++) {
+		const struct origin_fact *origin = &pool->origins[i];
+
+		if (!origin->stats)
+			continue;
+		const bool fails = is_among_first(pool, origin->id, n_failing);
+		origin->stats->plays_dead = fails && kind == FAULT_ORIGINS;
+		origin->stats->drill = (uint8_t)(fails ? drill : ORIGIN_DRILL_NONE);
+	}
+}
+
+static bool dose_hits_pool(const struct edge_conf *edge, const struct fault_dose *dose,
+			   const char *pool)
+{
+	for (size_t i = 0; i < edge->n_services; i++) {
+		if (fault_dose_is_for(dose, edge->services[i].name) &&
+		    service_uses_pool(&edge->services[i], pool))
+			return true;
+	}
+	return false;
+}
+
+/* An origin that has left the view may come back, with the same stats. */
+static void mark_origins(struct control *control)
+{
+	struct control_drill *drill = control->drill;
+	struct origin_view *origins = drill->dose.origins_pct ? control->origins : NULL;
+
+	for (size_t i = 0; drill->marked && drill->marked != origins && i < drill->marked->n_pools;
+	     i++)
+		mark_pool(&drill->marked->pools[i], 0, FAULT_ORIGINS);
+	for (size_t i = 0; origins && i < origins->n_pools; i++) {
+		const struct origin_pool_fact *pool = &origins->pools[i];
+
+		if (dose_hits_pool(control->plan->edge, &drill->dose, pool->name))
+			mark_pool(pool, fault_dose_n_failing(&drill->dose, pool->n_origins),
+				  drill->dose.origins_fault);
+	}
+	if (origins)
+		snapshot_ref(&origins->snapshot);
+	origin_view_unref(drill->marked);
+	drill->marked = origins;
+}
+
+/* ---- for the fault point ---- */
+
+static int suffer(const struct fault_effect *effect, void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	const struct edge_plan *plan = control->plan;
+	const struct fault_dose *dose = &effect->dose;
+	bool capacity_changes = dose->capacity_cut_pct != control->drill->dose.capacity_cut_pct;
+
+	control->drill->dose = *dose;
+	control_set_drain(control, DRAIN_FOR_DRILL, effect->drains);
+	for (size_t i = 0; i < plan->edge->n_services; i++) {
+		bool is_hit = fault_dose_is_for(dose, plan->edge->services[i].name);
+
+		plan->brownouts[i].latency_ms = is_hit ? dose->latency_ms : 0;
+		plan->brownouts[i].error_pct = is_hit ? dose->error_pct : 0;
+		plan->brownouts[i].has_origin_fault =
+			is_hit && dose->origins_pct && dose->origins_fault != FAULT_ORIGINS;
+	}
+	mark_origins(control);
+	if (capacity_changes)
+		control_report_services(control);
+	return 0;
+}
+
+static const char *judge(struct fault_order *order, void *arg)
+{
+	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	const struct edge_conf *edge = control->plan->edge;
+	bool has_service = false, has_capacity = false, has_origins = false;
+
+	order->notice_ms = edge->timeouts.drain_notice_ms;
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		if (edge->listeners[i].rescue)
+			order->rescue_addr = edge->listeners[i].address;
+	}
+	for (size_t i = 0; i < edge->n_services; i++) {
+		if (!fault_dose_is_for(&order->dose, edge->services[i].name))
+			continue;
+		has_service = true;
+		has_capacity |= capacity_of(edge, &edge->services[i]) > 0;
+		has_origins |= control_service_report(control, i).n_origins > 0;
+	}
+	if (order->dose.service[0] && !has_service)
+		return "this edge has no such service";
+	if (order->dose.capacity_cut_pct && !has_capacity)
+		return "this edge has no configured capacity to reduce; set "
+		       "node.capacity.requests_per_second";
+	return order->dose.origins_pct && !has_origins ? "that service has no origins on this edge"
+						       : NULL;
+}
+
+static const struct drills_conf *conf_of(void *arg)
+{
+	return &OBJ_CAST(struct control, arg, CONTROL_KIND)->plan->edge->drills;
+}
+
+/* ---- life ---- */
+
+int control_drill_open(struct control *control)
+{
+	const struct fault_host host = { control->calls, control->socks, conf_of,
+					 judge,          suffer,         control };
+
+	control->drill = calloc(1, sizeof(*control->drill));
+	if (!control->drill)
+		return err_new(-ENOMEM);
+	int r = fault_point_new(&host, &control->drill->point);
+	return err_pass(r < 0 ? r : drill_settings_page(control));
+}
+
+void control_drill_close(struct control *control)
+{
+	if (control->drill)
+		fault_point_close(control->drill->point);
+}
+
+void control_drill_free(struct control *control)
+{
+	if (control->drill)
+		fault_point_free(control->drill->point);
+	free(TAKE(control->drill));
+}
+
+json_t *control_fault_json(const struct control *control)
+{
+	return fault_point_to_json(control->drill->point);
+}

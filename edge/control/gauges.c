@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * gauges: how the edge and its pools are, for a monitor that asks.
+ */
+#include "core/base/obj.h"
+#include "edge/control/control_priv.h"
+
+enum { BUSY, DRAINING, MAX_CONNECTIONS, POOL_ORIGINS, POOL_ORIGINS_UP };
+/* clang-format off */
+static const struct metric_def defs[] = {
+	[BUSY]            = { "meridian_edge_busy_ratio",      METRIC_GAUGE, "Reports this edge's utilization of connections, CPU or its custom metric, whichever is closest to its limit in node.capacity. 1 means 100%. It is 0 without a cluster." },
+	[DRAINING]        = { "meridian_edge_draining",        METRIC_GAUGE, "Is 1 while this edge is draining and asks the GTMs for no new clients, otherwise 0." },
+	[MAX_CONNECTIONS] = { "meridian_edge_connections_max", METRIC_GAUGE, "Reports the maximum number of open client connections, which is set by limits.connections." },
+	[POOL_ORIGINS]    = { "meridian_edge_pool_origins",    METRIC_GAUGE, "Reports the number of origins in the pool, including unresolved servers. An empty pool reports 1, so that ratios stay defined." },
+	[POOL_ORIGINS_UP] = { "meridian_edge_pool_origins_up", METRIC_GAUGE, "Reports the number of origins in the pool that are available for requests." },
+};
+/* clang-format on */
+
+static void say_pool(struct metric_sheet *sheet, const struct origin_pool_fact *pool)
+{
+	const char *const *labels = METRIC_LABELS("pool", pool->name);
+	struct origin_share share = { 0 };
+
+	origin_share_add(&share, pool);
+	metric_say(sheet, &defs[POOL_ORIGINS], labels, share.n_origins);
+	metric_say(sheet, &defs[POOL_ORIGINS_UP], labels, share.n_up);
+}
+
+static void on_asked(struct metric_sheet *sheet, void *arg)
+{
+	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	metric_say(sheet, &defs[BUSY], NULL, control->busy_permille / 1000.0);
+	metric_say(sheet, &defs[DRAINING], NULL, control_is_draining(control));
+	metric_say(sheet, &defs[MAX_CONNECTIONS], NULL, control->plan->edge->limits.connections);
+	for (size_t i = 0; i < control->origins->n_pools; i++)
+		say_pool(sheet, &control->origins->pools[i]);
+}
+
+void control_gauges_start(struct control *control)
+{
+	control->gauges = (struct metric_source){ .fn = on_asked, .arg = control };
+	metric_source_add(&control->gauges);
+}

@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * load_report: what this edge says of itself to the cluster: its load, and whether it
+ * drains. Service health is in service_health.c.
+ */
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/control/control_priv.h"
+
+enum { REPORT_MS = 1000 };
+
+/* ---- load --------------------------------------------------------------------------------------
+ */
+
+static unsigned pools_old(const struct control *control)
+{
+	unsigned n = 0;
+
+	for (size_t i = 0; i < control->origins->n_pools; i++) {
+		const struct discover *discover = control_discover(control, i);
+		n += discover && discover_report(discover).trouble[0];
+	}
+	return n;
+}
+
+/* More workers than processors have no more time for that. */
+static uint32_t take_busy(struct control *control, uint32_t n_open)
+{
+	struct busy_sample sample = { .at = loop_now(control->loop), .n_open = n_open };
+	size_t n_processors = process_n_workers(0, 0);
+
+	for (size_t i = 0; i < control->n_workers; i++)
+		sample.cpu_ns += worker_cpu_ns(control->workers[i]) /
+				 (int64_t)MIN(control->n_workers, n_processors);
+	control->busy_permille =
+		busy_take(&control->busy, &control->plan->edge->node.capacity, &sample);
+	control->busy_permille = MAX(control->busy_permille, control_drill_busy_permille(control));
+	return control->busy_permille;
+}
+
+json_t *control_busy_json(const struct control *control)
+{
+	return busy_to_json(&control->busy, &control->plan->edge->node.capacity);
+}
+
+static struct traffic take_traffic(struct control *control)
+{
+	static const struct {
+		enum traffic_count count;
+		const char *metric;
+	} counters[] = {
+		{ TRAFFIC_HITS, "meridian_edge_cache_hits_total" },
+		{ TRAFFIC_HITS, "meridian_edge_cache_stale_total" },
+		{ TRAFFIC_HITS, "meridian_edge_cache_revalidated_total" },
+		{ TRAFFIC_HITS, "meridian_edge_cache_collapsed_total" },
+		{ TRAFFIC_MISSES, "meridian_edge_cache_misses_total" },
+		{ TRAFFIC_MISSES, "meridian_edge_cache_passed_total" },
+		{ TRAFFIC_MISSES, "meridian_edge_cache_bypassed_total" },
+	};
+	struct traffic ever = { 0 };
+
+	ever.counts[TRAFFIC_ERRORS] =
+		(uint32_t)metric_read("meridian_edge_responses_total", "class=\"5xx\"");
+	for (size_t i = 0; i < ARRAY_LEN(counters); i++)
+		ever.counts[counters[i].count] += (uint32_t)metric_read(counters[i].metric, NULL);
+	metric_read_buckets("meridian_edge_request_duration_seconds", traffic_bounds_us,
+			    ARRAY_LEN(traffic_bounds_us), &ever.counts[TRAFFIC_TIMES]);
+	metric_read_buckets("meridian_edge_client_rtt_seconds", traffic_bounds_us,
+			    ARRAY_LEN(traffic_bounds_us), &ever.counts[TRAFFIC_RTTS]);
+	return traffic_window_step(&control->traffic, &ever);
+}
+
+/* A service that is down here already gets no new clients, so its failures say nothing about the
+ * region's other edges. */
+static void take_errors(struct control *control, const struct service_load *loads, size_t n,
+			struct error_report *report)
+{
+	struct error_counts counts;
+
+	for (size_t i = 0; i < n && !control_is_draining(control); i++) {
+		if (!outcome_windows_count(&control->outcomes.windows, loads[i].name, &counts) ||
+		    control_service_report(control, i).health == HEALTH_DOWN)
+			continue;
+		counts.load_rps = loads[i].requests_per_second;
+		error_report_add_row(report, &counts);
+	}
+}
+
+static void report_load(struct control *control, uint32_t n_open)
+{
+	const struct edge_conf *edge = control->plan->edge;
+	CLEANUP(free_drop)
+	struct service_load *loads = calloc(edge->n_services + 1, sizeof(*loads));
+	size_t n = loads ? edge->n_services : 0;
+	const struct traffic traffic = take_traffic(control);
+
+	for (size_t i = 0; i < n; i++)
+		loads[i] = (struct service_load){ edge->services[i].name,
+						  demand_take(control->plan->demand, i) };
+	control_rescue_weigh(control, loads, n);
+	struct error_report errors = { .is_present = true };
+	take_errors(control, loads, n, &errors);
+	const struct load_report all = { .requests_per_second =
+						 (uint32_t)(control->requests_per_s + 0.5),
+					 .open_connections = n_open,
+					 .busy_permille = take_busy(control, n_open),
+					 .traffic = traffic,
+					 .errors = &errors };
+	int r = cluster_report_load(control->cluster, &all, loads, n);
+	if (r < 0)
+		LOG_WARN("cluster.report", kv_err(r));
+}
+
+static void on_report(void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	/* A connection that passes as it is counts as a request. */
+	uint64_t n_requests = (uint64_t)(metric_read("meridian_edge_requests_total", NULL) +
+					 metric_read("meridian_edge_tcp_connections_total", NULL));
+	int64_t n_open = metric_read("meridian_edge_connections_open", NULL);
+	double now_per_s = (double)(n_requests - control->n_requests) * MS_PER_S / REPORT_MS;
+
+	control->n_requests = n_requests;
+	metric_set(control->metrics, CONTROL_METRIC_POOLS_OLD, pools_old(control));
+	control->requests_per_s = demand_smooth(control->requests_per_s, now_per_s);
+	loop_timer_set(&control->report, mono_add_ms(loop_now(control->loop), REPORT_MS));
+	control_guards_share(control);
+	if (control->cluster)
+		report_load(control, n_open > 0 ? (uint32_t)n_open : 0);
+	outcome_windows_advance(&control->outcomes.windows);
+}
+
+void control_report_start(struct control *control)
+{
+	loop_timer_init(&control->report, control->loop, on_report, control);
+	loop_timer_set(&control->report, mono_add_ms(loop_now(control->loop), REPORT_MS));
+}
+
+/* ---- the door to the cluster -------------------------------------------------------------------
+ */
+
+void control_set_drain(struct control *control, enum drain_cause cause, bool holds)
+{
+	if (holds == ((control->drain_causes & cause) != 0))
+		return;
+	control->drain_causes ^= cause;
+	bool draining = control_is_draining(control);
+	LOG_INFO("edge.drain", kv_bool("draining", draining));
+	if (control->admin)
+		admin_set_unhealthy(control->admin, draining ? "draining" : NULL);
+	control_rescue_renew(control);
+	int r = control->cluster ? cluster_report_drain(control->cluster, draining) : 0;
+	if (r < 0)
+		LOG_WARN("cluster.report", kv_err(r));
+}
+
+static int on_probe_note(enum note note, struct span bytes, void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	return err_pass(cluster_report_note(control->cluster, note, bytes));
+}
+
+json_t *control_probes_json(const struct control *control)
+{
+	return prober_to_json(control->prober);
+}
+
+static void on_view(struct view *view, void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	view_unref(control->view);
+	control->view = view;
+	if (control->prober)
+		prober_take_view(control->prober, view);
+	control_rescue_renew(control);
+}
+
+/* Without memory they are lost: others come. */
+void control_report_rtts(const struct rtt_sample *samples, size_t n, void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	if (control->cluster)
+		(void)cluster_report_rtts(control->cluster, samples, n);
+}
+
+int control_cluster_start(struct control *control, enum process_exit *ret_exit)
+{
+	const struct edge_conf *edge = control->first->edge;
+	CLEANUP(free_drop) struct cluster_position *positions = NULL;
+	struct cluster_doer doer = { .fn = NULL };
+	const struct cluster_keeper keeper = { .mailbox = &control->mailbox,
+					       .fn = control_tickets_share,
+					       .arg = control,
+					       .rotation_ms = edge->tls.ticket_rotation_ms };
+	const struct cluster_start start = {
+		.node = &edge->node,
+		.cluster = &edge->cluster.conf,
+		.role = ROLE_EDGE,
+		.rescue_addr = edge_conf_rescue_addr(edge),
+		.ports = edge_conf_public_ports(edge),
+		.socks = control->socks,
+		.is_draining = control_is_draining(control),
+		.doer = &doer,
+		.keeper = &keeper,
+		.reader = { &control->mailbox, calls_read, control->calls },
+		.ret_view = &control->view,
+	};
+
+	if (!edge->cluster.set)
+		return 0;
+	int r = control_events_start(control, &doer, &positions);
+	if (r == 0)
+		r = cluster_start(&start, &control->cluster);
+	if (r == 0)
+		r = prober_new(control->loop, on_probe_note, control, &control->prober);
+	if (r == 0)
+		r = cluster_subscribe(control->cluster, &control->mailbox, on_view, control);
+	if (r < 0) {
+		*ret_exit = r == -EADDRINUSE ? PROCESS_EXIT_BUSY : PROCESS_EXIT_FAILED;
+		return err_pass(r);
+	}
+	return 0;
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * loader: the thread that builds plans and loads certificates, so that the control thread
+ * does not wait for either. Its jobs run one at a time, and finish in the order they were sent.
+ */
+#pragma once
+
+#include "core/event/thread_pool.h"
+#include "edge/conf/listener_certs.h"
+
+struct control_loader {
+	struct errands *thread;
+	atomic_bool is_stopping; /* the running job should give up */
+
+	/* Only for jobs; references. */
+	struct edge_certs *certs;   /* the latest, for reuse */
+	struct edge_certs *retired; /* those before, until the next check: freeing them is slow */
+
+	/* Only for the control thread. */
+	unsigned n_jobs;       /* sent and not finished */
+	uint64_t stamp_loaded; /* of the certificate files, at the last attempt to load them */
+	uint64_t stamp_seen;   /* likewise, at the last check */
+	bool must_read_certs;  /* the next check does not wait for the files to settle */
+};
+
+/* In a job: later jobs reuse these. */
+static inline void control_loader_keep(struct control_loader *loader, struct edge_certs *certs)
+{
+	snapshot_ref(&certs->snapshot);
+	edge_certs_unref(loader->retired);
+	loader->retired = loader->certs;
+	loader->certs = certs;
+}

@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * purge: a purge, and the word that it lasts. The control thread has origins to check and
+ * does not wait for a disk: each store with one sends a mail. A disk that hangs is given up on
+ * after a while, and those who come then do not wait for it at all.
+ */
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/cache/purge_file.h"
+#include "edge/control/control_priv.h"
+
+enum { PATIENCE_MS = 5000 };
+
+struct purge_part {
+	struct purge_sync sync;
+	struct purge_wait *wait;
+};
+
+struct purge_wait {
+	TAILQ_ENTRY(purge_wait) link;
+	struct control *control;
+	mono_t until;
+	control_purged_fn fn; /* NULL: it has run */
+	void *arg;
+	unsigned n_records;
+	int r;
+	uint32_t n_left; /* atomic: a mail that is dropped may be so on any thread */
+	struct purge_part parts[];
+};
+
+static void wait_end(struct purge_wait *wait, int r)
+{
+	const struct control_purged purged = { .n_records = wait->n_records, .r = r };
+	control_purged_fn fn = TAKE(wait->fn);
+
+	if (fn)
+		fn(wait->control, wait->arg, &purged);
+}
+
+static void on_synced(struct mail *mail, bool dropped)
+{
+	struct purge_part *part = CONTAINER_OF(mail, struct purge_part, sync.mail);
+	struct purge_wait *wait = part->wait;
+
+	if (!dropped && part->sync.r < 0)
+		wait->r = part->sync.r;
+	if (__atomic_sub_fetch(&wait->n_left, 1, __ATOMIC_ACQ_REL) > 0)
+		return;
+	if (!dropped) {
+		TAILQ_REMOVE(&wait->control->purge_waits, wait, link);
+		wait_end(wait, wait->r);
+	}
+	free(wait);
+}
+
+void control_purge_look(struct control *control)
+{
+	struct purge_wait *wait;
+
+	TAILQ_FOREACH (wait, &control->purge_waits, link) {
+		if (mono_before(loop_now(control->loop), wait->until))
+			return;
+		wait_end(wait, -ETIMEDOUT);
+	}
+}
+
+void control_purge_forget(struct control *control)
+{
+	struct purge_wait *wait;
+
+	TAILQ_FOREACH (wait, &control->purge_waits, link)
+		wait->fn = NULL;
+	control_events_forget(control);
+}
+
+/* Somebody has given up, and nothing has been heard since. */
+static bool disk_hangs(const struct control *control)
+{
+	const struct purge_wait *oldest = TAILQ_FIRST(&control->purge_waits);
+
+	return oldest && !oldest->fn;
+}
+
+void control_purge_last(struct control *control, unsigned n_records, control_purged_fn fn,
+			void *arg)
+{
+	const struct control_purged hangs = { .n_records = n_records, .r = -ETIMEDOUT };
+	const struct edge_plan *plan = control->plan;
+	size_t n = plan->edge->n_stores;
+	struct purge_wait *wait =
+		disk_hangs(control) ? NULL : calloc(1, sizeof(*wait) + n * sizeof(wait->parts[0]));
+
+	if (!wait) {
+		fn(control, arg, &hangs);
+		return;
+	}
+	wait->control = control;
+	wait->until = mono_add_ms(loop_now(control->loop), PATIENCE_MS);
+	wait->fn = fn;
+	wait->arg = arg;
+	wait->n_records = n_records;
+	wait->n_left = 1; /* ours, until all were asked */
+	TAILQ_INSERT_TAIL(&control->purge_waits, wait, link);
+	for (size_t i = 0; i < n; i++) {
+		struct purge_part *part = &wait->parts[i];
+		part->wait = wait;
+		part->sync.mail.fn = on_synced;
+		part->sync.mailbox = &control->mailbox;
+		__atomic_add_fetch(&wait->n_left, 1, __ATOMIC_RELAXED);
+		if (!cache_purge_sync(plan->caches[i], &part->sync))
+			__atomic_sub_fetch(&wait->n_left, 1, __ATOMIC_RELAXED);
+	}
+	if (__atomic_sub_fetch(&wait->n_left, 1, __ATOMIC_ACQ_REL) > 0)
+		return;
+	TAILQ_REMOVE(&control->purge_waits, wait, link);
+	wait_end(wait, 0);
+	free(wait);
+}
+
+int control_purge_refuse(char *reterr)
+{
+	snprintf(reterr, EDGE_PURGE_ERROR_MAX, CONTROL_UNSETTLED);
+	return err_new(-EAGAIN);
+}
+
+int control_purge(struct control *control, const struct edge_purge *purge, char *reterr,
+		  control_purged_fn fn, void *arg)
+{
+	unsigned n;
+
+	if (!control_is_settled(control))
+		return err_pass(control_purge_refuse(reterr));
+	int r = edge_purge(control->plan, purge, &n, reterr);
+
+	if (r != EDGE_PURGE_DONE)
+		return r;
+	LOG_INFO("cache.purge", kv_str("kind", purge_kind_names[purge->kind]),
+		 kv_span("what", purge->text), kv_bool("soft", purge->how != PURGE_GONE),
+		 kv_uint("records", n));
+	control_purge_last(control, n, fn, arg);
+	return 0;
+}

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * service_health: derives each service's health from the origins of its pools, and reports it to
+ * the cluster. It runs on every health change, so it looks only at the pools that a service names.
+ */
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/control/control_priv.h"
+
+typedef void (*pool_fn)(const char *pool, void *arg);
+
+/* Calls `fn` for each reference to a pool that receives the service's traffic. */
+static void for_each_pool(const struct service_conf *service, pool_fn fn, void *arg)
+{
+	for (size_t i = 0; i < service->n_pools; i++)
+		fn(service->pools[i], arg);
+	for (size_t i = 0; i < service->n_routes; i++) {
+		const struct route_proxy_conf *proxy = &service->routes[i].proxy;
+
+		if (proxy->set && proxy->pool) {
+			fn(proxy->pool, arg);
+			continue;
+		}
+		for (size_t k = 0; k < proxy->split.n_parts; k++) {
+			if (proxy->split.parts[k].weight)
+				fn(proxy->split.parts[k].pool, arg);
+		}
+	}
+}
+
+struct pool_search {
+	const char *name;
+	bool is_found;
+};
+
+static void match_pool(const char *pool, void *arg)
+{
+	struct pool_search *search = arg;
+
+	search->is_found |= strcmp(pool, search->name) == 0;
+}
+
+bool service_uses_pool(const struct service_conf *service, const char *pool)
+{
+	struct pool_search search = { .name = pool };
+
+	for_each_pool(service, match_pool, &search);
+	return search.is_found;
+}
+
+struct pool_sum {
+	const struct origin_view *origins;
+	struct origin_share share;
+	uint8_t *is_counted; /* one bit for each pool */
+};
+
+static void count_pool(const char *name, void *arg)
+{
+	struct pool_sum *sum = arg;
+	const struct origin_pool_fact *pool = origin_view_pool(sum->origins, name);
+
+	if (!pool)
+		return;
+	size_t i = (size_t)(pool - sum->origins->pools);
+	if (sum->is_counted && (sum->is_counted[i / 8] >> i % 8 & 1))
+		return;
+	if (sum->is_counted)
+		sum->is_counted[i / 8] |= (uint8_t)(1U << i % 8);
+	origin_share_add(&sum->share, pool);
+}
+
+/* Each pool counts once; out of memory, once for each reference. */
+static struct origin_share share_of(const struct control *control,
+				    const struct service_conf *service)
+{
+	CLEANUP(free_drop) uint8_t *is_counted = calloc(control->origins->n_pools / 8 + 1, 1);
+	struct pool_sum sum = { .origins = control->origins, .is_counted = is_counted };
+
+	for_each_pool(service, count_pool, &sum);
+	return sum.share;
+}
+
+static enum health_state health_of(const struct service_conf *service,
+				   const struct origin_share *share, uint16_t share_pct)
+{
+	if (share->n_origins == 0)
+		return HEALTH_UP; /* it answers by itself */
+	if (share_pct < service->down_below_pct)
+		return HEALTH_DOWN;
+	if (share->n_pending == share->n_origins)
+		return HEALTH_UNKNOWN;
+	return share_pct < service->degraded_below_pct ? HEALTH_DEGRADED : HEALTH_UP;
+}
+
+struct service_report control_service_report(const struct control *control, size_t i)
+{
+	const struct service_conf *service = &control->plan->edge->services[i];
+	struct origin_share share = share_of(control, service);
+	uint16_t share_pct = origin_share_pct(&share);
+
+	return (struct service_report){
+		.name = service->name,
+		.health = health_of(service, &share, share_pct),
+		.share_pct = share_pct,
+		.n_origins = (uint16_t)MIN(share.n_origins, UINT16_MAX),
+		.n_origins_up = (uint16_t)MIN(share.n_up, UINT16_MAX),
+		.capacity_rps = service->capacity.requests_per_second,
+	};
+}
+
+void control_report_services(struct control *control)
+{
+	size_t n = control->plan->edge->n_services;
+	CLEANUP(free_drop) struct service_report *reports = calloc(n + 1, sizeof(*reports));
+	struct origin_share all = { 0 };
+
+	for (size_t i = 0; i < control->origins->n_pools; i++)
+		origin_share_add(&all, &control->origins->pools[i]);
+	metric_set(control->metrics, CONTROL_METRIC_ORIGINS, all.n_origins);
+	metric_set(control->metrics, CONTROL_METRIC_ORIGINS_UP, all.n_up);
+	if (!control->cluster || !reports)
+		return;
+	for (size_t i = 0; i < n; i++) {
+		reports[i] = control_service_report(control, i);
+		reports[i].capacity_rps =
+			control_drill_capacity_rps(control, &control->plan->edge->services[i]);
+	}
+	const struct public_ports ports = edge_conf_public_ports(control->plan->edge);
+	int r = cluster_report_services(control->cluster, reports, n);
+	if (r == 0) /* a reload may have changed the listeners */
+		r = cluster_report_ports(control->cluster, &ports);
+	if (r < 0)
+		LOG_WARN("cluster.report", kv_err(r));
+}

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * fill_body: the object grows by what comes, within what is kept; past that it goes to those alone
+ * who read it now, no further ahead of them than a window.
+ */
+#include "core/base/error.h"
+#include "edge/cache/packed_headers.h"
+#include "edge/exchange/cache/fill_priv.h"
+
+enum {
+	RESERVE_BYTES = 256 * 1024, /* at a time, of a body whose length nobody said */
+	WINDOW_BYTES = 1 << 20,     /* ahead of who reads a body that is not kept */
+};
+
+bool fill_size_fits(struct fill *fill, struct http_head *head)
+{
+	if (head->body != HTTP_BODY_LENGTH)
+		return true;
+	if (head->body_length > cache_rules_conf(fill->rules)->max_object_bytes)
+		return false;
+	if (cache_flight_reserve(fill->flight, head->body_length))
+		return true;
+	if (!fill_is_slice(fill, head) || !fill->leader)
+		return false;
+	/* A client may be in the middle of the whole: it gets it as if nobody knew its length. */
+	fill->length = head->body_length;
+	head->body = HTTP_BODY_STREAM;
+	return true;
+}
+
+/* False: it is not whole, and so it is broken. */
+static bool writer_end(struct fill *fill)
+{
+	if (fill->length && cache_body_filled(fill->writer.object) != fill->length)
+		return false;
+	return cache_writer_end(&fill->writer);
+}
+
+/* All of it has come. */
+static void land(struct fill *fill)
+{
+	cache_flight_land(fill->flight, !fill->outgrown && !fill->is_private, fill_now_s(fill));
+	fill->filling = false;
+	fill_drop_flight(fill);
+}
+
+void fill_body_fail(struct fill *fill)
+{
+	cache_writer_break(&fill->writer);
+	cache_flight_land(fill->flight, false, fill_now_s(fill));
+	fill->filling = false;
+	fill_drop_flight(fill);
+}
+
+void fill_body_end(struct fill *fill)
+{
+	if (writer_end(fill))
+		land(fill);
+	else
+		fill_body_fail(fill);
+}
+
+/* It has grown past what is kept: those who read it get it, and nobody else. */
+static void outgrow(struct fill *fill)
+{
+	fill->outgrown = true;
+	fill->window_end = cache_body_filled(fill->writer.object) + WINDOW_BYTES;
+	cache_flight_outgrow(fill->flight, &fill->writer);
+}
+
+/* Room for what has come, in the memory of those on their way, and in an object. */
+static bool fits(struct fill *fill, size_t n)
+{
+	uint64_t filled = cache_body_filled(fill->writer.object) + n;
+
+	if (filled > cache_rules_conf(fill->rules)->max_object_bytes)
+		return false;
+	while (fill->reserved < filled && !fill->writer.object->has_length) {
+		if (!cache_flight_reserve(fill->flight, RESERVE_BYTES))
+			return false;
+		fill->reserved += RESERVE_BYTES;
+	}
+	return true;
+}
+
+static void on_caught_up(void *arg)
+{
+	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
+
+	fill->window_end = cache_body_filled(fill->writer.object) + WINDOW_BYTES;
+	fetch_want_body(fill->fetch);
+}
+
+/* Those who read are too far behind. */
+static bool must_pause(struct fill *fill)
+{
+	if (!fill->outgrown || cache_body_filled(fill->writer.object) < fill->window_end)
+		return false;
+	if (!fill->wake)
+		fill->wake = wake_new(fill->env->mailbox, on_caught_up, fill);
+	if (!fill->wake || fill->wake->pending)
+		return fill->wake != NULL;
+	fill->wake->pending = true;
+	if (cache_flight_pause(fill->flight, &fill->wake->waiter))
+		return true;
+	fill->wake->pending = false;
+	fill->window_end = cache_body_filled(fill->writer.object) + WINDOW_BYTES;
+	return false;
+}
+
+static int body_add(struct fill *fill, struct chain *body)
+{
+	int r = 0;
+
+	while (r == 0 && !chain_empty(body)) {
+		struct span part = chain_front(body);
+		r = cache_writer_add(&fill->writer, part);
+		chain_drop(body, part.len);
+	}
+	return err_pass(r);
+}
+
+void fill_on_body(void *arg, struct chain *body, bool end)
+{
+	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
+
+	if (!fill->filling) { /* it has failed; the end is near */
+		chain_clear(body);
+		return;
+	}
+	if (!fill->outgrown && !fits(fill, body->bytes))
+		outgrow(fill);
+	if (fill->outgrown && !fill->leader && cache_flight_n_readers(fill->flight) == 0) {
+		chain_clear(body);
+		fill_body_fail(fill); /* for nobody */
+		return;
+	}
+	if (must_pause(fill))
+		return;
+	if (body_add(fill, body) < 0) {
+		chain_clear(body);
+		fill_body_fail(fill);
+	} else if (end) {
+		fill_body_end(fill);
+	} else {
+		cache_flight_more(fill->flight);
+	}
+}
+
+void fill_on_trailers(void *arg, const struct http_head *trailers)
+{
+	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
+	struct http_head head, shared;
+
+	/* Without memory they are left out, as who cannot take them would (RFC 9110 6.5.1). */
+	if (!fill->filling || http_head_init(&head, &fill->arena) < 0 ||
+	    packed_read(cache_object_head(fill->writer.object), &head) < 0 ||
+	    http_head_copy(trailers, &fill->arena, &shared) < 0)
+		return;
+	cache_rules_strip_trailers(fill->rules, &head, &shared);
+	(void)cache_writer_trailers(&fill->writer, &shared);
+}

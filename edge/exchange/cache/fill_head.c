@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * fill_head: what the head of a response decides: what is stored is as good as new, or serves after
+ * all, or the response is the leader's alone, or an object begins.
+ */
+#include "core/base/error.h"
+#include "edge/cache/packed_headers.h"
+#include "edge/cache/revalidate.h"
+#include "edge/exchange/cache/fill_priv.h"
+#include "edge/exchange/cache/lookup.h"
+
+/* ---- how it ends without an object -------------------------------------------------------------
+ */
+
+/* What the request says of it that began this, if it has a say. Who follows is asked for himself:
+ * lookup_outlives(). */
+static const struct cache_control *asker_says(const struct fill *fill,
+					      struct cache_control *control)
+{
+	reuse_read_request(&fill->asked, control);
+	return cache_rules_conf(fill->rules)->requests ? control : NULL;
+}
+
+/* The stored one serves after all. False: it may not. */
+static bool stored_serves(struct fill *fill)
+{
+	struct cache_control control;
+	struct reuse_life life;
+
+	if (!fill->stored)
+		return false;
+	cache_object_life(fill->stored, &life);
+	if (!reuse_after_failure(&life, fill_now_s(fill), asker_says(fill, &control)))
+		return false;
+	cache_flight_head(fill->flight, fill->stored, &fill->key, SPAN_NONE);
+	cache_flight_land(fill->flight, false, fill_now_s(fill));
+	fill_drop_flight(fill);
+	return true;
+}
+
+/* A slice is no answer, nor is what comes after another has begun. */
+static bool answers_leader(const struct fill *fill, const struct http_head *head)
+{
+	return !fill->slice.bytes || (head->status != 206 && head->status != 416 && fill->leader &&
+				      fill->leader->state == EXCHANGE_LOOKUP);
+}
+
+/* What comes is the leader's alone, and everybody else asks for himself; the leader, too, where it
+ * is no answer. `lasts`: the next response will hardly be another; an error says nothing of it, and
+ * for a slice its URL is remembered. */
+static void pass(struct fill *fill, struct http_head *head, bool end, bool lasts)
+{
+	bool answers = answers_leader(fill, head);
+	struct exchange *leader = TAKE(fill->leader);
+	int64_t until_s = fill_now_s(fill);
+
+	if (lasts && head->status < 500 && !fill_is_slice(fill, head))
+		until_s = cache_rules_pass_until_s(fill->rules, until_s);
+	cache_flight_pass(fill->flight, until_s);
+	fill_drop_flight(fill);
+	if (leader && answers)
+		lookup_hand_over(leader, TAKE(fill->fetch), head, end);
+	else if (leader)
+		lookup_fill_ended(leader);
+}
+
+/* ---- the object --------------------------------------------------------------------------------
+ */
+
+/* The fields that responses of this URL vary by; the key goes on to the variant's. */
+static int vary_learn(struct fill *fill, const struct http_head *head, struct span *ret_vary)
+{
+	static const struct http_head silent;
+	bool ignored = cache_rules_ignore(fill->rules, SPAN_LIT("Vary"));
+
+	int r = cache_vary_extend(cache_rules_store(fill->rules), &fill->key,
+				  ignored ? &silent : head, &fill->arena, ret_vary);
+	if (r == 0 && ret_vary->len)
+		r = cache_key_vary(&fill->key, *ret_vary, &fill->asked, &fill->arena, &fill->key);
+	return err_pass(r);
+}
+
+/* An object with these fields, in flight. `body_of`: its body is that one's. */
+static int object_begin(struct fill *fill, struct http_head *head, const struct reuse_life *life,
+			struct cache_object *body_of)
+{
+	struct cache_object_setup setup = {
+		.stamp = cache_flight_stamp(fill->flight),
+		.begun = cache_flight_begun(fill->flight),
+		.head = head,
+		.life = *life,
+		.has_length = head->body != HTTP_BODY_STREAM && head->body != HTTP_BODY_UNTIL_CLOSE,
+		.length = head->body == HTTP_BODY_LENGTH ? head->body_length : 0,
+		.body_of = body_of,
+	};
+	struct cache_object *object;
+	struct cache_stripped stripped = { .n_tags = 0 };
+	struct span vary = SPAN_NONE;
+
+	if (fill->is_private) /* no waiter can reuse it then */
+		setup.life.says |= 1u << CACHE_NO_CACHE;
+	int r = vary_learn(fill, head, &vary);
+	if (r == 0 && !body_of) /* what is stored has been forwarded */
+		r = forward_response(fill->world->forward, head, &fill->arena);
+	if (r == 0)
+		r = cache_rules_strip(fill->rules, head, &fill->arena, &stripped);
+	if (r < 0)
+		return err_pass(r);
+	if (fill->leader && !fill->leader->begun && stripped.own.n_fields)
+		r = lookup_own_fields(fill->leader, &stripped.own);
+	if (r < 0)
+		return err_pass(r);
+	setup.tags = stripped.tags;
+	setup.n_tags = stripped.n_tags;
+	if (body_of && !setup.n_tags) { /* its fields name none any more */
+		setup.tags = cache_object_tags(body_of);
+		setup.n_tags = body_of->n_tags;
+	}
+	setup.key = fill->key.text;
+	setup.url_len = fill->key.url_len;
+	setup.url_hash = fill->key.url_hash;
+	setup.hash = fill->key.hash;
+	r = cache_object_new(&setup, &object);
+	if (r < 0)
+		return err_pass(r);
+	cache_writer_init(&fill->writer, object);
+	fill->filling = true;
+	if (fill->slice.bytes) /* just before: who goes by it is to find the flight */
+		fill_slice_heard(&fill->slice, fill->rules, fill_now_s(fill), head, vary.len > 0);
+	cache_flight_head(fill->flight, object, &fill->key, vary);
+	cache_object_unref(object); /* the flight's is enough */
+	return 0;
+}
+
+/* ---- 304 ---------------------------------------------------------------------------------------
+ */
+
+/* The edge adds these headers after the cache lookup, so a variant's key cannot hold their values.
+ */
+static bool varies_by_client(const struct fill *fill, const struct http_head *head)
+{
+	static const char *const names[] = {
+		"X-Forwarded-For",
+		"X-Real-IP",
+		"Forwarded",
+		"Client-Cert",
+		"X-SSL-Client-Subject",
+		"X-SSL-Client-Fingerprint",
+		"X-SSL-Client-Verify",
+	};
+
+	if (cache_rules_ignore(fill->rules, SPAN_LIT("Vary")))
+		return false;
+	for (uint16_t i = 0; i < head->n_fields; i++) {
+		for (size_t n = 0; head->fields[i].id == HTTP_NAME_VARY && n < ARRAY_LEN(names);
+		     n++) {
+			if (cache_control_names(head->fields[i].value, span_str(names[n])))
+				return true;
+		}
+	}
+	return false;
+}
+
+/* A response that is not shareable is revalidated by ETag only: see condition_add(). */
+static bool can_be_reused(const struct http_head *head, const struct reuse_life *life)
+{
+	return reuse_is_shareable(life) || life->sie_s > 0 || http_head_find(head, HTTP_NAME_ETAG);
+}
+
+/* A slice is judged as the whole that it is of. */
+static enum storable judge(const struct fill *fill, const struct http_head *head,
+			   struct reuse_life *ret_life)
+{
+	struct http_head whole = *head;
+
+	if (fill_is_slice(fill, head))
+		whole.status = 200;
+	enum storable verdict = cache_rules_judge(fill->rules, &fill->asked, &whole,
+						  fill->asked_at_s, fill_now_s(fill), ret_life);
+	if (verdict != STORABLE)
+		return verdict;
+	if (varies_by_client(fill, head))
+		return STORABLE_NOT_VARY;
+	return can_be_reused(head, ret_life) ? STORABLE : STORABLE_NOT_SAID;
+}
+
+/* What is stored is of another representation, whatever the origin compares: it goes, and who waits
+ * looks again. */
+static int forget(struct fill *fill)
+{
+	cache_forget(cache_rules_store(fill->rules), fill->stored);
+	cache_flight_again(fill->flight);
+	fill_drop_flight(fill);
+	return 0;
+}
+
+/* What is stored is as good as new. */
+static int freshen(struct fill *fill, const struct http_head *news)
+{
+	struct http_head stored, head = { .status = 0 };
+	struct reuse_life life;
+	int r = http_head_init(&stored, &fill->arena);
+
+	if (r == 0)
+		r = packed_read(cache_object_head(fill->stored), &stored);
+	stored.status = fill->stored->status;
+	if (r == 0 && fill->slice.bytes && freshen_is_of_other(news, &stored))
+		return forget(fill);
+	if (r == 0 && !cache_object_is_shareable(fill->stored) &&
+	    freshen_has_other_tag(news, &stored))
+		return forget(fill);
+	if (r == 0)
+		r = freshen_head(&stored, news, &fill->arena, &head);
+	if (r < 0)
+		return err_pass(r);
+	fill->is_private = judge(fill, &head, &life) != STORABLE;
+	head.body = HTTP_BODY_LENGTH;
+	head.body_length = fill->stored->length;
+	r = object_begin(fill, &head, &life, fill->stored);
+	if (r < 0)
+		return err_pass(r);
+	bool stays = !fill->is_private && freshen_is_of(news, &stored);
+	cache_flight_land(fill->flight, stays, fill_now_s(fill));
+	fill->filling = false;
+	fill_drop_flight(fill);
+	return 0;
+}
+
+/* ---- what the fetch says -----------------------------------------------------------------------
+ */
+
+static bool is_failure(unsigned status) /* RFC 5861 4 */
+{
+	return status == 500 || (status >= 502 && status <= 504);
+}
+
+/* Nobody hears of it, or the leader does not, who has asked for that. */
+static bool failure_hidden(struct fill *fill)
+{
+	struct exchange *leader = fill->leader;
+
+	if (stored_serves(fill))
+		return true;
+	/* One that is served in slices sees to it by itself. */
+	if (!leader || fill->slice.bytes || !lookup_outlives(leader)) /* which leaves us */
+		return false;
+	cache_flight_pass(fill->flight, fill_now_s(fill));
+	fill_drop_flight(fill);
+	return true;
+}
+
+/* What one client asks for is no reason for others not to wait. */
+static bool is_of_client(uint16_t status, enum storable verdict)
+{
+	return cache_rules_is_of_request(status) || verdict == STORABLE_NOT_AUTHORIZED ||
+	       verdict == STORABLE_NOT_WISHED;
+}
+
+void fill_failed(struct fill *fill, enum close_reason reason)
+{
+	if (stored_serves(fill))
+		return;
+	cache_flight_fail(fill->flight, reason);
+	fill_drop_flight(fill);
+}
+
+/* May it be stored? False: it was passed on. */
+static bool is_kept(struct fill *fill, struct http_head *head, bool end,
+		    struct reuse_life *ret_life)
+{
+	if (fill->slice.bytes &&
+	    !fill_slice_head(&fill->slice, fill->rules, fill_now_s(fill), head)) {
+		pass(fill, head, end, true);
+		return false;
+	}
+	if (fill->slice.bytes && !fill_is_slice(fill, head))
+		fill->key = fill->slice.whole;
+	enum storable verdict = judge(fill, head, ret_life);
+	bool lasts = !is_of_client(head->status, verdict);
+	/* A cookie on a later slice must not cut off the response that the slice continues. */
+	fill->is_private = verdict == STORABLE_NOT_COOKIE && fill_is_slice(fill, head) &&
+			   fill->slice.continues;
+	if ((verdict == STORABLE || fill->is_private) && fill_size_fits(fill, head))
+		return true;
+	if (verdict != STORABLE && lasts && fill->slice.bytes)
+		fill_slice_pass(&fill->slice, fill->rules, fill_now_s(fill), head);
+	pass(fill, head, end, lasts);
+	return false;
+}
+
+void fill_on_head(void *arg, struct http_head *head, bool end)
+{
+	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
+	struct reuse_life life;
+
+	if (fill->leader)
+		lookup_asked(fill->leader, fill->fetch);
+	if (head->status == 304 && fill->stored) {
+		if (freshen(fill, head) < 0)
+			fill_failed(fill, REASON_MEMORY);
+		return;
+	}
+	if (is_failure(head->status) && failure_hidden(fill))
+		return;
+	if (!is_kept(fill, head, end, &life))
+		return;
+	if (object_begin(fill, head, &life, NULL) < 0) {
+		pass(fill, head, end, true);
+		return;
+	}
+	if (end)
+		fill_body_end(fill);
+	else /* it must not outgrow what nobody has begun to read */
+		loop_defer_soon(fill->env->loop, &fill->task);
+}

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * serve_range: what of a response that is stored, or on its way in, a client gets, and the reader
+ * set to it.
+ */
+#include "core/base/error.h"
+#include "edge/exchange/cache/serve.h"
+#include "edge/exchange/cache/slices.h"
+#include "edge/http/conditional_range.h"
+
+/* Parts that go backwards begin anew: then the body's beginning is still there. */
+static void reader_set(struct cache_reader *reader, const struct range *range)
+{
+	struct cache_object *object = reader->object;
+
+	if (range->first < reader->segment_from) {
+		cache_object_ref(object);
+		cache_reader_fini(reader);
+		cache_reader_init(reader, object, 0, 0);
+		cache_object_unref(object);
+	}
+	reader->at = range->first;
+	reader->end = range->last + 1;
+}
+
+static void run_set(struct lookup *lookup, const struct range *range)
+{
+	if (lookup->slices)
+		slices_run(lookup->slices, range);
+	else
+		reader_set(&lookup->reader, range);
+}
+
+/* The first part comes with its text. */
+static void parts_set(struct lookup *lookup, struct selected_parts *parts)
+{
+	lookup->parts = parts;
+	if (lookup->slices)
+		slices_run(lookup->slices, NULL);
+	else
+		lookup->reader.at = lookup->reader.end = 0;
+}
+
+/* In a body that is whole, and that was not let go of while it came; or slice by slice. */
+static bool may_go_back(const struct lookup *lookup)
+{
+	const struct cache_object *object = lookup->reader.object;
+
+	if (lookup->slices)
+		return true;
+	return cache_object_body(object) == CACHE_BODY_WHOLE &&
+	       (object->bytes || object->body_of || !lookup->flight);
+}
+
+int serve_select(struct exchange *x, struct http_head *head)
+{
+	struct selection selection;
+
+	if (head->status != 200 || !selection_is_asked(x->request))
+		return 0;
+	const struct selection_setup setup = {
+		.request = x->request,
+		.judge = PRECONDITION_BY_CACHE,
+		.now_s = loop_wall_s(x->env->loop),
+		.goes_back = may_go_back(x->lookup),
+		.rng = &x->env->rng,
+		.arena = x->arena,
+	};
+	int r = selection_make(&setup, head, &selection);
+	if (r < 0)
+		return err_pass(r);
+	if (selection.kind == SELECTION_RANGE)
+		run_set(x->lookup, &selection.range);
+	else if (selection.kind == SELECTION_RANGES)
+		parts_set(x->lookup, selection.parts);
+	return 0;
+}
+
+bool serve_next_part(struct exchange *x)
+{
+	struct lookup *lookup = x->lookup;
+	const struct range *range;
+	struct span text;
+
+	if (!lookup->parts || !selection_next(lookup->parts, &text, &range))
+		return false;
+	if (range)
+		run_set(lookup, range);
+	chain_push(&lookup->body, (struct slice){ text.at, (uint32_t)text.len, NULL });
+	return true;
+}

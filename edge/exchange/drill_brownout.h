@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * drill_brownout: for a drill, a service's requests wait, and some of them fail.
+ */
+#pragma once
+
+#include "edge/exchange/exchange_priv.h"
+
+/* Of one service. The control thread writes, workers read; relaxed. */
+struct brownout {
+	_Atomic uint32_t latency_ms, error_pct;
+	_Atomic bool has_origin_fault; /* `origin-errors` or `origin-hang` */
+};
+
+/* All off; for free(). Errors: -ENOMEM. */
+int brownouts_new(size_t n_services, struct brownout **ret_brownouts);
+
+static inline bool brownout_is_on(const struct exchange *x)
+{
+	if (!x->world->brownouts)
+		return false;
+	const struct brownout *its = &x->world->brownouts[exchange_service_at(x)];
+	return atomic_load_explicit(&its->latency_ms, memory_order_relaxed) |
+	       atomic_load_explicit(&its->error_pct, memory_order_relaxed);
+}
+
+/* A drill's synthetic clients share one source address, but stand for clients in many networks.
+ * Returns a number that tells them apart. It is 0 unless the service has an origin fault, so a
+ * client cannot claim another network at any other time. */
+uint64_t brownout_drill_client(const struct exchange *x);
+
+enum exchange_step step_stall(struct exchange *x);

@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * file_find: which file, if any. First without waiting: what was asked for lately is on the
+ * worker's shelf, and the kernel mostly knows the rest; else on another thread.
+ */
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "edge/exchange/files/file_send.h"
+#include "edge/http/path.h"
+#include "edge/http/uri_escape.h"
+
+int file_path_find(struct exchange *x)
+{
+	x->file = ARENA_NEW(x->arena, struct file_send);
+	if (!x->file)
+		return err_new(-ENOBUFS);
+	int r = path_normalize(x->request->path, x->arena, &x->file->path);
+	return r < 0 ? err_pass(r) : 0;
+}
+
+/* ---- errands -----------------------------------------------------------------------------------
+ */
+
+static void on_errand_mail(struct mail *mail, bool dropped)
+{
+	struct errand *base = CONTAINER_OF(mail, struct errand, mail);
+	struct file_errand *errand = CONTAINER_OF(base, struct file_errand, errand);
+	struct exchange *x = errand->x;
+
+	if (x)
+		x->file->errand = NULL;
+	/* An answer of our own may be on its way: it took too long. */
+	errand->done(errand, dropped || !x || x->own ? NULL : x);
+}
+
+int file_errand_send(struct exchange *x, struct file_errand *errand)
+{
+	MUST(!x->file->errand);
+	errand->errand.mail.fn = on_errand_mail;
+	errand->x = x;
+	int r = errands_send(x->env->errands, &errand->errand);
+	if (r == 0)
+		x->file->errand = errand;
+	return err_pass(r);
+}
+
+/* ---- what was found ----------------------------------------------------------------------------
+ */
+
+/* Without the slash the page's own links would lead elsewhere. */
+static void slash_add(struct exchange *x)
+{
+	struct span path = uri_encode(x->file->path, URI_NAMES, x->arena),
+		    query = x->request->query;
+	const char *location = path.at ? arena_printf(x->arena, "%.*s/%s%.*s", SPAN_FMT(path),
+						      query.len ? "?" : "", SPAN_FMT(query))
+				       : NULL;
+
+	if (location)
+		exchange_redirect(x, 301, span_str(location));
+	else
+		exchange_refuse(x, REASON_MEMORY);
+}
+
+/* `r`: of files_find(). */
+static enum exchange_step outcome_take(struct exchange *x, int r, const struct files_found *found)
+{
+	bool proxied = x->route->conf->proxy.set;
+
+	if (r < 0) {
+		if (r == -EMFILE || r == -ENFILE)
+			file_shelf_empty(x->env->shelf);
+		LOG_WARN("files.open", kv_str("root", x->route->conf->files.root), kv_err(r));
+		exchange_refuse(x, REASON_FILE_FAILED);
+		return STEP_WAIT;
+	}
+	switch ((enum files_outcome)r) {
+	case FILES_FOUND:
+		x->file->file = found->file;
+		exchange_goto(x, EXCHANGE_DELIVER);
+		/* The responder is not called from inside begin. */
+		loop_defer_soon(x->env->loop, &x->task);
+		return STEP_WAIT;
+	case FILES_SLASH:
+		slash_add(x);
+		return STEP_WAIT;
+	case FILES_NONE:
+	case FILES_REFUSED:
+		if (proxied)
+			return exchange_proxy(x);
+		if (r == FILES_REFUSED)
+			exchange_refuse(x, REASON_FILE_REFUSED);
+		else
+			exchange_refuse_as(x, REASON_FILE_NONE, found->status);
+		return STEP_WAIT;
+	case FILES_LATER:
+		break;
+	}
+	UNREACHABLE();
+}
+
+/* ---- on another thread -------------------------------------------------------------------------
+ */
+
+struct find_errand {
+	struct file_errand base;
+	struct exchange_world *world; /* a reference: the route is in it */
+	const struct files *files;
+	int outcome;
+	struct files_found found;
+	size_t path_len;
+	uint8_t path[];
+};
+
+static void find_run(struct errand *errand)
+{
+	struct find_errand *find = CONTAINER_OF(errand, struct find_errand, base.errand);
+
+	find->outcome =
+		files_find(find->files, span_of(find->path, find->path_len), NULL, &find->found);
+}
+
+static void find_done(struct file_errand *errand, struct exchange *x)
+{
+	struct find_errand *find = CONTAINER_OF(errand, struct find_errand, base);
+	struct file *file = find->outcome == FILES_FOUND ? find->found.file : NULL;
+
+	if (x && file)
+		file_shelf_put(x->env->shelf, file);
+	if (x) {
+		if (outcome_take(x, find->outcome, &find->found) == STEP_AGAIN)
+			exchange_run(x);
+	} else {
+		file_unref(file);
+	}
+	exchange_world_unref(find->world);
+	free(find);
+}
+
+static int find_send(struct exchange *x)
+{
+	struct span path = x->file->name;
+	struct find_errand *find = calloc(1, sizeof(*find) + path.len);
+
+	if (!find)
+		return err_new(-ENOMEM);
+	find->base.errand.run = find_run;
+	find->base.done = find_done;
+	find->files = x->route->files;
+	find->outcome = FILES_NONE; /* should it never run */
+	find->path_len = path.len;
+	memcpy(find->path, path.at, path.len);
+	int r = file_errand_send(x, &find->base);
+	if (r < 0) {
+		free(find);
+		return err_pass(r);
+	}
+	find->world = exchange_world_ref(x->world);
+	return 0;
+}
+
+/* ---- the step ----------------------------------------------------------------------------------
+ */
+
+static enum exchange_step other_method(struct exchange *x)
+{
+	if (x->route->conf->proxy.set)
+		return exchange_proxy(x);
+	if (x->request->method == HTTP_METHOD_OPTIONS)
+		exchange_answer(x, 204, SPAN_NONE, SPAN_NONE);
+	else
+		exchange_refuse(x, REASON_METHOD_REFUSED);
+	return STEP_WAIT;
+}
+
+/* What names no file leaves it empty. Errors: -ENOBUFS. */
+static int name_find(struct exchange *x)
+{
+	struct file_send *file = x->file;
+
+	file->name = file->path;
+	if (!x->to.target.at || !file->path.len)
+		return 0;
+	file->name = SPAN_NONE;
+	int r = path_normalize(x->to.path, x->arena, &file->name);
+	return r < 0 ? err_pass(r) : 0;
+}
+
+enum exchange_step step_file(struct exchange *x)
+{
+	struct files_found found = { .status = 404 };
+	int r = FILES_NONE;
+
+	if (x->request->method != HTTP_METHOD_GET && x->request->method != HTTP_METHOD_HEAD)
+		return other_method(x);
+	if (name_find(x) < 0) {
+		exchange_refuse(x, REASON_MEMORY);
+		return STEP_WAIT;
+	}
+	if (x->file->name.len)
+		r = files_find(x->route->files, x->file->name, x->env->shelf, &found);
+	if (r != FILES_LATER)
+		return outcome_take(x, r, &found);
+	if (find_send(x) < 0)
+		exchange_refuse(x, REASON_MEMORY);
+	return STEP_WAIT;
+}

@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * outcome_sample: see the header. A request yields one sample for its origin, and another before
+ * that if it stalls. Waiting begins when the request is complete, and ends with the response's
+ * header; if that announces a length, with the first byte of the body. Uploads, streams and tunnels
+ * therefore never stall.
+ */
+#include "edge/exchange/outcome_sample.h"
+
+#include "cluster/latency/rtt_digest.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "edge/exchange/drill_brownout.h"
+#include "edge/exchange/rescue/rescue_out.h"
+#include "edge/http/grpc_status.h"
+#include "edge/outcome/recorder.h"
+
+enum {
+	ABANDONED_MS = 750, /* a client that leaves sooner has not timed out */
+	PEAK_FACTOR = 2,    /* a path may take this many times its longest recent time */
+};
+
+struct outcome {
+	struct outcome_sample sample;
+	struct loop_timer stall;
+	mono_t waits_since; /* MONO_NEVER: the request is not complete */
+	int64_t header_ms;  /* after that */
+	bool awaits_body;   /* a successful header has announced one */
+	bool has_stalled, is_recorded, client_closed;
+};
+
+/* ---- the keys of a sample ------------------------------------------------------------------- */
+
+static bool has_digit(struct span text)
+{
+	for (size_t i = 0; i < text.len; i++) {
+		if (text.at[i] >= '0' && text.at[i] <= '9')
+			return true;
+	}
+	return false;
+}
+
+/* Hashes each part up to its '='. Parts with a digit are taken for IDs and all count the same. */
+static uint64_t hash_parts(struct span text, uint8_t separator, uint64_t hash)
+{
+	while (text.len) {
+		size_t len = span_find(text, separator);
+		struct span part = span_of(text.at, span_find(span_of(text.at, len), '='));
+
+		hash = hash_fixed(has_digit(part) ? SPAN_LIT("0") : part, hash);
+		text = span_from(text, MIN(len + 1, text.len));
+	}
+	return hash;
+}
+
+static struct outcome_sample sample_of(const struct exchange *x, enum outcome_class class)
+{
+	const struct http_head *request = x->request;
+	struct span ip = addr_ip(x->client.addr);
+	net_key network = ip.len ? net_of_ip(ip) : 0;
+	uint32_t service = error_service_key(x->service->conf->name);
+	uint64_t pattern = hash_parts(request->query, '&', hash_parts(request->path, '/', service));
+
+	return (struct outcome_sample){
+		.service = service,
+		.class = class,
+		.pool = x->pool,
+		.request = { .network = (uint32_t)hash_fixed(span_of(&network, sizeof(network)),
+							     brownout_drill_client(x)),
+			     .path = MAX((uint32_t)hash_fixed(request->path, 0), 1U),
+			     .pattern = (uint32_t)pattern },
+	};
+}
+
+static bool is_sampled(struct exchange *x, enum outcome_class class)
+{
+	if (!x->env->outcomes || !x->route || !x->service->conf->error_steering)
+		return false;
+	struct outcome_rate *rate =
+		&x->world->outcome_rates[exchange_service_at(x) * N_OUTCOME_CLASSES + class];
+	return outcome_recorder_selects(x->env->outcomes, rate, &x->env->rng) &&
+	       !exchange_is_probe(x);
+}
+
+/* ---- results -------------------------------------------------------------------------------- */
+
+/* 501 and 505 reject the request itself. */
+static bool is_failure(unsigned status)
+{
+	return status >= 500 && status != 501 && status != 505;
+}
+
+static void record(struct exchange *x, bool failed)
+{
+	struct outcome *outcome = x->outcome;
+
+	loop_timer_stop(&outcome->stall);
+	outcome->sample.request.failed = failed;
+	outcome->sample.evidence = outcome->has_stalled ? OUTCOME_AFTER_STALL : OUTCOME_FINAL;
+	if (!outcome->is_recorded && !carry_is_away(x))
+		outcome_recorder_add(x->env->outcomes, &outcome->sample);
+	outcome->is_recorded = true;
+}
+
+static int64_t waited_ms(const struct exchange *x)
+{
+	mono_t now = loop_now(x->env->loop);
+
+	return mono_diff_ms(now, mono_min(x->outcome->waits_since, now));
+}
+
+static int64_t peak_ms(const struct exchange *x)
+{
+	return path_times_peak_ms(&x->env->outcomes->shared->times,
+				  x->outcome->sample.request.pattern);
+}
+
+/* A late response shows that its path is slow only if the client still waited for it. */
+static void record_success(struct exchange *x, int64_t took_ms)
+{
+	if ((!x->outcome->client_closed || took_ms < ABANDONED_MS) && !carry_is_away(x))
+		path_times_add(&x->env->outcomes->shared->times, x->outcome->sample.request.pattern,
+			       took_ms);
+	record(x, false);
+}
+
+static bool is_waiting(const struct exchange *x)
+{
+	return !x->begun || !x->response_bytes;
+}
+
+static void on_stall(void *arg)
+{
+	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
+	struct outcome_sample sample = x->outcome->sample;
+
+	if (!is_waiting(x) || carry_is_away(x))
+		return;
+	x->outcome->has_stalled = sample.request.failed = true;
+	sample.evidence = OUTCOME_STALL;
+	outcome_recorder_add(x->env->outcomes, &sample);
+}
+
+/* Server-sent events, and RFC 7240's `Prefer: wait`. */
+static bool expects_to_wait(const struct http_head *request)
+{
+	for (size_t i = 0; i < request->n_fields; i++) {
+		const struct http_field *field = &request->fields[i];
+
+		if ((span_ieq(field->name, SPAN_LIT("Accept")) &&
+		     span_starts(field->value, SPAN_LIT("text/event-stream"))) ||
+		    (span_ieq(field->name, SPAN_LIT("Prefer")) &&
+		     memmem(field->value.at, field->value.len, "wait", 4)))
+			return true;
+	}
+	return false;
+}
+
+static bool may_stall(const struct exchange *x)
+{
+	return x->service->conf->stall_timeout_ms && !expects_to_wait(x->request);
+}
+
+/* ---- events --------------------------------------------------------------------------------- */
+
+/* A path that was never answered may be a long poll: it fails only when its client gives up. */
+static void begin_waiting(struct exchange *x)
+{
+	struct outcome *outcome = x->outcome;
+	int64_t usual_ms = peak_ms(x);
+
+	outcome->waits_since = loop_now(x->env->loop);
+	if (usual_ms != PATH_TIME_UNKNOWN && may_stall(x))
+		loop_timer_set(&outcome->stall, mono_add_ms(outcome->waits_since,
+							    MAX(x->service->conf->stall_timeout_ms,
+								PEAK_FACTOR * usual_ms)));
+}
+
+void outcome_on_origin(struct exchange *x)
+{
+	if (x->needs_origin || carry_is_away(x))
+		return;
+	x->needs_origin = true;
+	if (!is_sampled(x, OUTCOME_ORIGIN) || !(x->outcome = ARENA_NEW(x->arena, struct outcome)))
+		return;
+	x->outcome->sample = sample_of(x, OUTCOME_ORIGIN);
+	x->outcome->waits_since = MONO_NEVER;
+	loop_timer_init(&x->outcome->stall, x->env->loop, on_stall, x);
+	if (x->is_held || x->request->body == HTTP_BODY_NONE || x->upgrade.len)
+		begin_waiting(x);
+}
+
+void outcome_on_request_end(struct exchange *x)
+{
+	if (x->outcome && !x->begun && !mono_before(x->outcome->waits_since, MONO_NEVER))
+		begin_waiting(x);
+}
+
+void outcome_on_client_close(struct exchange *x)
+{
+	if (!x->outcome)
+		return;
+	x->outcome->client_closed = true;
+	if (is_waiting(x) && may_stall(x) &&
+	    waited_ms(x) >= MAX((int64_t)ABANDONED_MS, PEAK_FACTOR * peak_ms(x)))
+		record(x, true);
+}
+
+/* The edge's own refusal of a gRPC call has status 200. */
+static unsigned status_of(const struct exchange *x, const struct http_head *head, bool end)
+{
+	if (x->own && x->reason != REASON_DONE)
+		return reason_status(x->reason);
+	return end ? grpc_status_meant(head) : head->status;
+}
+
+/* A configured response and a drill's are intended; only-if-cached is the client's choice. */
+static void sample_edge_response(struct exchange *x, unsigned status)
+{
+	struct outcome_sample sample = sample_of(x, OUTCOME_EDGE);
+
+	sample.request.failed = x->own && !x->needs_origin && is_failure(status) &&
+				x->reason != REASON_DONE && x->reason != REASON_DRILL &&
+				x->reason != REASON_NOT_CACHED;
+	if (!sample.request.failed && (x->own || is_failure(status)))
+		sample.request.path = sample.request.pattern = 0;
+	outcome_recorder_add(x->env->outcomes, &sample);
+}
+
+void outcome_on_head(struct exchange *x, const struct http_head *head, bool end)
+{
+	if (!carry_is_away(x) && is_sampled(x, OUTCOME_EDGE))
+		sample_edge_response(x, status_of(x, head, end));
+	if (!x->outcome)
+		return;
+	x->outcome->header_ms = waited_ms(x);
+	if (is_failure(status_of(x, head, end)))
+		record(x, true);
+	else if (end || !head->has_length || x->own)
+		record_success(x, x->outcome->header_ms);
+	else
+		x->outcome->awaits_body = true;
+}
+
+void outcome_on_finish(struct exchange *x)
+{
+	if (!x->outcome)
+		return;
+	if (x->reason == REASON_CLIENT_GONE)
+		outcome_on_client_close(x);
+	if (x->outcome->awaits_body && is_failure(reason_status(x->reason)))
+		record(x, true);
+	else if (x->outcome->awaits_body && !is_waiting(x)) /* a stall was its body's */
+		record_success(x, x->outcome->has_stalled ? waited_ms(x) : x->outcome->header_ms);
+	loop_timer_stop(&x->outcome->stall);
+}

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * bandwidth_limit: bytes ask for their time piece by piece, and each only once: so responses that
+ * share a limit take turns.
+ */
+#include "edge/exchange/output/bandwidth_limit.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+
+struct pace {
+	struct exchange *x;
+	struct guard_pace *paces;
+	struct loop_timer timer;
+	size_t granted; /* bytes that may leave, or may once the timer has run */
+};
+
+static void on_time(void *arg)
+{
+	exchange_pump(((struct pace *)arg)->x);
+}
+
+int pace_begin(struct exchange *x, struct guard_pace *paces)
+{
+	x->pace = ARENA_NEW(x->arena, struct pace);
+	if (!x->pace)
+		return err_new(-ENOBUFS);
+	x->pace->x = x;
+	x->pace->paces = paces;
+	loop_timer_init(&x->pace->timer, x->env->loop, on_time, x->pace);
+	return 0;
+}
+
+void pace_end(struct exchange *x)
+{
+	if (x->pace)
+		loop_timer_stop(&x->pace->timer);
+}
+
+/* Asks for the next bytes. False: their time has not come. */
+static bool grant(struct pace *pace, size_t bytes)
+{
+	mono_t now = loop_now(pace->x->env->loop);
+	int64_t wait_ns = 0;
+
+	for (const struct guard_pace *next = pace->paces; next; next = next->next)
+		bytes = MIN(bytes, next->piece_bytes);
+	for (struct guard_pace *next = pace->paces; next; next = next->next) {
+		int64_t ns = next->ask(next, bytes, now);
+		wait_ns = MAX(wait_ns, ns);
+	}
+	pace->granted = bytes;
+	if (wait_ns > 0)
+		loop_timer_set(&pace->timer, (mono_t){ now.ns + wait_ns });
+	return wait_ns == 0;
+}
+
+/* What is granted, as far as the responder has room. */
+static int granted_send(struct exchange *x, struct chain *body, bool end)
+{
+	struct chain part = { .n = 0 };
+	size_t before = body->bytes;
+
+	chain_move(&part, body, x->pace->granted);
+	int r = x->responder->ops->send_body(x->responder, &part, end && chain_empty(body));
+	chain_put_back(body, &part);
+	x->pace->granted -= before - body->bytes;
+	return err_pass(r);
+}
+
+int pace_send(struct exchange *x, struct chain *body, bool end)
+{
+	struct pace *pace = x->pace;
+	int r = 0;
+
+	if (!pace)
+		return err_pass(x->responder->ops->send_body(x->responder, body, end));
+	while (r == 0 && pace->timer.at.ns == MONO_NEVER.ns) {
+		if (!pace->granted && !chain_empty(body) && !grant(pace, body->bytes))
+			break;
+		r = granted_send(x, body, end);
+		if (pace->granted || chain_empty(body))
+			break;
+	}
+	return err_pass(r);
+}

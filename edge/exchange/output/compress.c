@@ -1,0 +1,316 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * compress: one pump, run by whoever has something new: the source with body, the responder with
+ * room, the timer when the source has paused.
+ */
+#include "edge/exchange/output/compress.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/exchange/cache/serve.h"
+#include "edge/exchange/output/bandwidth_limit.h"
+#include "edge/filter/encoder_pool.h"
+#include "edge/http/edge_metrics.h"
+
+enum {
+	/* How long compressed bytes wait for more, and a body for a block. */
+	HOLD_MS = 5,
+	/* Of one body in one turn of the loop: others are served, too. */
+	TURN_BYTES = 128 << 10,
+};
+
+struct send_coded {
+	struct exchange *x;
+	struct coder *coder;    /* owned; NULL: it has ended */
+	enum coder_want want;   /* what it is at */
+	struct chain out;       /* what came of it, and the responder has not taken */
+	struct block *block;    /* a reference: where more comes; NULL: none */
+	struct loop_timer hold; /* runs while something is held, or was wanting */
+	bool events;            /* nothing is to be held */
+	bool held;              /* the coder has taken bytes that cannot be decoded yet */
+	bool flush_due;         /* they shall be */
+	bool out_due;           /* `out` shall leave, however little it is */
+	bool waits;             /* the source does: it is to be asked when there is room */
+	bool taken;             /* all of the body was: the source is not asked any more */
+	bool ended;             /* and coded: `out` is the rest */
+};
+
+/* ---- the head ----------------------------------------------------------------------------------
+ */
+
+/* "x" becomes W/"x": equal in meaning, not in bytes (RFC 9110 8.8.1). */
+static int etag_weaken(struct http_head *head)
+{
+	const struct http_field *etag = http_head_find(head, HTTP_NAME_ETAG);
+
+	if (!etag || span_starts(etag->value, SPAN_LIT("W/")))
+		return 0;
+	const char *weak = arena_printf(head->arena, "W/%.*s", SPAN_FMT(etag->value));
+	return weak ? err_pass(http_head_set(head, HTTP_NAME_ETAG, span_str(weak)))
+		    : err_new(-ENOBUFS);
+}
+
+/* Is it the compressed form that the client has, by its ETag? */
+static bool has_weak_form(const struct http_head *request)
+{
+	const struct http_field *field = http_head_find(request, HTTP_NAME_IF_NONE_MATCH);
+
+	return field && span_starts(field->value, SPAN_LIT("W/"));
+}
+
+/* It speaks of what the client has (RFC 9110 15.4.5); of what type that is it does not say. */
+static int not_modified(const struct exchange *x, struct http_head *head)
+{
+	int r = http_head_vary(head, SPAN_LIT("Accept-Encoding"));
+
+	return r == 0 && has_weak_form(x->request) ? err_pass(etag_weaken(head)) : err_pass(r);
+}
+
+static int head_code(struct http_head *head, enum coding coding)
+{
+	http_head_remove(head, HTTP_NAME_ACCEPT_RANGES);
+	int r = http_head_add_other(head, SPAN_LIT("Content-Encoding"), coding_name(coding));
+	return r < 0 ? err_pass(r) : err_pass(etag_weaken(head));
+}
+
+/* ---- the pump ----------------------------------------------------------------------------------
+ */
+
+/* SEND_CODED_BUSY: the responder has no room for all of it. */
+static int out_push(struct exchange *x, struct send_coded *coded)
+{
+	size_t before = coded->out.bytes;
+	int r = pace_send(x, &coded->out, coded->ended);
+	size_t sent = before - coded->out.bytes;
+
+	x->response_bytes += sent;
+	metric_add(x->env->metrics, EDGE_METRIC_COMPRESSED_BYTES, sent);
+	if (r < 0)
+		return err_pass(r);
+	if (!chain_empty(&coded->out))
+		return SEND_CODED_BUSY;
+	coded->out_due = false;
+	return SEND_CODED_READY;
+}
+
+static void block_drop(struct send_coded *coded)
+{
+	if (coded->block)
+		block_unref(TAKE(coded->block));
+}
+
+static bool block_ready(struct exchange *x, struct send_coded *coded)
+{
+	if (coded->block && BLOCK_BYTES - coded->block->len >= CODER_MIN_ROOM)
+		return true;
+	block_drop(coded);
+	coded->block = slab_take(x->env->slab);
+	return coded->block != NULL;
+}
+
+/* As coder_run(), into the block and `out`. */
+static int code(struct send_coded *coded, struct span *in)
+{
+	struct block *block = coded->block;
+	struct coder_io io = { *in, block->bytes + block->len, BLOCK_BYTES - block->len };
+	uint32_t from = block->len;
+	int r = coder_run(coded->coder, &io, coded->want);
+
+	if (r < 0)
+		return err_pass(r);
+	block->len = (uint32_t)(BLOCK_BYTES - io.room);
+	chain_push_block(&coded->out, block, from, block->len - from);
+	*in = io.in;
+	return r;
+}
+
+/* Errors as code(). */
+static int take(struct send_coded *coded, struct chain *body, size_t *left)
+{
+	struct span in = span_first(chain_front(body), *left);
+	size_t before = in.len;
+	int r = code(coded, &in);
+
+	if (r < 0)
+		return err_pass(r);
+	chain_drop(body, before - in.len);
+	*left -= before - in.len;
+	coded->held = true;
+	return 0;
+}
+
+/* Flushes, or ends. */
+static int finish(struct send_coded *coded)
+{
+	struct span none = SPAN_NONE;
+	int r = code(coded, &none);
+
+	if (r < 0)
+		return err_pass(r);
+	if (r == CODER_FULL)
+		return 0;
+	if (coded->want == CODER_END) {
+		coded->ended = true;
+		coder_pool_give(TAKE(coded->coder)); /* a slow client needs none */
+	}
+	coded->want = CODER_TAKE;
+	coded->held = coded->flush_due = false;
+	coded->out_due = true;
+	block_drop(coded); /* nobody knows when more comes */
+	return 0;
+}
+
+/* How long until it goes on by itself. */
+static void hold(struct exchange *x, struct send_coded *coded, int64_t wait_ms)
+{
+	loop_timer_set(&coded->hold, mono_add_ms(loop_now(x->env->loop), wait_ms));
+}
+
+/* What the coder does next. False: nothing. */
+static bool want_next(struct send_coded *coded, const struct chain *body)
+{
+	if (coded->want != CODER_TAKE || !chain_empty(body))
+		return true;
+	if (coded->taken)
+		coded->want = CODER_END;
+	else if (coded->flush_due)
+		coded->want = CODER_FLUSH;
+	return coded->want != CODER_TAKE;
+}
+
+/* SEND_CODED_BUSY: it has to wait. */
+static int coder_step(struct exchange *x, struct send_coded *coded, struct chain *body,
+		      size_t *left)
+{
+	bool takes = coded->want == CODER_TAKE;
+
+	if ((takes && !*left) || !block_ready(x, coded)) {
+		hold(x, coded, takes && !*left ? 0 : HOLD_MS);
+		return SEND_CODED_BUSY;
+	}
+	return takes ? err_pass(take(coded, body, left)) : err_pass(finish(coded));
+}
+
+/* As far as there is room. SEND_CODED_BUSY: some is left of the body, or of what came of it. */
+static int pump(struct exchange *x, struct send_coded *coded, struct chain *body, bool end)
+{
+	size_t left = TURN_BYTES;
+	int r = SEND_CODED_READY;
+
+	while (r == SEND_CODED_READY) {
+		coded->taken |= end && chain_empty(body);
+		if (coded->out_due || coded->out.bytes >= BLOCK_BYTES)
+			r = out_push(x, coded);
+		if (r != SEND_CODED_READY)
+			break;
+		if (coded->ended)
+			return SEND_CODED_BUSY;
+		if (!want_next(coded, body)) {
+			if (coded->held && coded->hold.at.ns == MONO_NEVER.ns)
+				hold(x, coded, HOLD_MS);
+			return SEND_CODED_READY;
+		}
+		r = coder_step(x, coded, body, &left);
+	}
+	return r < 0 ? err_pass(r) : r;
+}
+
+int send_coded_body(struct exchange *x, struct chain *body, bool end)
+{
+	struct send_coded *coded = x->coded;
+	size_t before = body->bytes;
+
+	coded->flush_due |= coded->events && before;
+	int r = pump(x, coded, body, end);
+	metric_add(x->env->metrics, EDGE_METRIC_COMPRESSED_FROM_BYTES, before - body->bytes);
+	coded->waits = !chain_empty(body);
+	return r < 0 ? err_pass(r) : 0;
+}
+
+int send_coded_resume(struct exchange *x)
+{
+	struct chain none = { 0 };
+
+	return err_pass(pump(x, x->coded, &none, false));
+}
+
+static void on_hold(void *arg)
+{
+	struct send_coded *coded = arg;
+	struct exchange *x = coded->x;
+
+	coded->flush_due |= coded->held;
+	if (coded->waits)
+		exchange_pump(x);
+	else if (send_coded_resume(x) < 0)
+		exchange_fail(x, REASON_MEMORY);
+}
+
+/* ---- the beginning and the end -----------------------------------------------------------------
+ */
+
+static int begin(struct exchange *x, struct http_head *head, enum coding coding)
+{
+	const struct http_field *type = http_head_find(head, HTTP_NAME_CONTENT_TYPE);
+	struct send_coded *coded = ARENA_NEW(x->arena, struct send_coded);
+
+	if (!coded)
+		return err_new(-ENOBUFS);
+	coded->coder = coder_pool_take(x->env->coders, coding,
+				       compress_level(&x->route->conf->compress, coding));
+	if (!coded->coder) {
+		metric_add(x->env->metrics, EDGE_METRIC_COMPRESS_FULL, 1);
+		return 0;
+	}
+	coded->x = x;
+	coded->events = compress_is_events(type->value);
+	loop_timer_init(&coded->hold, x->env->loop, on_hold, coded);
+	x->coded = coded;
+	return 0;
+}
+
+void send_coded_fini(struct exchange *x)
+{
+	struct send_coded *coded = TAKE(x->coded);
+
+	if (!coded)
+		return;
+	loop_timer_stop(&coded->hold);
+	chain_clear(&coded->out);
+	block_drop(coded);
+	coder_pool_give(coded->coder);
+}
+
+int send_coded_head(struct exchange *x, struct http_head *head, bool end)
+{
+	const struct compress_conf *conf = &x->route->conf->compress;
+	bool to_head = x->request->method == HTTP_METHOD_HEAD;
+	enum coding coding;
+
+	if (head->status == 304)
+		return err_pass(not_modified(x, head));
+	if (!compress_fits(conf, head))
+		return 0;
+	int r = http_head_vary(head, SPAN_LIT("Accept-Encoding"));
+	if (r < 0 || !compress_choose(conf, x->request, &coding))
+		return err_pass(r);
+	switch (serve_coded(x, coding, head)) {
+	case SERVE_CODED_READY:
+		return err_pass(head_code(head, coding));
+	case SERVE_CODED_USELESS:
+		return 0;
+	case SERVE_CODED_NONE:
+		break;
+	}
+	/* Without its length the response would cost a client of HTTP/1.0 the connection. */
+	if ((end && !to_head) || (x->request->version_major == 1 && x->request->version_minor == 0))
+		return 0;
+	if (!to_head)
+		r = begin(x, head, coding);
+	if (r < 0 || (!to_head && !x->coded))
+		return err_pass(r);
+	head->has_length = false;
+	if (head->body != HTTP_BODY_NONE)
+		head->body = HTTP_BODY_STREAM;
+	return err_pass(head_code(head, coding));
+}

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rescue_in: TLS has said who brings it, and the marker says whose it is.
+ */
+#include "edge/exchange/rescue/rescue_in.h"
+
+#include "core/base/error.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/rescue/targets.h"
+
+/* Out of the request. NULL: it has none, or it has made more than one hop. */
+static const struct marker *marker_take(struct exchange *x)
+{
+	const struct http_field *field = http_head_find(x->request, HTTP_NAME_MERIDIAN_RESCUE);
+	struct marker *marker = arena_take(x->arena, sizeof(*marker));
+	uint16_t n_fields = x->request->n_fields;
+	bool is_read = field && marker && marker_read(field->value, x->arena, marker);
+
+	http_head_remove(x->request, HTTP_NAME_MERIDIAN_RESCUE);
+	return is_read && x->request->n_fields + 1 == n_fields ? marker : NULL;
+}
+
+static bool client_take(struct exchange *x)
+{
+	struct conn *conn = conn_stand_in(&x->marker->conn, x->arena);
+
+	if (!conn)
+		return false;
+	x->conn = conn;
+	x->client = x->marker->client;
+	if (!x->world->forward->client.request_id)
+		x->client.id = SPAN_NONE;
+	x->request->scheme = conn_is_tls(conn) ? SPAN_LIT("https") : SPAN_LIT("http");
+	if (x->request->upgrade.len) /* a tunnel is judged by the way that it has come here */
+		return true;
+	x->request->version_major = x->marker->version_major;
+	x->request->version_minor = x->marker->version_minor;
+	return true;
+}
+
+enum close_reason guest_arrive(struct exchange *x)
+{
+	struct havens *havens = x->world->havens;
+
+	x->client.addr = conn_from(x->conn);
+	if (!havens)
+		return REASON_RESCUE_DECLINED;
+	if (havens_believe(havens, x->guest) && x->request->method != HTTP_METHOD_CONNECT)
+		x->marker = marker_take(x);
+	if (!x->marker)
+		return REASON_RESCUE_UNTRUSTED;
+	if (!client_take(x))
+		return REASON_RESCUE_DECLINED;
+	x->service = service_find(x->world->services, x->request->host);
+	bool is_taken = x->service && x->service->conf->rescue &&
+			span_eq(span_str(x->service->conf->name), x->marker->service) &&
+			havens_take(havens, exchange_service_at(x));
+	return is_taken ? REASON_DONE : REASON_RESCUE_DECLINED;
+}
+
+/* Nothing was done for it that may not be done again, and another edge may do better. */
+static bool is_declined(const struct exchange *x)
+{
+	return !x->marker || x->reason == REASON_RESCUE_DECLINED || x->reason == REASON_NO_ROUTE ||
+	       x->reason == REASON_OVERLOADED || retry_was_unsent(x->reason);
+}
+
+int guest_head_finish(const struct exchange *x, struct http_head *head)
+{
+	http_head_remove(head, HTTP_NAME_MERIDIAN_RESCUE); /* no origin has a request repeated */
+	if (!is_declined(x))
+		return 0;
+	return err_pass(
+		http_head_add(head, HTTP_NAME_MERIDIAN_RESCUE, span_str(reason_word(x->reason))));
+}
+
+void guest_count(const struct exchange *x)
+{
+	metric_add(x->env->metrics,
+		   is_declined(x) ? EDGE_METRIC_RESCUE_DECLINED : EDGE_METRIC_RESCUE_TAKEN, 1);
+}

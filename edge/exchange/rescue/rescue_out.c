@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rescue_out: the havens are asked one after the other. Our own origins come before them, or after
+ * them if it is not for their failure that the request leaves.
+ */
+#include "edge/exchange/rescue/rescue_out.h"
+
+#include "core/base/obj.h"
+#include "edge/exchange/guard_stage.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/rescue/rescue_header.h"
+
+/* ---- the request as the other edge gets it ---- */
+
+static bool marker_add(struct exchange *x, struct http_head *head)
+{
+	struct marker marker = {
+		.service = span_str(x->service->conf->name),
+		.guards = admission_names(x),
+		.conn = { .from = *conn_from(x->conn),
+			  .local = *conn_local(x->conn),
+			  .tls_version = conn_tls_version(x->conn),
+			  .tls_cipher = conn_tls_cipher(x->conn),
+			  .server_name = conn_server_name(x->conn) },
+		.client = x->client,
+		.version_major = x->request->version_major,
+		.version_minor = x->request->version_minor,
+	};
+
+	if (x->admission)
+		marker.identity = *admission_identity(x);
+	(void)conn_peer(x->conn, x->arena, &marker.conn.peer);
+	struct span text = marker_write(&marker, x->arena);
+	return marker.guards.at && text.len &&
+	       http_head_set(head, HTTP_NAME_MERIDIAN_RESCUE, text) == 0;
+}
+
+/* NULL: there is no room for it. */
+static const struct http_head *request_make(struct exchange *x)
+{
+	struct http_head *head = arena_take(x->arena, sizeof(*head));
+	size_t n = x->request->n_fields;
+	struct http_field *fields = arena_take(x->arena, (n + 1) * sizeof(*fields));
+
+	if (!head || !fields)
+		return NULL;
+	*head = *x->request;
+	for (size_t i = 0; i < n; i++)
+		fields[i] = head->fields[i];
+	head->fields = fields;
+	head->max_fields = (uint16_t)(n + 1);
+	head->expects_continue = false; /* we answer that */
+	head->upgrade = x->upgrade;
+	return marker_add(x, head) ? head : NULL;
+}
+
+/* ---- may it go? ---- */
+
+/* Guards take out what was for them alone. If the route was chosen by that, the other edge would
+ * choose another. */
+static bool keeps_route(const struct exchange *x)
+{
+	struct match_request request = exchange_match_request(x);
+	struct facts_captures captures;
+	const struct route *route;
+
+	return !x->admission ||
+	       (route_find(&x->service->routes, &request, &route, &captures) == ROUTE_FOUND &&
+		route == x->route);
+}
+
+/* That has no request without a host, and its upgrade is a GET: guards have judged no other. */
+static bool fits_http2(const struct exchange *x)
+{
+	return x->request->authority.len &&
+	       (!x->upgrade.len || x->request->method == HTTP_METHOD_GET);
+}
+
+/* False: it stays, whatever happens. A probe must test this region. */
+static bool begin(struct exchange *x, enum carry_cause cause)
+{
+	if (!x->carry && !x->guest && x->service->conf->rescue && fits_http2(x) &&
+	    !exchange_is_probe(x) && keeps_route(x))
+		x->carry = ARENA_NEW(x->arena, struct carry);
+	if (x->carry)
+		x->carry->cause = cause;
+	return x->carry != NULL;
+}
+
+static void move_on(struct exchange *x)
+{
+	struct carry *carry = x->carry;
+	struct haven *haven = havens_next(x->world->havens, exchange_service_at(x),
+					  carry->at_home != REASON_DONE, &carry->tried);
+
+	if (haven && !carry->detour.request)
+		carry->detour.request = request_make(x);
+	carry->haven = carry->detour.request ? haven : NULL;
+	carry->detour.pool = haven ? &haven->pool : NULL;
+}
+
+/* Wherever it has failed, it is the route's own pool that says what may be done twice. */
+static bool may_repeat(const struct exchange *x, enum close_reason reason, bool untouched)
+{
+	const struct retry_case what = { .cause = retry_cause_of(reason, untouched),
+					 .method = x->request->method };
+
+	return retry_was_unsent(reason) || what.cause == RETRY_REFUSED_STREAM ||
+	       retry_judge(&x->world->pools[x->pool].retry, &what) != RETRY_NOT;
+}
+
+/* ---- causes ---- */
+
+void carry_if_drained(struct exchange *x)
+{
+	if (havens_is_drained(x->world->havens, exchange_service_at(x)) && begin(x, CARRY_DRAINED))
+		move_on(x);
+}
+
+/* A client with a session at an origin cannot send some of its requests elsewhere. */
+static bool has_session(const struct exchange *x)
+{
+	return x->world->pools[x->pool].conf->sticky.set || exchange_has_connection_auth(x);
+}
+
+void carry_if_failing(struct exchange *x)
+{
+	uint32_t forward = havens_forward(x->world->havens, exchange_service_at(x));
+
+	if (forward && !x->carry && rng_below(&x->env->rng, RESCUE_FORWARD_ALL) < forward &&
+	    (forward == RESCUE_FORWARD_ALL || !has_session(x)) && begin(x, CARRY_ERRORS))
+		move_on(x);
+}
+
+void carry_if_excess(struct exchange *x)
+{
+	uint32_t excess = havens_excess(x->world->havens, exchange_service_at(x));
+
+	if (excess && !x->carry && rng_below(&x->env->rng, BUDGET_WHOLE) < excess &&
+	    !has_session(x) && begin(x, CARRY_EXCESS))
+		move_on(x);
+}
+
+static void leave_home(struct exchange *x, enum close_reason reason)
+{
+	if (!begin(x, CARRY_NO_ORIGIN))
+		return;
+	x->carry->at_home = reason;
+	move_on(x);
+}
+
+bool carry_if_failed(struct exchange *x, enum close_reason reason, bool untouched)
+{
+	if (x->world->havens && may_repeat(x, reason, untouched))
+		leave_home(x, reason);
+	return carry_is_away(x);
+}
+
+bool carry_on(struct exchange *x, enum close_reason reason, bool untouched,
+	      struct fetch_detour *ret_detour)
+{
+	if (!may_repeat(x, reason, untouched))
+		return false;
+	if (carry_is_away(x)) {
+		if (retry_cause_of(reason, untouched) == RETRY_CONNECT_FAILURE)
+			haven_shun(x->carry->haven, loop_now(x->env->loop));
+		move_on(x);
+	} else {
+		leave_home(x, reason);
+	}
+	if (carry_is_away(x))
+		*ret_detour = x->carry->detour;
+	else if (x->carry && x->carry->at_home == REASON_DONE)
+		*ret_detour = (struct fetch_detour){ &x->world->pools[x->pool], x->upstream };
+	else
+		return false;
+	return true;
+}
+
+/* ---- what is said of it ---- */
+
+void carry_facts(const struct exchange *x, struct facts *facts)
+{
+	static const char *const words[] = {
+		[CARRY_NO_ORIGIN] = "no-origin",
+		[CARRY_DRAINED] = "drained",
+		[CARRY_EXCESS] = "excess",
+		[CARRY_ERRORS] = "errors",
+	};
+
+	if (!x->carry->haven || !x->fetch)
+		return;
+	facts->rescue = words[x->carry->cause];
+	facts->rescue_with = x->carry->haven->region;
+}
+
+void carry_count(const struct exchange *x)
+{
+	if (x->carry->is_answered)
+		metric_add(x->env->metrics, (size_t)EDGE_METRIC_RESCUED_NO_ORIGIN + x->carry->cause,
+			   1);
+	else
+		metric_add(x->env->metrics, EDGE_METRIC_RESCUE_MISSED, 1);
+}

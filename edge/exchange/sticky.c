@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * sticky: a key is hashed the same on all edges, so that they choose alike. The cookie's value is
+ * the number that a view has for the origin, in hexadecimal digits; what is no such number is as if
+ * it were not there.
+ */
+#include "edge/exchange/sticky.h"
+
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "edge/exchange/exchange_priv.h"
+#include "edge/http/query_cookies.h"
+
+enum { STICKY_DIGITS = 16, COOKIE_BYTES = 512 };
+
+/* Of the cookie that remembers a route's pool. */
+static const struct pool_sticky_conf split_cookie = {
+	.path = "/",
+	.ttl_ms = 30LL * 86400 * MS_PER_S,
+	.http_only = true,
+	.same_site = SAME_SITE_LAX,
+};
+
+/* ---- the key -----------------------------------------------------------------------------------
+ */
+
+static uint64_t key_hash(struct span key)
+{
+	return key.len ? hash_fixed(key, 0) | 1 : 0; /* 0 means that there is none */
+}
+
+uint64_t choice_client_hash(const struct addr *client)
+{
+	return key_hash(addr_ip(client));
+}
+
+uint64_t choice_key_hash(const struct exchange_pool *pool, struct facts *facts, struct arena *arena)
+{
+	return pool->hash_key ? key_hash(var_expand(pool->hash_key, facts, arena)) : 0;
+}
+
+/* ---- the cookie --------------------------------------------------------------------------------
+ */
+
+static uint64_t sticky_read(const struct http_head *request, const struct pool_sticky_conf *conf)
+{
+	uint64_t sticky = 0;
+	struct span value;
+
+	if (!http_pairs_find(http_cookie_pairs(request), span_str(conf->cookie), &value) ||
+	    value.len != STICKY_DIGITS)
+		return 0;
+	for (size_t i = 0; i < STICKY_DIGITS; i++) {
+		uint8_t digit = value.at[i];
+		if (digit >= '0' && digit <= '9')
+			sticky = sticky << 4 | (uint64_t)(digit - '0');
+		else if (digit >= 'a' && digit <= 'f')
+			sticky = sticky << 4 | (uint64_t)(digit - 'a' + 10);
+		else
+			return 0;
+	}
+	return sticky;
+}
+
+static const char *same_site_text(const struct pool_sticky_conf *conf)
+{
+	switch ((enum same_site)conf->same_site) {
+	case SAME_SITE_LAX:
+		return "Lax";
+	case SAME_SITE_STRICT:
+		return "Strict";
+	case SAME_SITE_NONE:
+		return "None";
+	}
+	UNREACHABLE();
+}
+
+/* `text`: "name=value". */
+static int cookie_write(const struct exchange *x, const struct pool_sticky_conf *conf,
+			const char *pair, struct http_head *head)
+{
+	bool secure = conf->secure || conn_is_tls(x->conn);
+	struct buf text;
+
+	buf_init(&text, COOKIE_BYTES);
+	buf_printf(&text, "%s; Path=%s", pair, conf->path);
+	if (conf->ttl_ms) /* rounded up: Max-Age=0 would delete the cookie */
+		buf_printf(&text, "; Max-Age=%" PRId64, (conf->ttl_ms + MS_PER_S - 1) / MS_PER_S);
+	buf_printf(&text, "; SameSite=%s%s%s", same_site_text(conf), secure ? "; Secure" : "",
+		   conf->http_only ? "; HttpOnly" : "");
+	struct span value = arena_copy(head->arena, buf_span(&text));
+	buf_fini(&text);
+	return value.at ? err_pass(http_head_add(head, HTTP_NAME_SET_COOKIE, value))
+			: err_new(-ENOBUFS);
+}
+
+/* ---- the pool ----------------------------------------------------------------------------------
+ */
+
+/* Another service's clients fall another way: else the same ones would be first everywhere. */
+static int split_point_make(struct exchange *x)
+{
+	uint64_t seed = hash_fixed(span_str(x->service->conf->name), 0);
+	struct span key = SPAN_LIT("");
+	struct facts facts;
+
+	if (x->route->split_by) {
+		exchange_facts(x, &facts);
+		key = var_expand(x->route->split_by, &facts, x->arena);
+	}
+	if (!key.at)
+		return err_new(-ENOBUFS);
+	x->split_point = split_point_of(key.len ? key : addr_ip(x->client.addr), seed);
+	return 0;
+}
+
+int choice_pool_make(struct exchange *x)
+{
+	const struct split_conf *split = &x->route->conf->proxy.split;
+	struct span value;
+	int r = 0;
+
+	x->pool = x->route->pool;
+	if (!x->route->split_pools)
+		return 0;
+	if (!split->cookie ||
+	    !http_pairs_find(http_cookie_pairs(x->request), span_str(split->cookie), &value) ||
+	    !split_point_parse(value, &x->split_point)) {
+		x->split_is_new = split->cookie != NULL;
+		r = split_point_make(x);
+	}
+	if (r == 0)
+		x->pool = x->route->split_pools[split_choose(split, x->split_point)];
+	return err_pass(r);
+}
+
+int choice_split_add(const struct exchange *x, struct http_head *head)
+{
+	char pair[COOKIE_BYTES];
+
+	if (!x->split_is_new)
+		return 0;
+	snprintf(pair, sizeof(pair), "%s=%0*u", x->route->conf->proxy.split.cookie, SPLIT_DIGITS,
+		 x->split_point);
+	return err_pass(cookie_write(x, &split_cookie, pair, head));
+}
+
+/* ---- the origin --------------------------------------------------------------------------------
+ */
+
+struct pool_request choice_make(struct exchange *x, uint32_t pool_at)
+{
+	const struct exchange_pool *pool = &x->world->pools[pool_at];
+	const struct pool_conf *conf = pool->conf;
+	struct pool_request choice = { 0 };
+	struct facts facts;
+
+	if (conf->balance == POOL_CLIENT_HASH) {
+		choice.key_hash =
+			choice_client_hash(x->client.addr ? x->client.addr : conn_from(x->conn));
+	} else if (conf->balance == POOL_HASH) {
+		exchange_facts(x, &facts);
+		choice.key_hash = choice_key_hash(pool, &facts, x->arena);
+	}
+	if (conf->sticky.set)
+		choice.sticky = sticky_read(x->request, &conf->sticky);
+	return choice;
+}
+
+int choice_cookie_add(const struct exchange *x, struct http_head *head)
+{
+	const struct pool_conf *conf = x->world->pools[x->pool].conf;
+	uint64_t sticky = fetch_sticky(x->fetch);
+	char pair[COOKIE_BYTES];
+
+	if (!conf->sticky.set || sticky == 0)
+		return 0;
+	snprintf(pair, sizeof(pair), "%s=%016" PRIx64, conf->sticky.cookie, sticky);
+	return err_pass(cookie_write(x, &conf->sticky, pair, head));
+}

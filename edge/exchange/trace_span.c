@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * trace_span: see the header.
+ */
+#include "edge/exchange/trace_span.h"
+
+#include "edge/http/edge_metrics.h"
+#include "edge/trace/span_ring.h"
+#include "edge/trace/trace_conf.h"
+
+void traced_begin(struct exchange *x)
+{
+	const struct trace_conf *conf = x->world->tracer->conf;
+	bool is_believed = x->marker || conf->accept == TRACE_ACCEPT_ALWAYS ||
+			   (conf->accept == TRACE_ACCEPT_TRUSTED && x->client.trusted);
+
+	x->trace = ARENA_NEW(x->arena, struct trace_context);
+	if (x->trace)
+		trace_context_begin(x->trace, x->request, is_believed, conf->one_in, &x->env->rng);
+}
+
+static const char *route_text(const struct route *route)
+{
+	const struct route_path_conf *path = &route->conf->path;
+
+	return path->exact ? path->exact : path->regex ? path->regex : path->prefix;
+}
+
+void traced_end(const struct exchange *x, int64_t duration_us)
+{
+	struct trace_ring *ring = x->world->tracer->ring;
+	struct facts facts;
+
+	if (!ring || !(x->trace->ids.flags & TRACE_SAMPLED))
+		return;
+	struct trace_record *record = trace_ring_claim(ring);
+	if (!record) {
+		metric_add(x->env->metrics, EDGE_METRIC_SPANS_DROPPED, 1);
+		return;
+	}
+	exchange_facts(x, &facts);
+	facts.duration_us = duration_us;
+	trace_record_fill(record, x->trace, &facts, x->route ? route_text(x->route) : NULL);
+	/* Durations go by the loop's clock, which stands still during a turn. */
+	record->ended_us = wall_read_us() - mono_diff_us(mono_read(), loop_now(x->env->loop));
+	record->timed_in = facts.status == 101 ? (struct metric_series){ .group = NULL }
+					       : metric_series_of(exchange_service_metrics(x),
+								  EDGE_METRIC_REQUEST_TIME);
+	trace_ring_commit(record);
+}

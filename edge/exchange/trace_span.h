@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * trace_span: an exchange as a span of a trace. Its own request names it as the parent, and so does
+ * all that is made of that: for an origin, a cache's fill, a mirror, a guard's question, another
+ * edge.
+ */
+#pragma once
+
+#include "edge/exchange/exchange_priv.h"
+#include "edge/trace/traceparent.h"
+
+/* In a world with a tracer, once the client is known. Sets x->trace, if the arena has room. */
+void traced_begin(struct exchange *x);
+/* With x->trace. */
+void traced_end(const struct exchange *x, int64_t duration_us);

@@ -1,0 +1,406 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * fetch_connect: gets a connection to the origin that was picked, kept or new, and sends the
+ * request.
+ */
+#include "core/base/error.h"
+#include "core/log/log.h"
+#include "edge/fetch/fetch_drill.h"
+#include "edge/fetch/fetch_priv.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/http/proxy_protocol.h"
+
+/* ---- states ------------------------------------------------------------------------------------
+ */
+
+#define TO(NAME) (1u << FETCH_TRY_##NAME)
+/* clang-format off */
+const unsigned fetch_try_may_follow[FETCH_TRY_N_STATES] = {
+	[FETCH_TRY_NONE]    = TO(CONNECT) | TO(HEAD),
+	[FETCH_TRY_CONNECT] = TO(NONE) | TO(HEAD),
+	[FETCH_TRY_HEAD]    = TO(NONE) | TO(BODY),
+	[FETCH_TRY_BODY]    = TO(NONE),
+};
+/* clang-format on */
+#undef TO
+
+const char *fetch_try_state_name(enum fetch_try_state state)
+{
+	static const char *const names[] = {
+#define X(NAME) #NAME,
+		FETCH_TRY_STATES(X)
+#undef X
+	};
+
+	MUST((size_t)state < ARRAY_LEN(names));
+	return names[state];
+}
+
+static void connecting_end(struct fetch_try *try)
+{
+	try->connecting = false;
+	atomic_fetch_sub_explicit(&try->pick.stats->n_connecting, 1, memory_order_relaxed);
+}
+
+void fetch_try_goto(struct fetch_try *try, enum fetch_try_state next)
+{
+	MUST(fetch_try_may_follow[try->state] & (1u << next));
+	try->state = next;
+	if (try->connecting && next != FETCH_TRY_CONNECT)
+		connecting_end(try);
+}
+
+/* ---- the breaker -------------------------------------------------------------------------------
+ */
+
+static bool has_room(const struct fetch_try *try, enum breaker breaker)
+{
+	if (breaker != BREAKER_CLOSED)
+		metric_add(try->fetch->env->metrics,
+			   (size_t)EDGE_METRIC_BREAKER_CONNECTIONS + breaker - BREAKER_CONNECTIONS,
+			   1);
+	return breaker == BREAKER_CLOSED;
+}
+
+bool fetch_try_has_room(const struct fetch_try *try, bool is_retry)
+{
+	const struct pool_breaker_conf *conf = &try->fetch->pool->conf->breaker;
+
+	return !conf->set || has_room(try, breaker_for_request(conf, try->pick.stats, is_retry));
+}
+
+/* ---- sending -----------------------------------------------------------------------------------
+ */
+
+/* try->origin may have become a private copy since the request was sent. */
+static void on_reusable(struct conn *conn, void *arg)
+{
+	const struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
+
+	origin_keep_until(conn, try->origin, try->reusable_until);
+}
+
+static struct requester_setup requester_setup(struct fetch_try *try, struct conn *conn, bool kept)
+{
+	struct fetch *fetch = try->fetch;
+
+	return (struct requester_setup){
+		.loop = fetch->env->loop,
+		.slab = fetch->env->slab,
+		.conn = conn,
+		.kept = kept,
+		.arena = &fetch->arena,
+		.limits = *origin_limits(try->origin),
+		.pool_name = fetch->pool->conf->name,
+		.events = &fetch_response_events,
+		.fetch = try,
+		.keep = on_reusable,
+		.keep_arg = try,
+	};
+}
+
+/* The requester has begun, or r says why not. */
+static enum close_reason request_begun(struct fetch_try *try, int r, bool kept)
+{
+	struct fetch *fetch = try->fetch;
+	bool has_body = fetch->request->body != HTTP_BODY_NONE;
+
+	if (r < 0)
+		return REASON_MEMORY;
+	fetch_try_goto(try, FETCH_TRY_HEAD);
+	try->on_kept = kept;
+	try->sent_at = loop_now(fetch->env->loop);
+	r = try->requester->ops->send_head(try->requester, fetch->request, !has_body);
+	if (r < 0) {
+		struct requester *requester = TAKE(try->requester);
+		requester->ops->cancel(requester);
+		/* An origin of HTTP/2 that has not said that it takes RFC 8441. */
+		return r == -ENOTSUP ? REASON_UPGRADE_REFUSED : REASON_MEMORY;
+	}
+	if (has_body && kept && http_method_is_idempotent(fetch->request->method))
+		fetch_body_hold_if_small(fetch); /* the origin may just have closed it */
+	if (has_body)
+		loop_defer_soon(fetch->env->loop, &fetch->task); /* on_ready */
+	return REASON_DONE;
+}
+
+/* The conn is moved. */
+static enum close_reason request_send(struct fetch_try *try, struct conn *conn, bool kept)
+{
+	const struct requester_setup setup = requester_setup(try, conn, kept);
+
+	return request_begun(try, try->fetch->env->begin_requester(&setup, &try->requester), kept);
+}
+
+static enum close_reason request_send_http2(struct fetch_try *try, struct h2_client *client,
+					    bool kept)
+{
+	const struct requester_setup setup = requester_setup(try, NULL, kept);
+
+	/* A stream that crosses a GOAWAY may be repeated whatever its method (RFC 9113 8.7). */
+	if (kept && try->fetch->request->has_length)
+		fetch_body_hold_if_small(try->fetch);
+	return request_begun(try, h2_client_begin(client, &setup, &try->requester), kept);
+}
+
+/* The conn is moved. */
+static enum close_reason http2_begin(struct fetch_try *try, struct conn *conn)
+{
+	struct h2_client *client;
+
+	if (origin_http2_add(try->origin, conn, &client) < 0)
+		return REASON_MEMORY;
+	return request_send_http2(try, client, false);
+}
+
+/* ---- connecting --------------------------------------------------------------------------------
+ */
+
+/* Those that waited for us go on, or fail as we did. */
+static void lead_end(struct fetch_try *try, enum close_reason reason)
+{
+	if (!try->leads)
+		return;
+	try->leads = false;
+	origin_http2_made(try->origin, reason);
+}
+
+static void connect_failed(struct fetch_try *try, enum close_reason reason)
+{
+	struct fetch *fetch = try->fetch;
+
+	metric_add(fetch->env->metrics, EDGE_METRIC_ORIGIN_CONNECT_FAILURES, 1);
+	LOG_WARN("origin.connect", kv_str("pool", fetch->pool->conf->name),
+		 kv_addr("origin", origin_addr(try->origin)), kv_str("reason", reason_word(reason)),
+		 kv_str("detail", conn_reason(try->conn)));
+	conn_close(TAKE(try->conn));
+	lead_end(try, reason);
+	fetch_try_failed(try, reason, true);
+}
+
+static void on_conn_open(struct conn *conn, void *arg)
+{
+	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
+	enum close_reason reason = REASON_DONE;
+
+	MUST(try->conn == conn && try->state == FETCH_TRY_CONNECT);
+	switch ((enum origin_speaks)origin_speaks(try->origin, conn)) {
+	case ORIGIN_SPEAKS_HTTP1:
+		try->conn = NULL;
+		reason = request_send(try, conn, false);
+		break;
+	case ORIGIN_SPEAKS_HTTP2:
+		try->conn = NULL;
+		reason = http2_begin(try, conn);
+		break;
+	case ORIGIN_SPEAKS_ELSE:
+		connect_failed(try, REASON_ORIGIN_TLS);
+		return;
+	}
+	lead_end(try, REASON_DONE);
+	if (reason != REASON_DONE)
+		fetch_try_failed(try, reason, true);
+}
+
+static void on_conn_failed(struct conn *conn, void *arg)
+{
+	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
+	bool in_tls = conn_is_established(conn);
+
+	MUST(try->conn == conn);
+	connect_failed(try, in_tls ? REASON_ORIGIN_TLS : REASON_ORIGIN_CONNECT);
+}
+
+static void on_conn_deadline(struct conn *conn, void *arg)
+{
+	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
+
+	MUST(try->conn == conn);
+	connect_failed(try, REASON_ORIGIN_CONNECT_TIMEOUT);
+}
+
+static void on_conn_ready(struct conn *conn, void *arg)
+{
+	(void)conn;
+	(void)arg;
+	UNREACHABLE(); /* nothing is wanted before it is open */
+}
+
+static const struct conn_events connect_events = {
+	.on_open = on_conn_open,
+	.on_readable = on_conn_ready,
+	.on_writable = on_conn_ready,
+	.on_deadline = on_conn_deadline,
+	.on_failed = on_conn_failed,
+};
+
+static enum close_reason connection_find(struct fetch_try *try);
+
+/* The connection that we waited for stands, or could not be made. */
+static void on_waited(void *arg, enum close_reason reason)
+{
+	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
+	struct h2_client *client = origin_http2(try->origin);
+
+	MUST(try->state == FETCH_TRY_CONNECT && !try->conn);
+	if (client) {
+		reason = request_send_http2(try, client, true);
+	} else if (reason == REASON_DONE) { /* no room for us, or who made it has left */
+		fetch_try_goto(try, FETCH_TRY_NONE);
+		reason = connection_find(try);
+	}
+	if (reason != REASON_DONE)
+		fetch_try_failed(try, reason, true);
+}
+
+/* REASON_DONE: it is on its way. */
+static enum close_reason connect_now(struct fetch_try *try)
+{
+	const struct fetch *fetch = try->fetch;
+	const struct pool_breaker_conf *breaker = &fetch->pool->conf->breaker;
+	enum proxy_version version = (enum proxy_version)fetch->pool->conf->proxy_protocol;
+	uint8_t header[PROXY_WRITE_BYTES];
+	size_t len = version ? proxy_write(version, fetch->from, fetch->to, header) : 0;
+
+	if (breaker->set && !has_room(try, breaker_for_connection(breaker, try->pick.stats)))
+		return REASON_BREAKER_OPEN;
+	int r = origin_connect(try->origin, span_of(header, len), &connect_events, try, &try->conn);
+	if (r < 0) /* what we lack is no fault of the origin's */
+		return r == -ENOMEM || r == -EMFILE || r == -ENFILE ? REASON_MEMORY
+								    : REASON_ORIGIN_CONNECT;
+	try->connecting = breaker->set;
+	if (try->connecting)
+		atomic_fetch_add_explicit(&try->pick.stats->n_connecting, 1, memory_order_relaxed);
+	return REASON_DONE;
+}
+
+static enum close_reason connect_begin(struct fetch_try *try)
+{
+	enum close_reason reason = connect_now(try);
+
+	if (reason == REASON_DONE)
+		fetch_try_goto(try, FETCH_TRY_CONNECT);
+	else
+		lead_end(try, reason);
+	return reason;
+}
+
+enum close_reason fetch_try_repeat(struct fetch_try *try)
+{
+	if (try->state != FETCH_TRY_NONE)
+		fetch_try_goto(try, FETCH_TRY_NONE);
+	try->on_kept = false;
+	return connect_begin(try);
+}
+
+/* ---- the door ----------------------------------------------------------------------------------
+ */
+
+/* A request that could be retried, except for the size of its body, avoids the race with the
+ * origin's idle timeout by using a new connection. */
+static struct conn *idle_connection_take(struct fetch_try *try)
+{
+	const struct fetch *fetch = try->fetch;
+
+	if (fetch_body_may_be_lost(fetch) && http_method_is_idempotent(fetch->request->method) &&
+	    !fetch_is_private(fetch) && origin_replace_kept(try->origin))
+		return NULL;
+	return origin_take_kept(try->origin);
+}
+
+/* A connection that is there, or will be. */
+static enum close_reason connection_find(struct fetch_try *try)
+{
+	struct h2_client *client = origin_http2(try->origin);
+	struct conn *kept = client ? NULL : idle_connection_take(try);
+
+	if (client)
+		return request_send_http2(try, client, true);
+	if (kept)
+		return request_send(try, kept, true);
+	if (!origin_http2_is_coming(try->origin, &try->leads))
+		return connect_begin(try);
+	try->wait = (struct origin_wait){ .fn = on_waited, .arg = try };
+	origin_http2_wait(try->origin, &try->wait);
+	fetch_try_goto(try, FETCH_TRY_CONNECT);
+	return REASON_DONE;
+}
+
+bool fetch_try_pin(struct fetch_try *try)
+{
+	struct fetch *fetch = try->fetch;
+	struct origin *copy = pins_take(&fetch->client, fetch->pool->conf->name, try->origin);
+
+	if (!copy)
+		return false;
+	origin_unref(try->origin);
+	try->origin = copy;
+	return true;
+}
+
+enum close_reason fetch_try_begin(struct fetch_try *try)
+{
+	struct fetch *fetch = try->fetch;
+
+	try->on_kept = false;
+	try->sent_at = loop_now(fetch->env->loop);
+	if (fetch->pool->conf->breaker.set) {
+		bool is_retry = fetch->n_tries > 1;
+		if (!fetch_try_has_room(try, is_retry))
+			return REASON_BREAKER_OPEN;
+		try->retrying = is_retry;
+		if (is_retry)
+			atomic_fetch_add_explicit(&try->pick.stats->n_retries, 1,
+						  memory_order_relaxed);
+	}
+	if (fetch_is_private(fetch) && !fetch_try_pin(try))
+		return REASON_MEMORY;
+	if (origin_stats_drill(try->pick.stats))
+		return request_begun(try, fetch_drill_begin(try), false);
+	/* No kept connection serves then, and a new one is refused. */
+	return origin_stats_plays_dead(try->pick.stats) ? connect_begin(try) : connection_find(try);
+}
+
+enum pool_result fetch_try_result(enum close_reason reason)
+{
+	switch ((int)reason) {
+	case REASON_ORIGIN_CONNECT:
+	case REASON_ORIGIN_CONNECT_TIMEOUT:
+	case REASON_ORIGIN_TLS:
+		return POOL_UNREACHABLE;
+	case REASON_MEMORY:
+	case REASON_UPGRADE_REFUSED:
+	case REASON_BREAKER_OPEN:
+		return POOL_LEFT;
+	default:
+		return POOL_BROKEN;
+	}
+}
+
+void fetch_try_end(struct fetch_try *try, enum pool_result result)
+{
+	struct queue *queue = try->fetch->pool->queue;
+
+	if (try->state != FETCH_TRY_NONE)
+		fetch_try_goto(try, FETCH_TRY_NONE);
+	if (!try->pick.pool)
+		return;
+	if (try->retrying)
+		atomic_fetch_sub_explicit(&try->pick.stats->n_retries, 1, memory_order_relaxed);
+	try->retrying = false;
+	pool_done(&try->pick, result);
+	if (queue)
+		queue_seat_freed(queue);
+}
+
+void fetch_try_drop(struct fetch_try *try, enum pool_result result)
+{
+	struct requester *requester = TAKE(try->requester);
+
+	if (requester)
+		requester->ops->cancel(requester);
+	conn_close(TAKE(try->conn));
+	origin_http2_unwait(&try->wait);
+	lead_end(try, REASON_DONE);
+	fetch_try_end(try, result);
+}

@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * file: open, look at what it is, and read it if it is small.
+ *
+ * An entity tag is of the time of the last change, to the nanosecond, and the size: so all edges
+ * that have the same files say the same, as the inode would not. A file that was changed in this
+ * very second may change again and keep its time: its tag is weak, and joins no parts.
+ */
+#include "edge/files/file.h"
+
+#include <fcntl.h>
+#include <linux/openat2.h>
+#include <stdio.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <time.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+
+#ifndef RESOLVE_CACHED /* Linux 5.12 */
+#define RESOLVE_CACHED 0x20
+#endif
+
+enum {
+	MAX_TRIES = 8, /* while somebody renames folders, or writes */
+	/* Times of files that nobody has set: 0, and 1 of package managers that fix it. */
+	LEAST_TIME_S = 2,
+};
+
+/* ---- opening ----------------------------------------------------------------------------------
+ */
+
+static int open_at(int folder_fd, const char *name, uint64_t flags, uint64_t resolve)
+{
+	const struct open_how how = { .flags = flags | O_CLOEXEC,
+				      .resolve = resolve | RESOLVE_NO_MAGICLINKS };
+	long fd = -1;
+
+	for (int i = 0; i < MAX_TRIES; i++) {
+		fd = syscall(SYS_openat2, folder_fd, name, &how, sizeof(how));
+		if (fd >= 0)
+			return (int)fd;
+		if (errno != EINTR && (errno != EAGAIN || resolve & RESOLVE_CACHED))
+			break;
+	}
+	return -errno;
+}
+
+static uint64_t resolve_of(enum file_links links)
+{
+	switch (links) {
+	case FILE_LINKS_INSIDE:
+		return RESOLVE_BENEATH;
+	case FILE_LINKS_NONE:
+		return RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS;
+	case FILE_LINKS_ANYWHERE:
+		return 0;
+	}
+	UNREACHABLE();
+}
+
+static int outcome_of(int r, const char *name, bool may_wait)
+{
+	switch (r) {
+	case -ENOENT:
+	case -ENOTDIR:
+	case -ENAMETOOLONG:
+		return FILE_NONE;
+	case -EACCES:
+	case -EPERM:
+	case -ELOOP:
+	case -EXDEV:
+	case -ENXIO:
+	case -ENODEV:
+		LOG_WARN("file.refused", kv_str("name", name), kv_err(r));
+		return FILE_REFUSED;
+	case -EAGAIN:
+		return may_wait ? err_new(r) : FILE_LATER;
+	default:
+		return err_new(r);
+	}
+}
+
+bool file_can_open(void)
+{
+	int fd = open_at(AT_FDCWD, ".", O_PATH | O_DIRECTORY, RESOLVE_BENEATH);
+
+	if (fd >= 0)
+		close(fd);
+	return fd != -ENOSYS && fd != -EPERM;
+}
+
+/* ---- what is said of it ------------------------------------------------------------------------
+ */
+
+static void describe(struct file *file, const struct stat *stat)
+{
+	bool dated = stat->st_mtim.tv_sec >= LEAST_TIME_S;
+	const struct timespec *tag = dated ? &stat->st_mtim : &stat->st_ctim;
+	int64_t now_s = time(NULL);
+	bool fresh = tag->tv_sec >= now_s - 1;
+
+	file->size = (uint64_t)stat->st_size;
+	file->modified = stat->st_mtim;
+	snprintf(file->etag, sizeof(file->etag), "%s\"%llx.%lx-%llx\"", fresh ? "W/" : "",
+		 (unsigned long long)tag->tv_sec, (unsigned long)tag->tv_nsec,
+		 (unsigned long long)stat->st_size);
+	if (dated) /* RFC 9110 8.8.2.1: not later than now */
+		(void)http_date(MIN(stat->st_mtim.tv_sec, now_s), file->last_modified);
+}
+
+/* What is known here is enough: no server of files is asked. */
+bool file_is_unchanged(const struct file *file, bool may_grow)
+{
+	struct statx now;
+
+	if (statx(file->fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE | STATX_MTIME,
+		  &now) < 0)
+		return false;
+	if (may_grow)
+		return now.stx_size >= file->size;
+	return now.stx_size == file->size && now.stx_mtime.tv_sec == file->modified.tv_sec &&
+	       now.stx_mtime.tv_nsec == file->modified.tv_nsec;
+}
+
+/* ---- memory ------------------------------------------------------------------------------------
+ */
+
+static void file_release(struct slice_owner *owner)
+{
+	struct file *file = CONTAINER_OF(owner, struct file, owner);
+
+	for (size_t i = 0; i < HTTP_N_CODINGS; i++)
+		file_unref(file->coded[i]);
+	fd_drop(&file->fd);
+	free(file);
+}
+
+/* fd is moved; behind the struct there are the key and so many bytes. */
+static int file_new(int fd, struct span key, size_t n_bytes, struct file **ret_file)
+{
+	struct file *file = malloc(sizeof(*file) + key.len + n_bytes);
+
+	if (!file) {
+		close(fd);
+		return err_new(-ENOMEM);
+	}
+	*file = (struct file){ .owner = { .n_refs = 1, .release = file_release }, .fd = fd };
+	uint8_t *at = (uint8_t *)(file + 1);
+	if (key.len)
+		memcpy(at, key.at, key.len);
+	file->key = span_of(at, key.len);
+	file->bytes = n_bytes ? at + key.len : NULL;
+	*ret_file = file;
+	return 0;
+}
+
+/* All of it, into the memory that is there for it. FILE_LATER, or an error. */
+static int content_read(struct file *file, bool may_wait)
+{
+	uint8_t *at = (uint8_t *)(file + 1) + file->key.len;
+	const struct iovec iov = { at, file->size };
+	ssize_t n = preadv2(file->fd, &iov, 1, 0, may_wait ? 0 : RWF_NOWAIT);
+
+	if (n < 0 && !may_wait && (errno == EAGAIN || errno == EOPNOTSUPP))
+		return FILE_LATER;
+	if (n < 0)
+		return err_new(-errno);
+	if ((uint64_t)n < file->size && !may_wait)
+		return FILE_LATER; /* only its beginning was there */
+	/* It shrinks, or is being written: who looks again finds it whole. */
+	if ((uint64_t)n < file->size || !file_is_unchanged(file, false))
+		return err_new(-EAGAIN);
+	fd_drop(&file->fd);
+	return FILE_OPEN;
+}
+
+static int file_make(const struct file_place *place, int fd, struct file **ret_file)
+{
+	struct stat stat;
+	struct file *file;
+
+	if (fstat(fd, &stat) < 0) {
+		int r = -errno;
+		close(fd);
+		return err_new(r);
+	}
+	if (!S_ISREG(stat.st_mode)) {
+		close(fd);
+		return S_ISDIR(stat.st_mode) ? FILE_FOLDER : FILE_REFUSED;
+	}
+	bool small = stat.st_size > 0 && stat.st_size <= FILE_IN_MEMORY_BYTES;
+	int r = file_new(fd, place->key, small ? (size_t)stat.st_size : 0, &file);
+	if (r < 0)
+		return err_pass(r);
+	describe(file, &stat);
+	r = small ? content_read(file, place->may_wait) : FILE_OPEN;
+	if (r != FILE_OPEN) {
+		file_unref(file);
+		return r < 0 ? err_pass(r) : r;
+	}
+	*ret_file = file;
+	return FILE_OPEN;
+}
+
+int file_open(const struct file_place *place, struct file **ret_file)
+{
+	uint64_t resolve = resolve_of(place->links) | (place->may_wait ? 0 : RESOLVE_CACHED);
+	int r = -EAGAIN;
+
+	/* Of a FIFO no writer is waited for, and no terminal becomes ours. */
+	for (int i = 0; i < MAX_TRIES && r == -EAGAIN; i++) {
+		int fd = open_at(place->folder_fd, place->name, O_RDONLY | O_NONBLOCK | O_NOCTTY,
+				 resolve);
+		if (fd < 0)
+			return outcome_of(fd, place->name, place->may_wait);
+		r = file_make(place, fd, ret_file);
+	}
+	return r < 0 ? err_pass(r) : r;
+}
+
+int file_open_folder(const char *path, bool may_wait, struct span key, struct file **ret_folder)
+{
+	int fd = open_at(AT_FDCWD, path, O_PATH | O_DIRECTORY, may_wait ? 0 : RESOLVE_CACHED);
+
+	if (fd < 0)
+		return outcome_of(fd, path, may_wait);
+	return err_pass(file_new(fd, key, 0, ret_folder));
+}

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * compress_rules: one look at the response's fields, then at the request's Accept-Encoding.
+ */
+#include "edge/filter/compress_rules.h"
+
+#include "core/base/obj.h"
+#include "edge/http/accept_encoding.h"
+
+/* ---- types -------------------------------------------------------------------------------------
+ */
+
+static const char *const usual_types[] = {
+	"text/*",           "application/json",  "application/javascript", "application/xml",
+	"application/wasm", "application/*+xml", "application/*+json",     "image/svg+xml",
+	"font/ttf",         "font/otf",
+};
+
+static struct span essence(struct span content_type)
+{
+	return span_trim(span_first(content_type, span_find(content_type, ';')));
+}
+
+bool compress_is_events(struct span content_type)
+{
+	return span_ieq(essence(content_type), SPAN_LIT("text/event-stream"));
+}
+
+/* An endless response takes a coder for as long: it has to be named. */
+static bool is_endless(struct span type)
+{
+	return compress_is_events(type);
+}
+
+static bool type_fits(struct span type, struct span pattern)
+{
+	size_t star = span_find(pattern, '*');
+	struct span before = span_first(pattern, star), after = span_from(pattern, star + 1);
+
+	if (star == pattern.len)
+		return span_ieq(type, pattern);
+	return type.len >= before.len + after.len && !is_endless(type) &&
+	       span_ieq(span_first(type, before.len), before) &&
+	       span_ieq(span_from(type, type.len - after.len), after);
+}
+
+static bool type_is_worth_it(const struct compress_conf *conf, struct span content_type)
+{
+	const char *const *types = conf->types_set ? conf->types : usual_types;
+	size_t n = conf->types_set ? conf->n_types : ARRAY_LEN(usual_types);
+	struct span type = essence(content_type);
+
+	/* gRPC compresses its messages by itself, and its clients know no other way. */
+	if (span_ieq(span_first(type, 16), SPAN_LIT("application/grpc")))
+		return false;
+	for (size_t i = 0; i < n; i++) {
+		if (type_fits(type, span_str(types[i])))
+			return true;
+	}
+	return false;
+}
+
+/* ---- a response --------------------------------------------------------------------------------
+ */
+
+static bool says_no_transform(struct span cache_control)
+{
+	struct span directive;
+
+	while (span_cut(&cache_control, ',', &directive)) {
+		if (span_ieq(span_trim(directive), SPAN_LIT("no-transform")))
+			return true;
+	}
+	return false;
+}
+
+/* It is coded already, or says something of its bytes that would not be true any more (RFC 9530).
+ */
+static bool speaks_of_bytes(struct span name)
+{
+	static const struct span names[] = {
+		{ (const uint8_t *)"Content-Encoding", 16 },
+		{ (const uint8_t *)"Content-Digest", 14 },
+		{ (const uint8_t *)"Repr-Digest", 11 },
+		{ (const uint8_t *)"Digest", 6 },
+		{ (const uint8_t *)"Content-MD5", 11 },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		if (span_ieq(name, names[i]))
+			return true;
+	}
+	return false;
+}
+
+static bool forbids(const struct http_field *field)
+{
+	if (field->id == HTTP_NAME_CACHE_CONTROL)
+		return says_no_transform(field->value);
+	return field->id == HTTP_NAME_OTHER && speaks_of_bytes(field->name);
+}
+
+bool compress_fits(const struct compress_conf *conf, const struct http_head *response)
+{
+	struct span type = SPAN_NONE;
+
+	if (response->status == 206 || !http_status_has_body(response->status) ||
+	    response->body == HTTP_BODY_TUNNEL ||
+	    (response->has_length && response->body_length < conf->min_bytes))
+		return false;
+	for (uint16_t i = 0; i < response->n_fields; i++) {
+		const struct http_field *field = &response->fields[i];
+		if (field->id == HTTP_NAME_CONTENT_TYPE)
+			type = field->value;
+		else if (forbids(field))
+			return false;
+	}
+	return type.len && type_is_worth_it(conf, type);
+}
+
+/* ---- for a client ------------------------------------------------------------------------------
+ */
+
+bool compress_choose(const struct compress_conf *conf, const struct http_head *request,
+		     enum coding *ret_coding)
+{
+	static const enum http_coding https[N_CODINGS] = {
+		[CODING_ZSTD] = HTTP_CODING_ZSTD,
+		[CODING_BR] = HTTP_CODING_BR,
+		[CODING_GZIP] = HTTP_CODING_GZIP,
+	};
+	enum http_coding among[N_CODINGS];
+
+	for (size_t i = 0; i < conf->n_codings; i++)
+		among[i] = https[conf->codings[i]];
+	enum http_coding best = accept_encoding_choose(request, among, conf->n_codings);
+	for (size_t i = 0; i < conf->n_codings; i++) {
+		if (among[i] == best)
+			*ret_coding = (enum coding)conf->codings[i];
+	}
+	return best != HTTP_CODING_IDENTITY;
+}
+
+unsigned compress_level(const struct compress_conf *conf, enum coding coding)
+{
+	switch (coding) {
+	case CODING_ZSTD:
+		return conf->levels.zstd;
+	case CODING_BR:
+		return conf->levels.br;
+	case CODING_GZIP:
+		return conf->levels.gzip;
+	case N_CODINGS:
+		break;
+	}
+	UNREACHABLE();
+}

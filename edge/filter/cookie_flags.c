@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cookie_flags: a Set-Cookie is read as browsers read it: up to each semicolon, whatever is quoted.
+ * What needs nothing is left as it came.
+ */
+#include "edge/filter/cookie_flags.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+
+/* Which attributes a cookie has. */
+struct attributes {
+	bool secure, http_only, same_site;
+};
+
+static struct span attribute_name(struct span attribute)
+{
+	return span_trim(span_first(attribute, span_find(attribute, '=')));
+}
+
+static struct attributes attributes_of(struct span rest)
+{
+	struct attributes has = { 0 };
+	struct span attribute;
+
+	span_cut(&rest, ';', &attribute); /* its name and value */
+	while (span_cut(&rest, ';', &attribute)) {
+		struct span name = attribute_name(attribute);
+		has.secure |= span_ieq(name, SPAN_LIT("Secure"));
+		has.http_only |= span_ieq(name, SPAN_LIT("HttpOnly"));
+		has.same_site |= span_ieq(name, SPAN_LIT("SameSite"));
+	}
+	return has;
+}
+
+static bool is_excepted(const struct cookies_conf *conf, struct span cookie)
+{
+	struct span name = attribute_name(span_first(cookie, span_find(cookie, ';')));
+
+	for (size_t i = 0; i < conf->n_except; i++) {
+		if (span_eq(name, span_str(conf->except[i])))
+			return true;
+	}
+	return false;
+}
+
+/* The last of a name would count; but who reads it so? */
+static struct span same_site_remove(struct span cookie, struct arena *arena)
+{
+	uint8_t *copy = arena_take_bytes(arena, cookie.len);
+	size_t n = span_find(cookie, ';'); /* its name and value, which may be none */
+	struct span rest = span_from(cookie, n + 1), attribute;
+
+	if (copy)
+		memcpy(copy, cookie.at, n);
+	while (copy && span_cut(&rest, ';', &attribute)) {
+		if (span_ieq(attribute_name(attribute), SPAN_LIT("SameSite")))
+			continue;
+		copy[n++] = ';';
+		memcpy(copy + n, attribute.at, attribute.len);
+		n += attribute.len;
+	}
+	return span_of(copy, n);
+}
+
+static int harden(const struct cookies_conf *conf, bool https, struct arena *arena,
+		  struct http_field *field)
+{
+	static const char *const same_site[] = {
+		[COOKIES_AS_THEY_SAY] = "",
+		[COOKIES_LAX] = "; SameSite=Lax",
+		[COOKIES_STRICT] = "; SameSite=Strict",
+		[COOKIES_CROSS_SITE] = "; SameSite=None",
+	};
+	const struct attributes has = attributes_of(field->value);
+	bool secure = conf->secure && https && !has.secure;
+	bool http_only = conf->http_only && !has.http_only;
+	struct span cookie = field->value;
+
+	if (!secure && !http_only && conf->same_site == COOKIES_AS_THEY_SAY)
+		return 0;
+	if (has.same_site && conf->same_site != COOKIES_AS_THEY_SAY)
+		cookie = same_site_remove(cookie, arena);
+	const char *text =
+		cookie.at ? arena_printf(arena, "%.*s%s%s%s", SPAN_FMT(cookie),
+					 secure ? "; Secure" : "", http_only ? "; HttpOnly" : "",
+					 same_site[conf->same_site])
+			  : NULL;
+	if (!text)
+		return err_new(-ENOBUFS);
+	field->value = span_str(text);
+	return 0;
+}
+
+int cookies_harden(const struct cookies_conf *conf, bool https, struct http_head *response)
+{
+	int r = 0;
+
+	for (uint16_t i = 0; r == 0 && i < response->n_fields; i++) {
+		struct http_field *field = &response->fields[i];
+		if (field->id == HTTP_NAME_SET_COOKIE && field->value.len &&
+		    !is_excepted(conf, field->value))
+			r = harden(conf, https, response->arena, field);
+	}
+	return err_pass(r);
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rise_fall: counts what speaks against the present state; anything that speaks for it starts anew.
+ */
+#include "edge/health/rise_fall.h"
+
+#include "core/base/must.h"
+
+const char *origin_state_name(enum origin_state state)
+{
+	switch (state) {
+	case ORIGIN_UNKNOWN:
+		return "unknown";
+	case ORIGIN_UP:
+		return "up";
+	case ORIGIN_DOWN:
+		return "down";
+	}
+	UNREACHABLE();
+}
+
+bool health_note(struct health *health, bool passed, uint32_t rise, uint32_t fall)
+{
+	enum origin_state said = passed ? ORIGIN_UP : ORIGIN_DOWN;
+
+	MUST(rise > 0 && fall > 0);
+	if (health->state == said) {
+		health->streak = 0;
+		return false;
+	}
+	health->streak++;
+	if (health->state != ORIGIN_UNKNOWN && health->streak < (passed ? rise : fall))
+		return false;
+	*health = (struct health){ .state = said };
+	return true;
+}
+
+static int64_t interval_ms(const struct health *health, const struct health_check_conf *conf)
+{
+	if (health->streak && conf->fast_interval_ms)
+		return conf->fast_interval_ms;
+	if (health->state == ORIGIN_DOWN && conf->down_interval_ms)
+		return conf->down_interval_ms;
+	return conf->interval_ms;
+}
+
+int64_t health_delay_ms(const struct health *health, const struct health_check_conf *conf,
+			struct rng *rng)
+{
+	int64_t whole_ms = interval_ms(health, conf);
+	int64_t jitter_ms = whole_ms * conf->jitter_pct / 100;
+
+	return whole_ms - jitter_ms + (int64_t)rng_below(rng, (uint64_t)(2 * jitter_ms + 1));
+}

@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * protocol_error: the table that protocol_error.def expands to, and the messages made from it.
+ */
+#include "edge/http/protocol_error.h"
+
+#include <stdio.h>
+
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "core/log/log_message.h"
+#include "edge/http/transport.h"
+
+enum { MAX_NAME_BYTES = 64, MESSAGE_BYTES = 320, KEY_BYTES = 32 };
+
+/* clang-format off */
+static const struct {
+	bool tolerable;
+	const char *text;
+} faults[HTTP_N_FAULTS] = {
+#define X(ID, tolerable, text) [HTTP_FAULT_##ID] = { (tolerable), (text) },
+#include "edge/http/protocol_error.def"
+#undef X
+};
+/* clang-format on */
+
+bool http_fault_is_tolerable(enum http_fault_kind kind)
+{
+	return faults[kind].tolerable;
+}
+
+static bool is_configurable_limit(enum http_fault_kind kind)
+{
+	return kind >= HTTP_FAULT_LINE_BYTES && kind <= HTTP_FAULT_FIELDS;
+}
+
+struct limit_text {
+	char key[KEY_BYTES];
+	char message[MESSAGE_BYTES];
+};
+
+/* `side` is "request" or "response". */
+static void limit_describe(const char *side, enum http_fault_kind kind, size_t limit,
+			   struct limit_text *ret_text)
+{
+	char key[KEY_BYTES];
+
+	snprintf(key, sizeof(key), "limits.%s_%s", side, faults[kind].text);
+	snprintf(ret_text->message, sizeof(ret_text->message),
+		 "%s refused: its %s too large (more than %zu %s); raise `%s` to accept it", side,
+		 kind == HTTP_FAULT_LINE_BYTES ? "request line is" : "headers are", limit,
+		 kind == HTTP_FAULT_FIELDS ? "headers" : "bytes", key);
+	memcpy(ret_text->key, key, sizeof(key));
+}
+
+void http_fault_log_request(const struct conn *client, enum http_fault_kind kind,
+			    struct http_request_limits limits)
+{
+	static struct log_site sites[HTTP_N_FAULTS];
+	size_t limit = kind == HTTP_FAULT_LINE_BYTES   ? limits.line_bytes
+		       : kind == HTTP_FAULT_HEAD_BYTES ? limits.head_bytes
+						       : limits.fields;
+	bool configurable = is_configurable_limit(kind);
+	struct limit_text text = { "", "" };
+
+	if (configurable)
+		limit_describe("request", kind, limit, &text);
+	else if (kind == HTTP_FAULT_CONNECTION_OPTIONS || kind == HTTP_FAULT_CONTINUATIONS)
+		snprintf(text.message, sizeof(text.message),
+			 "request refused: %s; this limit is fixed", faults[kind].text);
+	else
+		return;
+	const struct log_field fields[] = {
+		kv_str("msg", text.message),
+		kv_client("client", conn_from(client)),
+		kv_str("key", text.key),
+		kv_uint("limit", limit),
+	};
+	log_write(&sites[kind], LOG_LEVEL_WARN, "request.headers_too_large", fields,
+		  configurable ? ARRAY_LEN(fields) : 2);
+}
+
+static const char *pool_of(const struct requester_setup *setup)
+{
+	return setup->pool_name ? setup->pool_name : "";
+}
+
+static void response_limit_log(struct log_site *site, const struct requester_setup *setup,
+			       const struct conn *origin, enum http_fault_kind kind)
+{
+	size_t limit = kind == HTTP_FAULT_FIELDS ? requester_max_fields(&setup->limits)
+						 : setup->limits.max_head_bytes;
+	struct limit_text text;
+
+	limit_describe("response", kind, limit, &text);
+	const struct log_field fields[] = {
+		kv_str("msg", text.message),
+		kv_str("pool", pool_of(setup)),
+		kv_addr("origin", conn_from(origin)),
+		kv_str("key", text.key),
+		kv_uint("limit", limit),
+	};
+	log_write(site, LOG_LEVEL_WARN, "origin.headers_too_large", fields, ARRAY_LEN(fields));
+}
+
+static void malformed_log(struct log_site *site, const struct requester_setup *setup,
+			  const struct conn *origin, struct http_fault fault, bool tolerated)
+{
+	const char *remedy = "";
+	char message[MESSAGE_BYTES];
+
+	if (tolerated)
+		remedy = "; the connection is not reused";
+	else if (faults[fault.kind].tolerable && !setup->limits.accept_invalid)
+		remedy = "; fix the origin, or set `accept_invalid_responses: true` on the pool";
+	snprintf(message, sizeof(message), "invalid response %s: %s%s",
+		 tolerated ? "accepted" : "refused", faults[fault.kind].text, remedy);
+	struct log_field fields[6] = {
+		kv_str("msg", message),
+		kv_str("pool", pool_of(setup)),
+		kv_addr("origin", conn_from(origin)),
+		kv_bool("accepted", tolerated),
+	};
+	size_t n = 4;
+	if (fault.line)
+		fields[n++] = kv_uint("line", fault.line);
+	if (fault.header.len)
+		fields[n++] = kv_span("header", span_first(fault.header, MAX_NAME_BYTES));
+	log_write(site, LOG_LEVEL_WARN, "origin.malformed", fields, n);
+}
+
+enum close_reason http_fault_log_refused(const struct requester_setup *setup,
+					 const struct conn *origin, struct http_fault fault)
+{
+	static struct log_site sites[HTTP_N_FAULTS];
+
+	if (is_configurable_limit(fault.kind)) {
+		response_limit_log(&sites[fault.kind], setup, origin, fault.kind);
+		return REASON_ORIGIN_HEAD_LARGE;
+	}
+	malformed_log(&sites[fault.kind], setup, origin, fault, false);
+	return REASON_ORIGIN_MALFORMED;
+}
+
+void http_fault_log_tolerated(const struct requester_setup *setup, const struct conn *origin,
+			      struct http_fault fault)
+{
+	static struct log_site sites[HTTP_N_FAULTS];
+
+	/* The operator knows that this origin is sloppy, and every response may have the fault. */
+	if (log_reminder_is_due(hash_fixed(span_str(pool_of(setup)), fault.kind)))
+		malformed_log(&sites[fault.kind], setup, origin, fault, true);
+}

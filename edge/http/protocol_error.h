@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * protocol_error: why an HTTP message was refused or repaired, and the log entries that report it.
+ * Each kind of fault has its own rate limit, so a frequent one does not hide another. Header values
+ * are never logged. Any thread.
+ */
+#pragma once
+
+#include "core/base/span.h"
+#include "edge/http/reasons.h"
+
+struct conn;
+struct requester_setup;
+
+/* clang-format off */
+enum http_fault_kind {
+#define X(ID, tolerable, text) HTTP_FAULT_##ID,
+#include "edge/http/protocol_error.def"
+#undef X
+	HTTP_N_FAULTS
+};
+/* clang-format on */
+
+struct http_fault {
+	enum http_fault_kind kind;
+	unsigned line;      /* in an HTTP/1 header section, from 1; 0: unknown */
+	struct span header; /* its name; borrowed; empty: unknown */
+};
+
+bool http_fault_is_tolerable(enum http_fault_kind kind);
+
+struct http_request_limits {
+	size_t line_bytes, head_bytes, fields;
+};
+
+/* Logs a request that exceeds a limit. Does nothing for other kinds of fault. */
+void http_fault_log_request(const struct conn *client, enum http_fault_kind kind,
+			    struct http_request_limits limits);
+/* Logs a response that is refused, and returns the reason for the access log. */
+enum close_reason http_fault_log_refused(const struct requester_setup *setup,
+					 const struct conn *origin, struct http_fault fault);
+/* Logs a response that is served despite its fault. */
+void http_fault_log_tolerated(const struct requester_setup *setup, const struct conn *origin,
+			      struct http_fault fault);

@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * query_cookies: parts between separators, cut at their first '='. A cookie's blanks are trimmed, a
+ * parameter's are none.
+ */
+#include "edge/http/query_cookies.h"
+
+#include "core/base/error.h"
+
+struct http_pairs http_query_pairs(struct span query)
+{
+	return (struct http_pairs){ .rest = query, .separator = '&' };
+}
+
+struct http_pairs http_cookie_pairs(const struct http_head *request)
+{
+	return (struct http_pairs){ .head = request, .separator = ';' };
+}
+
+/* The next line of cookies. False: there is none. */
+static bool line_next(struct http_pairs *pairs)
+{
+	const struct http_head *head = pairs->head;
+
+	while (head && pairs->next_field < head->n_fields) {
+		const struct http_field *field = &head->fields[pairs->next_field++];
+		if (field->id != HTTP_NAME_COOKIE || field->value.len == 0)
+			continue;
+		pairs->rest = field->value;
+		return true;
+	}
+	return false;
+}
+
+bool http_pairs_next(struct http_pairs *pairs, struct http_pair *ret_pair)
+{
+	struct span part;
+
+	do {
+		while (span_cut(&pairs->rest, pairs->separator, &part)) {
+			if (pairs->head)
+				part = span_trim(part);
+			size_t equals = span_find(part, '=');
+			if (equals == 0)
+				continue;
+			ret_pair->name = span_first(part, equals);
+			ret_pair->value = span_from(part, equals + 1);
+			return true;
+		}
+	} while (line_next(pairs));
+	return false;
+}
+
+bool http_pairs_find(struct http_pairs pairs, struct span name, struct span *ret_value)
+{
+	struct http_pair pair;
+
+	while (http_pairs_next(&pairs, &pair)) {
+		if (!span_eq(pair.name, name))
+			continue;
+		*ret_value = pair.value;
+		return true;
+	}
+	return false;
+}
+
+/* What is left of a text without the parts of that name, behind the `n` bytes that are in `out`;
+ * its new length. */
+static size_t without(struct span text, uint8_t separator, struct span name, uint8_t *out, size_t n)
+{
+	size_t begin = n;
+	struct span part;
+
+	while (span_cut(&text, separator, &part)) {
+		struct span trimmed = separator == ';' ? span_trim(part) : part;
+		if (span_eq(span_first(trimmed, span_find(trimmed, '=')), name))
+			continue;
+		if (n > begin)
+			out[n++] = separator;
+		if (part.len)
+			memcpy(out + n, part.at, part.len);
+		n += part.len;
+	}
+	return n;
+}
+
+int http_query_drop(struct http_head *request, struct span name)
+{
+	struct span path = request->path, value;
+
+	if (!http_pairs_find(http_query_pairs(request->query), name, &value))
+		return 0;
+	uint8_t *target = arena_take_bytes(request->arena, path.len + 1 + request->query.len);
+	if (!target)
+		return err_new(-ENOBUFS);
+	memcpy(target, path.at, path.len);
+	target[path.len] = '?';
+	size_t len = without(request->query, '&', name, target, path.len + 1);
+	request->path = span_of(target, path.len);
+	request->query = span_of(target + path.len + 1, len - path.len - 1);
+	request->target = span_of(target, request->query.len ? len : path.len);
+	return 0;
+}
+
+int http_cookie_drop(struct http_head *request, struct span name)
+{
+	uint16_t n = 0;
+
+	for (uint16_t i = 0; i < request->n_fields; i++) {
+		struct http_field field = request->fields[i];
+		if (field.id == HTTP_NAME_COOKIE) {
+			uint8_t *value = arena_take_bytes(request->arena, field.value.len);
+			if (!value)
+				return err_new(-ENOBUFS);
+			size_t len = without(field.value, ';', name, value, 0);
+			field.value = span_trim(span_of(value, len));
+			if (field.value.len == 0)
+				continue;
+		}
+		request->fields[n++] = field;
+	}
+	request->n_fields = n;
+	return 0;
+}

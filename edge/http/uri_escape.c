@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * uri_escape: RFC 3986, read strictly where we write and loosely where others read.
+ */
+#include "edge/http/uri_escape.h"
+
+#include "edge/http/http_char.h"
+
+static uint8_t hex_value(uint8_t digit)
+{
+	return digit <= '9' ? (uint8_t)(digit - '0') : (uint8_t)((digit | 0x20) - 'a' + 10);
+}
+
+/* Does "%41" stand there? */
+static bool is_encoded(struct span text, size_t at)
+{
+	return text.len - at >= 3 && text.at[at] == '%' &&
+	       http_char_is(text.at[at + 1], HTTP_CHAR_HEX) &&
+	       http_char_is(text.at[at + 2], HTTP_CHAR_HEX);
+}
+
+/* ---- written -----------------------------------------------------------------------------------
+ */
+
+static bool may_stand(struct span text, size_t at, enum uri_part part)
+{
+	uint8_t byte = text.at[at];
+
+	switch (byte) {
+	case '%':
+		return part != URI_NAMES && is_encoded(text, at);
+	case '#':
+		return part == URI_WHOLE;
+	case '?':
+		return part != URI_PATH && part != URI_NAMES;
+	case '[':
+	case ']':
+		return part != URI_NAMES;
+	case '&':
+		return part != URI_PARAMETER;
+	case '"':
+	case '<':
+	case '>':
+	case '\\':
+	case '^':
+	case '`':
+	case '{':
+	case '|':
+	case '}':
+		return false;
+	default:
+		return byte > ' ' && byte < 0x7f;
+	}
+}
+
+struct span uri_encode(struct span text, enum uri_part part, struct arena *arena)
+{
+	static const char digits[] = "0123456789ABCDEF";
+	size_t n_odd = 0, n = 0;
+
+	for (size_t i = 0; i < text.len; i++)
+		n_odd += !may_stand(text, i, part);
+	if (n_odd == 0)
+		return text;
+	uint8_t *out = arena_take_bytes(arena, text.len + 2 * n_odd);
+	if (!out)
+		return SPAN_NONE;
+	for (size_t i = 0; i < text.len; i++) {
+		uint8_t byte = text.at[i];
+		if (may_stand(text, i, part)) {
+			out[n++] = byte;
+			continue;
+		}
+		out[n++] = '%';
+		out[n++] = (uint8_t)digits[byte >> 4];
+		out[n++] = (uint8_t)digits[byte & 15];
+	}
+	return span_of(out, n);
+}
+
+struct span uri_one_slash(struct span path)
+{
+	while (span_starts(path, SPAN_LIT("//")))
+		path = span_from(path, 1);
+	return path;
+}
+
+/* ---- read --------------------------------------------------------------------------------------
+ */
+
+/* The next byte as who decodes once sees it. */
+static uint8_t byte_next(struct span path, size_t *at)
+{
+	size_t i = *at;
+
+	if (!is_encoded(path, i)) {
+		*at = i + 1;
+		return path.at[i];
+	}
+	*at = i + 3;
+	return (uint8_t)(hex_value(path.at[i + 1]) << 4 | hex_value(path.at[i + 2]));
+}
+
+/* A segment's parameters do not count (";x" of RFC 2396 3.3, which servlets still read). */
+static bool ends_name(uint8_t byte)
+{
+	return byte == '/' || byte == '\\' || byte == ';';
+}
+
+bool uri_path_climbs(struct span path)
+{
+	size_t n_dots = 0, n_bytes = 0; /* of the segment */
+
+	for (size_t at = 0; at < path.len;) {
+		uint8_t byte = byte_next(path, &at);
+		if (ends_name(byte) && n_dots == 2 && n_bytes == 2)
+			return true;
+		n_bytes = byte == '/' || byte == '\\' ? 0 : n_bytes + 1;
+		n_dots = n_bytes ? n_dots + (byte == '.') : 0;
+	}
+	return n_dots == 2 && n_bytes == 2;
+}

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * access_log_rules: what the configuration says of one access log: which requests have a line
+ * there, what it looks like, and what it does not say of people. Made once; then only read: any
+ * thread.
+ */
+#pragma once
+
+#include "core/conf/status_set.h"
+#include "core/conf/variables.h"
+#include "edge/log/access_log_writer.h"
+#include "edge/log/request_info.h"
+
+enum access_log_format { ACCESS_LOG_TEXT, ACCESS_LOG_COMBINED, ACCESS_LOG_JSON };
+
+struct access_log_conf {
+	struct access_log_target target;
+	int format;           /* enum access_log_format */
+	const char *template; /* NULL: the format's own line */
+	const char **services;
+	size_t n_services; /* 0: all */
+	struct access_log_sample_conf {
+		uint32_t one_in; /* 1: all; 0: none */
+		const char **always;
+		size_t n_always;
+		bool always_set;        /* not set: "5xx" */
+		int64_t slower_than_ms; /* 0: however slow */
+	} sample;
+	struct scrub_conf scrub;
+};
+
+struct access_log_rules {
+	const struct access_log_conf *conf; /* borrowed */
+	struct var_template *template;      /* owned; of edge_vars */
+	enum facts_escape escape;
+	struct status_set always;
+	struct scrub scrub;
+	struct access_log_writer *writer; /* a reference; NULL until the log is opened */
+};
+
+/* `reterr`: 160 bytes. Errors: -EINVAL (the template is wrong), -ENOMEM. */
+int access_log_rules_init(struct access_log_rules *rules, const struct access_log_conf *conf,
+			  char *reterr);
+void access_log_rules_fini(struct access_log_rules *rules); /* a zeroed one is fine */
+/* Its lines stand for more requests than one, and none says so. */
+bool access_log_rules_lack_weight(const struct access_log_rules *rules);
+
+/* For how many requests the line of this one stands; 0: it has none. `draw`: a random number: logs
+ * that are given the same choose the same requests. */
+uint32_t access_log_weight(const struct access_log_rules *rules, const struct facts *facts,
+			   uint64_t draw);

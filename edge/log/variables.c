@@ -1,0 +1,764 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * variables: the getters. What a stranger has written goes through foreign(), which escapes as the
+ * template's user asked.
+ */
+#include "edge/log/variables.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/http/query_cookies.h"
+
+static struct span text_of(const char *s)
+{
+	return s ? span_str(s) : SPAN_NONE;
+}
+
+static struct span printed(struct arena *arena, const char *text)
+{
+	return arena_copy(arena, span_str(text));
+}
+
+/* ---- escaping ----------------------------------------------------------------------------------
+ */
+
+static bool is_harmless(uint8_t byte)
+{
+	return byte >= 0x20 && byte < 0x7f && byte != '"' && byte != '\\';
+}
+
+static bool is_plain_html(uint8_t byte)
+{
+	return byte >= 0x20 && byte < 0x7f && byte != '"' && byte != '\'' && byte != '<' &&
+	       byte != '>' && byte != '&';
+}
+
+static struct span escape_html(struct span value, struct arena *arena)
+{
+	enum { MAX_FACTOR = 6 }; /* &#NNN; */
+	uint8_t *out = arena_take_bytes(arena, value.len * MAX_FACTOR);
+	size_t n = 0;
+
+	for (size_t i = 0; out && i < value.len; i++) {
+		uint8_t byte = value.at[i];
+		if (is_plain_html(byte)) {
+			out[n++] = byte;
+			continue;
+		}
+		out[n++] = '&';
+		out[n++] = '#';
+		if (byte >= 100)
+			out[n++] = (uint8_t)('0' + byte / 100);
+		out[n++] = (uint8_t)('0' + byte / 10 % 10);
+		out[n++] = (uint8_t)('0' + byte % 10);
+		out[n++] = ';';
+	}
+	return span_of(out, n);
+}
+
+static struct span escape(struct span value, enum facts_escape how, struct arena *arena)
+{
+	enum { MAX_FACTOR = 6 }; /* \u00NN */
+	static const char hex[] = "0123456789abcdef";
+	uint8_t *out = arena_take_bytes(arena, value.len * MAX_FACTOR);
+	size_t n = 0;
+
+	for (size_t i = 0; out && i < value.len; i++) {
+		uint8_t byte = value.at[i];
+		if (is_harmless(byte)) {
+			out[n++] = byte;
+			continue;
+		}
+		out[n++] = '\\';
+		if (byte == '"' || byte == '\\') {
+			out[n++] = byte;
+			continue;
+		}
+		out[n++] = how == FACTS_ESCAPE_JSON ? 'u' : 'x';
+		if (how == FACTS_ESCAPE_JSON) {
+			out[n++] = '0';
+			out[n++] = '0';
+		}
+		out[n++] = (uint8_t)hex[byte >> 4];
+		out[n++] = (uint8_t)hex[byte & 15];
+	}
+	return span_of(out, n);
+}
+
+static struct span foreign(const struct facts *facts, struct span value, struct arena *arena)
+{
+	size_t i = 0;
+
+	if (facts->scrub)
+		value = scrub_text(facts->scrub, value, arena);
+	if (facts->max_value_bytes)
+		value = span_first(value, facts->max_value_bytes);
+	if (facts->escape == FACTS_ESCAPE_NONE)
+		return value;
+	if (facts->escape == FACTS_ESCAPE_HTML)
+		return escape_html(value, arena);
+	while (i < value.len && is_harmless(value.at[i]))
+		i++;
+	return i == value.len ? value : escape(value, facts->escape, arena);
+}
+
+/* The value of a parameter, a cookie or the like; its name may make a secret of it. */
+static struct span named(const struct facts *facts, struct span name, struct span value,
+			 struct arena *arena)
+{
+	return facts->scrub && value.len && scrub_hides(facts->scrub, name)
+		       ? SCRUB_MASK
+		       : foreign(facts, value, arena);
+}
+
+/* ---- of the client -----------------------------------------------------------------------------
+ */
+
+static struct span ip_of(const struct facts *facts, const struct addr *addr, struct arena *arena)
+{
+	char text[IP_TEXT_MAX];
+	struct addr shown = facts->scrub ? scrub_addr(facts->scrub, addr) : *addr;
+
+	return printed(arena, addr_ip_text(&shown, text));
+}
+
+static struct span get_client_address(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return ip_of(facts, facts->client, arena);
+}
+
+static struct span get_client_net(void *subject, struct span rest, struct arena *arena)
+{
+	const struct addr *client = ((const struct facts *)subject)->client;
+	struct prefix net = prefix_of(client, addr_ip(client).len == 4 ? 24 : 56);
+	char text[PREFIX_TEXT_MAX];
+
+	(void)rest;
+	return printed(arena, prefix_text(&net, text));
+}
+
+static struct span get_client_subscriber(void *subject, struct span rest, struct arena *arena)
+{
+	bool is_v6 = addr_ip(((const struct facts *)subject)->client).len == 16;
+
+	return is_v6 ? get_client_net(subject, rest, arena)
+		     : get_client_address(subject, rest, arena);
+}
+
+static struct span get_peer_address(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return ip_of(facts, conn_from(facts->conn), arena);
+}
+
+static struct span get_request_id(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return foreign(facts, facts->request_id, arena);
+}
+
+static struct span get_client_port(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return text_of(arena_printf(arena, "%u", addr_port(conn_from(facts->conn))));
+}
+
+static struct span get_server_address(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+	char text[ADDR_TEXT_MAX];
+
+	(void)rest;
+	return printed(arena, addr_text(conn_local(facts->conn), text));
+}
+
+/* One member of the client's certificate, at this place in the struct; empty without one. */
+static struct span peer_member(const struct facts *facts, size_t offset, struct arena *arena)
+{
+	struct tls_peer peer;
+	struct span value;
+
+	if (!conn_peer(facts->conn, arena, &peer))
+		return SPAN_NONE;
+	memcpy(&value, (const uint8_t *)&peer + offset, sizeof(value));
+	return foreign(facts, value, arena);
+}
+
+#define PEER_GETTER(name, member)                                                                  \
+	static struct span name(void *subject, struct span rest, struct arena *arena)              \
+	{                                                                                          \
+		(void)rest;                                                                        \
+		return peer_member(subject, offsetof(struct tls_peer, member), arena);             \
+	}
+PEER_GETTER(get_tls_client_subject, subject)
+PEER_GETTER(get_tls_client_issuer, issuer)
+PEER_GETTER(get_tls_client_serial, serial)
+PEER_GETTER(get_tls_client_fingerprint, fingerprint)
+
+static struct span get_tls_client_verify(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+	struct tls_peer peer;
+
+	(void)rest;
+	return conn_peer(facts->conn, arena, &peer) ? SPAN_LIT("success") : SPAN_LIT("none");
+}
+
+static struct span get_tls_version(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	(void)arena;
+	return text_of(conn_tls_version(facts->conn));
+}
+
+static struct span get_tls_cipher(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	(void)arena;
+	return conn_is_tls(facts->conn) ? text_of(conn_tls_cipher(facts->conn)) : SPAN_NONE;
+}
+
+static struct span get_tls_server_name(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return foreign(facts, conn_server_name(facts->conn), arena);
+}
+
+/* ---- of the request ----------------------------------------------------------------------------
+ */
+
+static struct span get_method(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return foreign(facts, facts->request->method_text, arena);
+}
+
+static struct span get_scheme(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	(void)arena;
+	return facts->request->scheme;
+}
+
+static struct span get_host(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return foreign(facts, facts->request->host, arena);
+}
+
+static struct span get_authority(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return foreign(facts, facts->request->authority, arena);
+}
+
+static struct span get_target(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return foreign(facts, facts->request->target, arena);
+}
+
+static struct span get_path(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return foreign(facts, facts->request->path, arena);
+}
+
+static struct span get_query(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	struct span query = facts->request->query;
+
+	(void)rest;
+	if (facts->scrub)
+		query = scrub_query(facts->scrub, query, arena);
+	return foreign(facts, query, arena);
+}
+
+static struct span get_version(void *subject, struct span rest, struct arena *arena)
+{
+	const struct http_head *request = ((const struct facts *)subject)->request;
+
+	(void)rest;
+	(void)arena;
+	if (request->version_major == 0)
+		return SPAN_LIT("-"); /* no HTTP */
+	if (request->version_major == 2)
+		return SPAN_LIT("HTTP/2");
+	return request->version_minor ? SPAN_LIT("HTTP/1.1") : SPAN_LIT("HTTP/1.0");
+}
+
+/* $header_user_agent, or ${header_user-agent}. */
+static bool name_fits(struct span name, struct span asked)
+{
+	if (name.len != asked.len)
+		return false;
+	for (size_t i = 0; i < name.len; i++) {
+		int byte = tolower(name.at[i]);
+		if (byte != asked.at[i] && !(byte == '-' && asked.at[i] == '_'))
+			return false;
+	}
+	return true;
+}
+
+/* Variable names have no punctuation: $claim_realm_access_roles is realm_access.roles. */
+static bool name_is_similar(struct span name, struct span asked)
+{
+	for (size_t i = 0; name.len == asked.len && i < name.len; i++) {
+		if (tolower(name.at[i]) != asked.at[i] &&
+		    !(ispunct(name.at[i]) && asked.at[i] == '_'))
+			return false;
+	}
+	return name.len == asked.len;
+}
+
+static struct span field_of(const struct facts *facts, const struct http_head *head,
+			    struct span name, struct arena *arena)
+{
+	for (size_t i = 0; head && i < head->n_fields; i++) {
+		struct span value = head->fields[i].value;
+		if (!name_fits(head->fields[i].name, name))
+			continue;
+		if (facts->scrub && value.len && scrub_hides_field(facts->scrub, name))
+			return SCRUB_MASK;
+		if (facts->scrub)
+			value = scrub_field(facts->scrub, value, arena);
+		return foreign(facts, value, arena);
+	}
+	return SPAN_NONE;
+}
+
+static struct span get_header(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	return field_of(facts, facts->request, rest, arena);
+}
+
+static struct span get_response_header(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	return field_of(facts, facts->response, rest, arena);
+}
+
+/* The first of that name; names of variables are in lower case, so letters' case does not count. */
+static struct span pair_of(const struct facts *facts, struct http_pairs pairs, struct span name,
+			   struct arena *arena)
+{
+	struct http_pair pair;
+
+	while (http_pairs_next(&pairs, &pair)) {
+		if (span_ieq(pair.name, name))
+			return named(facts, name, pair.value, arena);
+	}
+	return SPAN_NONE;
+}
+
+static struct span get_query_parameter(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	if (facts->scrub && facts->scrub->drop_query)
+		return SPAN_NONE;
+	return pair_of(facts, http_query_pairs(facts->request->query), rest, arena);
+}
+
+/* The exact name wins. "__" matches only itself, or a cookie named "..Host-id" could pass for
+ * "__Host-id", which browsers protect. */
+static struct span get_cookie(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+	struct http_pairs pairs = http_cookie_pairs(facts->request);
+	struct http_pair pair, similar = { 0 };
+	bool has_prefix = span_starts(rest, SPAN_LIT("__"));
+
+	while (http_pairs_next(&pairs, &pair)) {
+		if (span_ieq(pair.name, rest))
+			return named(facts, rest, pair.value, arena);
+		if (!similar.name.at && name_is_similar(pair.name, rest) &&
+		    (!has_prefix || span_starts(pair.name, SPAN_LIT("__"))))
+			similar = pair;
+	}
+	if (!similar.name.at)
+		return SPAN_NONE;
+	/* `secrets` may list either spelling. */
+	bool is_secret = facts->scrub && scrub_hides(facts->scrub, rest);
+	return named(facts, is_secret ? rest : similar.name, similar.value, arena);
+}
+
+/* A number, or a name whose letters' case does not count, as that of no variable does. */
+static struct span get_capture(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+	const struct facts_captures *captures = facts->captures;
+	uint64_t number;
+
+	if (!captures)
+		return SPAN_NONE;
+	if (span_to_u64(rest, UINT32_MAX, &number))
+		return number < captures->n_numbered
+			       ? foreign(facts, captures->values[number], arena)
+			       : SPAN_NONE;
+	for (uint32_t i = 0; i < captures->n; i++) {
+		if (captures->values[i].at && span_ieq(captures->names[i], rest))
+			return named(facts, rest, captures->values[i], arena);
+	}
+	return SPAN_NONE;
+}
+
+static struct span get_map(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	return facts->maps
+		       ? foreign(facts, facts->maps->find(facts->maps, rest, facts, arena), arena)
+		       : SPAN_NONE;
+}
+
+/* ---- of its way through us ---------------------------------------------------------------------
+ */
+
+static struct span get_node(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	(void)arena;
+	return text_of(((const struct facts *)subject)->node);
+}
+
+static struct span get_trace_id(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	(void)arena;
+	return ((const struct facts *)subject)->trace_id;
+}
+
+static struct span get_span_id(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	(void)arena;
+	return ((const struct facts *)subject)->span_id;
+}
+
+static struct span get_guard(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	(void)arena;
+	return text_of(((const struct facts *)subject)->guard);
+}
+
+static struct span get_rescue(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return facts->rescue ? foreign(facts,
+				       text_of(arena_printf(arena, "%s:%s", facts->rescue,
+							    facts->rescue_with)),
+				       arena)
+			     : SPAN_NONE;
+}
+
+static struct span get_region(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	(void)arena;
+	return text_of(((const struct facts *)subject)->region);
+}
+
+static struct span get_service(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	(void)arena;
+	return text_of(((const struct facts *)subject)->service);
+}
+
+static struct span get_pool(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	(void)arena;
+	return text_of(((const struct facts *)subject)->pool);
+}
+
+static struct span get_origin(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+	char text[ADDR_TEXT_MAX];
+
+	(void)rest;
+	return facts->origin ? printed(arena, addr_text(facts->origin, text)) : SPAN_NONE;
+}
+
+static struct span get_cache_status(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	(void)arena;
+	return facts->cache ? text_of(facts->cache) : SPAN_LIT("-");
+}
+
+static struct span get_tries(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	return text_of(arena_printf(arena, "%u", ((const struct facts *)subject)->n_tries));
+}
+
+static struct span get_reason(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	(void)arena;
+	return text_of(reason_word(((const struct facts *)subject)->reason));
+}
+
+static struct span get_user(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return facts->identity ? foreign(facts, facts->identity->user, arena) : SPAN_NONE;
+}
+
+/* A list's items with a comma between. */
+static struct span claim_text(struct span value, struct arena *arena)
+{
+	if (span_find(value, FACTS_CLAIM_ITEM) == value.len)
+		return value;
+	uint8_t *text = arena_take_bytes(arena, value.len);
+	for (size_t i = 0; text && i < value.len; i++)
+		text[i] = value.at[i] == FACTS_CLAIM_ITEM ? ',' : value.at[i];
+	return span_of(text, text ? value.len : 0);
+}
+
+static struct span get_claim(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+	struct span claims = facts->identity ? facts->identity->claims : SPAN_NONE;
+	struct span name, value, similar = SPAN_NONE;
+
+	while (span_cut(&claims, '\0', &name) && span_cut(&claims, '\0', &value)) {
+		if (name_fits(name, rest))
+			return foreign(facts, claim_text(value, arena), arena);
+		if (!similar.at && name_is_similar(name, rest))
+			similar = value;
+	}
+	return similar.at ? foreign(facts, claim_text(similar, arena), arena) : SPAN_NONE;
+}
+
+/* ---- numbers -----------------------------------------------------------------------------------
+ */
+
+static struct span get_status(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	return text_of(arena_printf(arena, "%u", ((const struct facts *)subject)->status));
+}
+
+static struct span get_log_weight(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return text_of(arena_printf(arena, "%u", facts->log_weight ? facts->log_weight : 1));
+}
+
+static struct span get_request_bytes(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return text_of(arena_printf(arena, "%llu", (unsigned long long)facts->request_body_bytes));
+}
+
+static struct span get_response_bytes(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return text_of(arena_printf(arena, "%llu", (unsigned long long)facts->response_body_bytes));
+}
+
+static struct span ms_of(struct arena *arena, int64_t us)
+{
+	return text_of(
+		arena_printf(arena, "%lld.%03lld", (long long)(us / 1000), (long long)(us % 1000)));
+}
+
+static struct span get_duration_ms(void *subject, struct span rest, struct arena *arena)
+{
+	(void)rest;
+	return ms_of(arena, ((const struct facts *)subject)->duration_us);
+}
+
+static struct span get_first_byte_ms(void *subject, struct span rest, struct arena *arena)
+{
+	const struct facts *facts = subject;
+
+	(void)rest;
+	return facts->first_byte_us >= 0 ? ms_of(arena, facts->first_byte_us) : SPAN_LIT("-1");
+}
+
+static struct span get_time(void *subject, struct span rest, struct arena *arena)
+{
+	time_t at = ((const struct facts *)subject)->wall_s;
+	struct tm parts;
+	char text[64];
+
+	(void)rest;
+	if (!gmtime_r(&at, &parts) ||
+	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
+		return SPAN_NONE;
+	return printed(arena, text);
+}
+
+static struct span get_time_log(void *subject, struct span rest, struct arena *arena)
+{
+	time_t at = ((const struct facts *)subject)->wall_s;
+	struct tm parts;
+	char text[64];
+
+	(void)rest;
+	if (!gmtime_r(&at, &parts) ||
+	    strftime(text, sizeof(text), "%d/%b/%Y:%H:%M:%S +0000", &parts) == 0)
+		return SPAN_NONE;
+	return printed(arena, text);
+}
+
+/* clang-format off */
+const struct var_def edge_vars[] = {
+	{ "client_address",       get_client_address,  "The real client IP address, as reported by trusted proxies or the PROXY protocol if there are any." },
+	{ "client_subscriber",    get_client_subscriber, "The client's IPv4 address, or its IPv6 /56. This usually identifies one subscriber, so it suits rate limits." },
+	{ "client_net",           get_client_net,      "The client's network: its IPv4 /24 or IPv6 /56." },
+	{ "peer_address",         get_peer_address,    "The IP address that the connection came from, ignoring forwarding headers." },
+	{ "request_id",           get_request_id,      "The request ID. It needs `forwarded.request_id`." },
+	{ "trace_id",             get_trace_id,        "The request's trace ID, whether or not it is sampled. It is empty without `tracing`." },
+	{ "span_id",              get_span_id,         "The ID of this edge's span in the trace." },
+	{ "client_port",          get_client_port,     "The source port of the client's connection." },
+	{ "server_address",       get_server_address,  "The address and port that the client connected to." },
+	{ "tls_version",          get_tls_version,     "The TLS version, such as `TLSv1.3`. It is empty without TLS." },
+	{ "tls_client_verify",    get_tls_client_verify, "`success` if the client presented a certificate, otherwise `none`. An invalid certificate fails the handshake." },
+	{ "tls_client_subject",   get_tls_client_subject, "The subject of the client certificate in RFC 4514 form, such as `CN=alice,O=Example`." },
+	{ "tls_client_issuer",    get_tls_client_issuer, "The issuer of the client certificate in RFC 4514 form." },
+	{ "tls_client_serial",    get_tls_client_serial, "The serial number of the client certificate, in hexadecimal." },
+	{ "tls_client_fingerprint", get_tls_client_fingerprint, "The SHA-256 fingerprint of the client certificate, in hexadecimal." },
+	{ "tls_cipher",           get_tls_cipher,      "The cipher negotiated with the client. It is empty without TLS." },
+	{ "tls_server_name",      get_tls_server_name, "The server name that the client sent by SNI." },
+	{ "method",               get_method,          "The request method, such as `GET`." },
+	{ "scheme",               get_scheme,          "The request scheme, `http` or `https`." },
+	{ "host",                 get_host,            "The request's host, in lower case and without the port." },
+	{ "authority",            get_authority,       "The request's host and port, as the client sent them." },
+	{ "target",               get_target,          "The path and query, as the client sent them (nginx `$request_uri`)." },
+	{ "path",                 get_path,            "The path, as the client sent it, without decoding." },
+	{ "query",                get_query,           "The query string, without the question mark." },
+	{ "version",              get_version,         "The client's HTTP version, such as `HTTP/1.1`." },
+	{ "header_*",             get_header,          "The first request header of that name, such as `$header_user_agent`." },
+	{ "response_header_*",    get_response_header, "The first response header of that name." },
+	{ "query_*",              get_query_parameter, "The first query parameter of that name, without decoding, such as `$query_page`. The name is case-insensitive." },
+	{ "cookie_*",             get_cookie,          "The first cookie of that name, ignoring case. If there is none, `_` matches any punctuation: `$cookie_my_id` finds `my-id`." },
+	{ "capture_*",            get_capture,         "A captured group: by number from `path.regex` (`$capture_1`; `$capture_0` is the whole match), or by name from any regular expression of the route (`$capture_user`)." },
+	{ "map_*",                get_map,             "The result of the map of that name in `maps`." },
+	{ "status",               get_status,          "The status code sent to the client, or 0 if none was sent." },
+	{ "request_body_bytes",   get_request_bytes,   "The size of the request body, in bytes." },
+	{ "response_body_bytes",  get_response_bytes,  "The size of the response body, in bytes." },
+	{ "duration_ms",          get_duration_ms,     "Milliseconds from the request headers to the end of the response." },
+	{ "first_byte_ms",        get_first_byte_ms,   "Milliseconds from the request headers to the origin's response headers, or -1 if none arrived." },
+	{ "time",                 get_time,            "The time in ISO 8601 form, such as `2026-01-31T23:59:59Z`." },
+	{ "time_log",             get_time_log,        "The time in common log format, such as `31/Jan/2026:23:59:59 +0000`." },
+	{ "service",              get_service,         "The name of the service." },
+	{ "pool",                 get_pool,            "The name of the pool." },
+	{ "origin",               get_origin,          "The address of the last origin that was tried." },
+	{ "cache_status",         get_cache_status,    "The cache result: `hit`, `stale`, `revalidated`, `miss`, `collapsed`, `pass` or `bypass`. It is `-` if no cache was consulted." },
+	{ "tries",                get_tries,           "The number of attempts at origins, including retries." },
+	{ "rescue",               get_rescue,          "For a request forwarded to another region, the cause and target: `no-origin:REGION`, `drained:REGION`, `errors:REGION` or `excess:REGION`. For one received from another edge, `from:EDGE`. Otherwise empty." },
+	{ "log_weight",           get_log_weight,      "The number of requests that a line in a sampled access log represents." },
+	{ "reason",               get_reason,          "Why the request ended, such as `done` or `client-gone`. See docs/reference/access-log-reasons.md." },
+	{ "guard",                get_guard,           "The rule that refused the request, or would have without `dry_run`, as `GUARD/RULE`." },
+	{ "user",                 get_user,            "The authenticated user name or token subject. It is empty for anonymous requests." },
+	{ "claim_*",              get_claim,           "A claim of the token that a guard verified, such as `$claim_email`. List items are joined with commas." },
+	{ "node",                 get_node,            "The name of this edge." },
+	{ "region",               get_region,          "The region of this edge." },
+	{ 0 },
+};
+/* clang-format on */
+
+/* In the URL, or the same for all; and where a client is, which no two have in common. */
+static bool is_choosing(const struct var_def *def, struct span rest)
+{
+	static const char *const others[] = {
+		"client_address", "client_subscriber",
+		"client_net",     "peer_address",
+		"client_port",    "server_address",
+		"request_id",     "tls_version",
+		"tls_cipher",     "tls_server_name",
+		"method",         "scheme",
+		"host",           "authority",
+		"path",           "version",
+		"time",           "time_log",
+		"service",        "pool",
+		"node",           "region",
+		"trace_id",       "span_id",
+	};
+	uint64_t number;
+
+	for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+		if (strcmp(def->name, others[i]) == 0)
+			return false;
+	}
+	/* By number: of the path. */
+	return strcmp(def->name, "capture_*") != 0 || !span_to_u64(rest, UINT32_MAX, &number);
+}
+
+void edge_vars_choosing(const struct var_template *template, struct buf *out)
+{
+	const struct var_def *def;
+	struct span rest;
+
+	for (size_t i = 0; (def = var_at(template, i, &rest)); i++) {
+		size_t name_len = strlen(def->name) - (rest.len > 0); /* without its * */
+		if (is_choosing(def, rest))
+			buf_printf(out, "\nx${%.*s%.*s}", (int)name_len, def->name, SPAN_FMT(rest));
+	}
+}
+
+int edge_vars_choosing_new(const struct buf *text, struct var_template **ret_template)
+{
+	char reterr[160];
+
+	if (text->failed)
+		return err_new(-ENOMEM);
+	if (text->len == 0)
+		return 0;
+	return err_pass(var_compile(edge_vars, buf_span(text), ret_template, reterr));
+}

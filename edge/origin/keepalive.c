@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * keepalive: connections to an origin between two requests. The one that served last is taken
+ * first: its congestion window and our caches are warm, and those at the other end grow old and are
+ * closed. An idle connection is watched: whatever comes on it, an end or bytes that nobody asked
+ * for, makes it useless.
+ */
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/origin/origin_priv.h"
+
+/* A login needs its connection, so a private copy keeps some even if the pool keeps none. More than
+ * one is for the concurrent streams of an HTTP/2 client. */
+enum { MAX_PRIVATE_IDLE = 8 };
+/* Before the origin's own idle timeout; at most half of that timeout. */
+enum { IDLE_MARGIN_MS = 1000 };
+
+/* Takes it off its origin; the conn is the caller's. */
+static struct conn *kept_remove(struct kept *kept)
+{
+	struct origin *origin = kept->origin;
+	struct conn *conn = kept->conn;
+
+	LIST_REMOVE(kept, link);
+	origin->n_kept--;
+	metric_move(origin->shared->setup.metrics, EDGE_METRIC_ORIGIN_KEPT, -1);
+	LIST_INSERT_HEAD(&origin->shared->free_kept, kept, link);
+	return conn;
+}
+
+static void on_idle_end(struct conn *conn, void *arg)
+{
+	struct kept *kept = arg;
+
+	MUST(kept->conn == conn);
+	conn_close(kept_remove(kept));
+}
+
+static const struct conn_events idle_events = {
+	.on_readable = on_idle_end,
+	.on_writable = on_idle_end,
+	.on_deadline = on_idle_end,
+	.on_failed = on_idle_end,
+};
+
+static struct kept *kept_new(struct origin_shared *shared)
+{
+	struct kept *kept = LIST_FIRST(&shared->free_kept);
+
+	if (!kept)
+		return calloc(1, sizeof(*kept));
+	LIST_REMOVE(kept, link);
+	return kept;
+}
+
+/* The time counts from the header: the origin's timer starts when it has written the body, which
+ * may be long before a slow client has read it. A private connection holds a login, and is kept. */
+mono_t origin_reusable_until(const struct origin *origin, const struct http_head *response)
+{
+	int64_t timeout_ms = (int64_t)response->idle_timeout_s * MS_PER_S;
+
+	if (!response->has_idle_timeout || origin->parent)
+		return MONO_NEVER;
+	return mono_add_ms(loop_now(origin->shared->setup.loop),
+			   timeout_ms - MIN((int64_t)IDLE_MARGIN_MS, timeout_ms / 2));
+}
+
+void origin_keep(struct conn *conn, void *arg)
+{
+	origin_keep_until(conn, OBJ_CAST(struct origin, arg, ORIGIN_KIND), MONO_NEVER);
+}
+
+void origin_keep_until(struct conn *conn, struct origin *origin, mono_t until)
+{
+	struct origin_shared *shared = origin->shared;
+	mono_t now = loop_now(shared->setup.loop);
+	uint32_t max_idle = origin->parent ? MAX_PRIVATE_IDLE : shared->setup.max_idle;
+	bool has_room = !origin->retired && origin->n_kept < max_idle && mono_before(now, until);
+	struct kept *kept = has_room ? kept_new(shared) : NULL;
+
+	if (!kept) {
+		conn_close(conn);
+		return;
+	}
+	*kept = (struct kept){ .origin = origin, .conn = conn };
+	LIST_INSERT_HEAD(&origin->kept, kept, link);
+	origin->n_kept++;
+	metric_move(shared->setup.metrics, EDGE_METRIC_ORIGIN_KEPT, 1);
+	conn_set_events(conn, &idle_events, kept);
+	conn_set_deadline(conn, mono_min(until, mono_add_ms(now, shared->setup.idle_timeout_ms)));
+	conn_want(conn, true, false);
+}
+
+struct conn *origin_take_kept(struct origin *origin)
+{
+	struct kept *kept = LIST_FIRST(&origin->kept);
+
+	MUST(origin->kind == ORIGIN_KIND);
+	if (!kept)
+		return NULL;
+	metric_add(origin->shared->setup.metrics, EDGE_METRIC_ORIGIN_REUSES, 1);
+	return kept_remove(kept);
+}
+
+bool origin_replace_kept(struct origin *origin)
+{
+	mono_t now = loop_now(origin->shared->setup.loop);
+
+	if (!mono_before(now, origin->replaced_until)) {
+		origin->replaced_until = mono_add_ms(now, MS_PER_S);
+		origin->n_replaced = 0;
+	}
+	if (LIST_EMPTY(&origin->kept) || origin->n_replaced == ORIGIN_MAX_REPLACED_PER_S)
+		return false;
+	origin->n_replaced++;
+	conn_close(kept_remove(LIST_FIRST(&origin->kept)));
+	return true;
+}
+
+void origin_private_inherit(struct origin *copy, struct origin *older)
+{
+	struct conn *conns[MAX_PRIVATE_IDLE];
+	size_t n = 0;
+
+	MUST(copy->parent && older->parent && older->n_kept <= MAX_PRIVATE_IDLE);
+	if (copy->id != older->id ||
+	    copy->shared->setup.protocol != older->shared->setup.protocol ||
+	    !span_eq(span_str(copy->server_name), span_str(older->server_name)))
+		return;
+	while (!LIST_EMPTY(&older->kept))
+		conns[n++] = kept_remove(LIST_FIRST(&older->kept));
+	while (n > 0) /* the most recently used one stays first */
+		origin_keep(conns[--n], copy);
+}
+
+void origin_close_kept(struct origin *origin)
+{
+	struct kept *kept;
+
+	while ((kept = LIST_FIRST(&origin->kept)))
+		conn_close(kept_remove(kept));
+}
+
+int origin_connect(struct origin *origin, struct span preamble, const struct conn_events *events,
+		   void *arg, struct conn **ret_conn)
+{
+	const struct origin_setup *setup = &origin->shared->setup;
+	const struct conn_target target = {
+		.addr = origin->addr,
+		.tls = setup->tls,
+		.server_name = origin->server_name,
+		.preamble = preamble,
+		.resume = origin->resume,
+		.count = &origin->stats->n_connections,
+		.max_fd = setup->max_fd,
+	};
+
+	MUST(origin->kind == ORIGIN_KIND);
+	/* A retry can outlast the origin's removal, and the address may be reused by then. */
+	if (origin->retired || (origin->parent && origin->parent->retired))
+		return err_new(-ECONNREFUSED);
+	metric_add(setup->metrics, EDGE_METRIC_ORIGIN_CONNECTS, 1);
+	if (origin_stats_plays_dead(origin->stats))
+		return err_new(-ECONNREFUSED);
+	int r = conn_connect(setup->loop, &target, events, arg, ret_conn);
+	if (r < 0)
+		return err_pass(r);
+	conn_set_deadline(*ret_conn, mono_add_ms(loop_now(setup->loop), setup->connect_timeout_ms));
+	return 0;
+}

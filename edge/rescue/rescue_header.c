@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rescue_header: base64 of parts, each behind its length in two bytes. Parts that follow the last
+ * we know are a later version's. An edge may have been broken into: nothing that it says can break
+ * a head or a line of the log.
+ */
+#include "edge/rescue/rescue_header.h"
+
+#include "core/base/crypto.h"
+#include "core/base/cursor.h"
+#include "core/base/obj.h"
+
+enum part {
+	PART_BITS,
+	PART_SERVICE,
+	PART_GUARDS,
+	PART_SERVER_NAME,
+	PART_USER,
+	PART_CLAIMS,
+	PART_FROM, /* from here on: printable */
+	PART_LOCAL,
+	PART_CLIENT,
+	PART_ID,
+	PART_SUBJECT,
+	PART_ISSUER,
+	PART_SERIAL, /* from here on: nothing that would have to be escaped */
+	PART_FINGERPRINT,
+	PART_DER,
+	PART_TLS_VERSION,
+	PART_TLS_CIPHER,
+	N_PARTS,
+};
+enum { IS_TRUSTED = 1, IS_SECURE = 2, IS_HTTP2 = 4, IS_MINOR_1 = 8 };
+
+/* Who has come by a unix socket has no address that says anything elsewhere. */
+static struct span addr_part(const struct addr *addr, char *text)
+{
+	return addr_ip(addr).len ? span_str(addr_text(addr, text)) : SPAN_NONE;
+}
+
+static struct span parts_write(const struct span *parts, struct arena *arena)
+{
+	uint8_t bytes[MARKER_MAX_BYTES / 4 * 3];
+	size_t len = 0;
+
+	for (size_t i = 0; i < N_PARTS; i++) {
+		if (parts[i].len + 2 > sizeof(bytes) - len)
+			return SPAN_NONE;
+		bytes[len++] = (uint8_t)(parts[i].len >> 8);
+		bytes[len++] = (uint8_t)parts[i].len;
+		if (parts[i].len)
+			memcpy(bytes + len, parts[i].at, parts[i].len);
+		len += parts[i].len;
+	}
+	char *text = (char *)arena_take_bytes(arena, CRYPTO_BASE64_BYTES(len));
+	if (text)
+		crypto_base64(span_of(bytes, len), text);
+	return span_str(text);
+}
+
+struct span marker_write(const struct marker *marker, struct arena *arena)
+{
+	const struct conn_told *conn = &marker->conn;
+	char from[ADDR_TEXT_MAX], local[ADDR_TEXT_MAX], client[ADDR_TEXT_MAX];
+	const uint8_t bits = (uint8_t)((marker->client.trusted ? IS_TRUSTED : 0) |
+				       (marker->client.secure ? IS_SECURE : 0) |
+				       (marker->version_major > 1 ? IS_HTTP2 : 0) |
+				       (marker->version_minor ? IS_MINOR_1 : 0));
+	const struct span parts[N_PARTS] = {
+		[PART_BITS] = span_of(&bits, 1),
+		[PART_SERVICE] = marker->service,
+		[PART_GUARDS] = marker->guards,
+		[PART_SERVER_NAME] = conn->server_name,
+		[PART_USER] = marker->identity.user,
+		[PART_CLAIMS] = marker->identity.claims,
+		[PART_FROM] = addr_part(&conn->from, from),
+		[PART_LOCAL] = addr_part(&conn->local, local),
+		[PART_CLIENT] = addr_part(marker->client.addr, client),
+		[PART_ID] = marker->client.id,
+		[PART_SUBJECT] = conn->peer.subject,
+		[PART_ISSUER] = conn->peer.issuer,
+		[PART_SERIAL] = conn->peer.serial,
+		[PART_FINGERPRINT] = conn->peer.fingerprint,
+		[PART_DER] = conn->peer.der_base64,
+		[PART_TLS_VERSION] = span_str(conn->tls_version),
+		[PART_TLS_CIPHER] = span_str(conn->tls_cipher),
+	};
+
+	return parts_write(parts, arena);
+}
+
+static bool is_sound(enum part part, struct span text)
+{
+	for (size_t i = 0; part >= PART_FROM && i < text.len; i++) {
+		uint8_t byte = text.at[i];
+
+		if (byte < 0x20 || byte > 0x7e ||
+		    (part >= PART_SERIAL && strchr(" \"'\\<>&", byte)))
+			return false;
+	}
+	return true;
+}
+
+static bool parts_read(struct span text, struct arena *arena, struct span *parts)
+{
+	uint8_t *bytes =
+		text.len <= MARKER_MAX_BYTES ? arena_take_bytes(arena, text.len / 4 * 3 + 1) : NULL;
+	size_t len;
+
+	if (!bytes || !crypto_from_base64(text, bytes, &len))
+		return false;
+	struct cursor c = cursor_over(span_of(bytes, len));
+	for (enum part part = 0; part < N_PARTS; part++) {
+		parts[part] = cursor_bytes(&c, cursor_u16(&c));
+		c.failed |= !is_sound(part, parts[part]);
+	}
+	return !c.failed && parts[PART_BITS].len > 0;
+}
+
+static bool addr_read(struct span text, struct addr *addr)
+{
+	*addr = (struct addr){ .len = sizeof(sa_family_t), .un = { .sun_family = AF_UNIX } };
+	return text.len == 0 || (addr_parse(text, addr) && addr_ip(addr).len);
+}
+
+bool marker_read(struct span text, struct arena *arena, struct marker *ret_marker)
+{
+	struct addr *client = arena_take(arena, sizeof(*client));
+	struct span parts[N_PARTS];
+
+	if (!client || !parts_read(text, arena, parts))
+		return false;
+	uint8_t bits = parts[PART_BITS].at[0];
+	struct marker marker = {
+		.service = parts[PART_SERVICE],
+		.guards = parts[PART_GUARDS],
+		.conn = { .tls_version = arena_copy_str(arena, parts[PART_TLS_VERSION]),
+			  .tls_cipher = arena_copy_str(arena, parts[PART_TLS_CIPHER]),
+			  .server_name = parts[PART_SERVER_NAME],
+			  .peer = { .subject = parts[PART_SUBJECT],
+				    .issuer = parts[PART_ISSUER],
+				    .serial = parts[PART_SERIAL],
+				    .fingerprint = parts[PART_FINGERPRINT],
+				    .der_base64 = parts[PART_DER] } },
+		.client = { .addr = client,
+			    .trusted = bits & IS_TRUSTED,
+			    .secure = bits & IS_SECURE,
+			    .id = parts[PART_ID] },
+		.identity = { .user = parts[PART_USER], .claims = parts[PART_CLAIMS] },
+		.version_major = bits & IS_HTTP2 ? 2 : 1,
+		.version_minor = bits & IS_MINOR_1 ? 1 : 0,
+	};
+	if (!marker.conn.tls_version || !marker.conn.tls_cipher ||
+	    !addr_read(parts[PART_FROM], &marker.conn.from) ||
+	    !addr_read(parts[PART_LOCAL], &marker.conn.local) ||
+	    !addr_read(parts[PART_CLIENT], client))
+		return false;
+	*ret_marker = marker;
+	return true;
+}

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * unreachable: a route is compared with those that are asked before it and whose paths hold all of
+ * its: those of the same path, prefixes that come before expressions, expressions that fit
+ * everything.
+ */
+#include "edge/route/unreachable.h"
+
+#include "core/base/obj.h"
+
+struct shadow_search {
+	const struct route_table *table;
+	struct regex_scratch *scratch;
+	route_shadow_fn on_shadow;
+	void *arg;
+};
+
+/* "^/(.*)$" and its like. Some that do are not seen. */
+static bool fits_all_paths(const struct route *route)
+{
+	static const char *const all[] = { "", "/", ".*", "/.*" };
+	struct span text = span_str(route->conf->path.regex);
+	char plain[8];
+	size_t n = 0;
+	bool ends = false;
+
+	if (route->path.len > 1)
+		return false;
+	for (size_t i = 0; i < text.len; i++) {
+		if (strchr("^()", text.at[i]))
+			continue;
+		if (text.at[i] == '$') {
+			ends = true;
+			continue;
+		}
+		if (n == sizeof(plain) - 1)
+			return false;
+		plain[n++] = (char)text.at[i];
+	}
+	plain[n] = '\0';
+	for (size_t i = ends ? 2 : 0; i < ARRAY_LEN(all); i++) {
+		if (strcmp(plain, all[i]) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* All paths that the narrow one's expression may fit are the wide one's. */
+static bool regex_covers(const struct route *wide, const struct route *narrow)
+{
+	if (fits_all_paths(wide))
+		return true;
+	return narrow->regex && span_starts(narrow->path, wide->path) &&
+	       strcmp(wide->conf->path.regex, narrow->conf->path.regex) == 0;
+}
+
+/* Of the same path, up to the route itself. */
+static const struct route *run_covers(const struct route_run *run, const struct route *route)
+{
+	for (size_t i = 0; i < run->n && run->at[i] != route; i++) {
+		if (match_covers(run->at[i]->match, route->match))
+			return run->at[i];
+	}
+	return NULL;
+}
+
+static const struct route *regexes_cover(const struct route_table *table, const struct route *route)
+{
+	for (size_t i = 0; i < table->regexes.n && table->regexes.at[i] != route; i++) {
+		const struct route *wide = table->regexes.at[i];
+		if (regex_covers(wide, route) && match_covers(wide->match, route->match))
+			return wide;
+	}
+	return NULL;
+}
+
+/* The prefixes that are asked before expressions, and that this path begins with. */
+static const struct route *firsts_cover(const struct route_path *path, const struct route *route)
+{
+	const struct route *by = NULL;
+
+	for (; path && !by; path = path->parent)
+		by = run_covers(&path->first, route);
+	return by;
+}
+
+static const struct route *covered_by(const struct route_table *table, const struct route *route)
+{
+	struct span text =
+		route->kind == ROUTE_REGEX && !route->path.len ? SPAN_LIT("/") : route->path;
+	const struct route_path *path = route_path_find(table, text);
+	const struct route *by = NULL;
+
+	switch (route->kind) {
+	case ROUTE_EXACT:
+		return run_covers(&path->exact, route);
+	case ROUTE_PREFIX_FIRST:
+		return run_covers(&path->first, route); /* the longer are asked before */
+	case ROUTE_REGEX:
+		by = firsts_cover(path, route);
+		return by ? by : regexes_cover(table, route);
+	case ROUTE_PREFIX:
+		by = firsts_cover(path, route);
+		if (!by)
+			by = regexes_cover(table, route);
+		return by ? by : run_covers(&path->prefix, route);
+	}
+	UNREACHABLE();
+}
+
+const void *route_place(const struct route *route)
+{
+	const struct route_path_conf *path = &route->conf->path;
+
+	return path->exact ? &path->exact : path->regex ? &path->regex : &path->prefix;
+}
+
+static void route_look(const struct shadow_search *search, const struct route *route)
+{
+	struct span begin = route->path.len ? route->path : SPAN_LIT("/");
+	const void *place = route_place(route);
+
+	if (match_is_contradictory(route->match, &place)) {
+		search->on_shadow(search->arg, ROUTE_SHADOW_CONTRADICTION, place, NULL);
+		return;
+	}
+	if (route->regex && !regex_may_follow(route->regex, search->scratch, begin)) {
+		search->on_shadow(search->arg, ROUTE_SHADOW_NO_PATH, place, NULL);
+		return;
+	}
+	const struct route *by = covered_by(search->table, route);
+	if (by)
+		search->on_shadow(search->arg, ROUTE_SHADOW_COVERED, place, by);
+}
+
+void route_shadows_find(const struct route_table *table, struct regex_scratch *scratch,
+			route_shadow_fn on_shadow, void *arg)
+{
+	const struct shadow_search search = { table, scratch, on_shadow, arg };
+
+	for (size_t i = 0; i < table->n_routes && !table->routes[i].alias; i++)
+		route_look(&search, &table->routes[i]);
+}

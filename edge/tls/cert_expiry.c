@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cert_expiry: see the header.
+ */
+#include "edge/tls/cert_expiry.h"
+
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/base/hash_table.h"
+#include "core/metrics/metrics.h"
+#include "edge/tls/validity.h"
+
+enum { NAME_TEXT = 256, LABELS_BYTES = 1024 };
+
+/* clang-format off */
+static const struct metric_def metric_defs[] = {
+	{ "meridian_certificate_expiry_timestamp_seconds", METRIC_GAUGE, "Reports the Unix time at which a listener's TLS certificate expires, whether it comes from a file or from ACME. The label is the certificate's first name." },
+	{ "meridian_certificate_lifetime_seconds", METRIC_GAUGE, "Reports the validity period of a listener's TLS certificate, from notBefore to notAfter, in seconds." },
+};
+/* clang-format on */
+
+struct expiry {
+	UT_hash_handle hh;
+	char name[NAME_TEXT];
+	struct validity validity;
+	struct metric_block *metrics;
+};
+
+static void on_name(struct span name, void *arg)
+{
+	uint8_t *first = arg;
+
+	if (first[0])
+		return;
+	for (size_t i = 0; i < MIN(name.len, (size_t)NAME_TEXT - 1); i++)
+		first[i] = name.at[i] < ' ' || name.at[i] > '~' ? '?' : name.at[i];
+}
+
+/* NULL without memory. */
+static struct expiry *expiry_add(struct expiry **table, const char *name)
+{
+	CLEANUP(free_drop) struct expiry *expiry = calloc(1, sizeof(*expiry));
+	CLEANUP(buf_fini) struct buf labels;
+
+	buf_init(&labels, LABELS_BYTES);
+	metric_label(&labels, "name", name);
+	if (!expiry || !buf_text(&labels) ||
+	    metric_block_new(metric_defs, ARRAY_LEN(metric_defs), buf_text(&labels),
+			     &expiry->metrics) < 0)
+		return NULL;
+	snprintf(expiry->name, sizeof(expiry->name), "%s", name);
+	expiry->validity.until_s = INT64_MAX;
+	if (TABLE_ADD(*table, span_str(expiry->name), expiry))
+		return TAKE(expiry);
+	metric_block_free(expiry->metrics);
+	return NULL;
+}
+
+static int context_note(struct expiry **table, const struct tls_context *tls)
+{
+	char name[NAME_TEXT] = "";
+	struct expiry *expiry;
+
+	if (tls_server_count(tls) == 0)
+		return 0;
+	tls_server_names(tls, on_name, name);
+	TABLE_FIND(*table, span_str(name), expiry);
+	if (!expiry)
+		expiry = expiry_add(table, name);
+	if (!expiry)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < tls_server_count(tls); i++) {
+		struct validity validity = validity_of(tls_server_leaf(tls, i));
+		if (validity.until_s < expiry->validity.until_s)
+			expiry->validity = validity;
+	}
+	metric_set(expiry->metrics, 0, expiry->validity.until_s);
+	metric_set(expiry->metrics, 1, expiry->validity.until_s - expiry->validity.from_s);
+	return 0;
+}
+
+int expiries_set(struct expiry **table, struct cert_set *const *sets, size_t n_sets)
+{
+	int r = 0;
+
+	expiries_free(table);
+	for (size_t i = 0; i < n_sets; i++) {
+		for (size_t k = 0; r == 0 && sets[i] && k < cert_set_count(sets[i]); k++)
+			r = context_note(table, cert_set_at(sets[i], k));
+	}
+	return err_pass(r);
+}
+
+void expiries_free(struct expiry **table)
+{
+	struct expiry *expiry, *next;
+
+	TABLE_FOREACH (*table, expiry, next) {
+		TABLE_DELETE(*table, expiry);
+		metric_block_free(expiry->metrics);
+		free(expiry);
+	}
+}
+
+json_t *expiries_json(struct expiry *table)
+{
+	json_t *all = json_array();
+	struct expiry *expiry, *next;
+
+	TABLE_FOREACH (table, expiry, next) {
+		json_array_append_new(
+			all, json_pack("{s:s, s:I, s:I}", "name", expiry->name, "issued_at",
+				       (json_int_t)expiry->validity.from_s, "expires_at",
+				       (json_int_t)expiry->validity.until_s));
+	}
+	return all;
+}

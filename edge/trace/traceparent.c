@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * traceparent: a traceparent is "VV-TRACE-PARENT-FF", in hexadecimal digits of lower case.
+ */
+#include "edge/trace/traceparent.h"
+
+#include "core/base/small_file.h"
+
+#define TRACEPARENT SPAN_LIT("traceparent")
+#define TRACESTATE  SPAN_LIT("tracestate")
+
+enum { TRACE_AT = 3, SPAN_AT = 36, FLAGS_AT = 53, NO_VERSION = 0xff };
+
+static bool part_read(struct span *rest, uint8_t *ret_bytes, size_t n_bytes)
+{
+	struct span part;
+
+	if (!span_cut(rest, '-', &part))
+		return false;
+	for (size_t i = 0; i < part.len; i++) {
+		if (part.at[i] >= 'A' && part.at[i] <= 'F')
+			return false;
+	}
+	return hex_read(part, ret_bytes, n_bytes);
+}
+
+static bool id_read(struct span *rest, uint8_t *ret_id, size_t n_bytes)
+{
+	static const uint8_t none[TRACE_ID_BYTES];
+
+	return part_read(rest, ret_id, n_bytes) && memcmp(ret_id, none, n_bytes) != 0;
+}
+
+/* Later versions may have more parts. */
+static bool parent_read(struct span text, struct trace_ids *ids)
+{
+	struct span rest = text;
+	uint8_t version;
+
+	return part_read(&rest, &version, 1) && version != NO_VERSION &&
+	       id_read(&rest, ids->trace, TRACE_ID_BYTES) &&
+	       id_read(&rest, ids->parent, TRACE_SPAN_ID_BYTES) &&
+	       part_read(&rest, &ids->flags, 1) && (version > 0 || text.len == TRACEPARENT_BYTES);
+}
+
+static void text_write(struct trace_context *context)
+{
+	char *text = context->text;
+
+	text[0] = text[1] = '0';
+	hex_write(span_of(context->ids.trace, TRACE_ID_BYTES), text + TRACE_AT);
+	hex_write(span_of(context->ids.span, TRACE_SPAN_ID_BYTES), text + SPAN_AT);
+	hex_write(span_of(&context->ids.flags, 1), text + FLAGS_AT);
+	text[TRACE_AT - 1] = text[SPAN_AT - 1] = text[FLAGS_AT - 1] = '-';
+}
+
+/* Never zero. */
+static void id_draw(struct rng *rng, uint8_t *ret_id, size_t n_bytes)
+{
+	for (size_t at = 0; at < n_bytes; at += sizeof(uint64_t)) {
+		uint64_t bits = rng_u64(rng);
+
+		bits += !bits;
+		memcpy(ret_id + at, &bits, sizeof(bits));
+	}
+}
+
+/* How many fields have the name. *ret_value: of the only one, else empty. */
+static size_t fields_find(const struct http_head *head, struct span name, struct span *ret_value)
+{
+	size_t n = 0;
+
+	*ret_value = SPAN_NONE;
+	for (size_t i = 0; i < head->n_fields; i++) {
+		if (span_ieq(head->fields[i].name, name))
+			*ret_value = n++ ? SPAN_NONE : head->fields[i].value;
+	}
+	return n;
+}
+
+void trace_context_begin(struct trace_context *context, struct http_head *request, bool is_believed,
+			 uint32_t one_in, struct rng *rng)
+{
+	struct trace_ids *ids = &context->ids;
+	struct span parent;
+
+	if (fields_find(request, TRACEPARENT, &parent))
+		http_head_remove_other(request, TRACEPARENT);
+	ids->has_parent = is_believed && parent_read(parent, ids);
+	if (fields_find(request, TRACESTATE, &context->state) && !ids->has_parent) {
+		http_head_remove_other(request, TRACESTATE); /* it is another trace's */
+		context->state = SPAN_NONE;
+	}
+	if (!ids->has_parent) {
+		id_draw(rng, ids->trace, TRACE_ID_BYTES);
+		ids->flags = one_in && rng_below(rng, one_in) == 0 ? TRACE_SAMPLED : 0;
+	}
+	ids->flags &= TRACE_SAMPLED | TRACE_RANDOM;
+	id_draw(rng, ids->span, TRACE_SPAN_ID_BYTES);
+	text_write(context);
+	/* No request fails for its trace. */
+	(void)http_head_add_other(request, TRACEPARENT, span_of(context->text, TRACEPARENT_BYTES));
+}
+
+struct span trace_context_trace_id(const struct trace_context *context)
+{
+	return span_of(context->text + TRACE_AT, 2 * sizeof(context->ids.trace));
+}
+
+struct span trace_context_span_id(const struct trace_context *context)
+{
+	return span_of(context->text + SPAN_AT, 2 * sizeof(context->ids.span));
+}

@@ -1,0 +1,667 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * worker: mail comes in, listeners and a world are made of it. A listener that a new plan still has
+ * goes on undisturbed, its connections with it; one that it has no more ends as in a drain.
+ */
+#include "edge/worker/worker.h"
+
+#include <stdio.h>
+#include <sys/socket.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/event/loop_thread.h"
+#include "edge/exchange/exchange.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/http1/h1_client.h"
+#include "edge/listen/listener.h"
+#include "edge/rescue/targets.h"
+#include "edge/worker/worker_config.h"
+
+#define WORKER_KIND OBJ_KIND('w', 'r', 'k', 'r')
+#define PORT_KIND   OBJ_KIND('p', 'o', 'r', 't')
+
+/* Between the last that may knock and the close: the ACK of who was connecting is on its way. */
+enum { CLOSING_MS = 300, LINGER_LOOK_MS = 20, LINGER_LOOKS = 50 };
+
+/* One of the worker's listeners and the socket that it has. */
+struct port {
+	uint32_t kind;
+	TAILQ_ENTRY(port) link;
+	struct worker *worker;
+	size_t index; /* of the plan's listeners */
+	struct addr address;
+	char *name; /* owned: a listener outlives the plan that it came from */
+	int fd;     /* the registry's */
+	bool is_lent;
+	/* A reference: its plan has what the listener borrows, also when a newer one is here. */
+	struct exchange_world *world;
+	struct listener *listener;
+	bool leaving; /* no plan has it any more */
+	struct loop_timer closing;
+};
+TAILQ_HEAD(port_list, port);
+
+struct worker {
+	uint32_t kind;
+	struct worker_setup setup;
+	struct loop_thread thread;
+	struct slab *slab;
+	struct splice_pool *pipes;
+	struct coder_pool *coders;
+	struct metric_block *metrics;
+	struct exchange_env env;
+	struct exchange_maker maker;
+	struct chart *chart; /* a reference; NULL: none has come */
+	struct crowd crowd;
+	struct sampler *sampler; /* NULL: nobody wants to know */
+	struct outcome_recorder outcomes;
+	struct port_list ports;
+	bool draining;
+	unsigned n_lingered; /* looks at those that linger, at the end of a drain */
+	struct loop_timer lingered;
+	struct mail drained_mail;
+};
+
+/* ---- what the worker tells the control ---------------------------------------------------------
+ */
+
+static void on_drained_mail(struct mail *mail, bool dropped)
+{
+	struct worker *worker = CONTAINER_OF(mail, struct worker, drained_mail);
+
+	if (!dropped)
+		worker->setup.on_drained(worker->setup.arg);
+}
+
+/* ---- ports -------------------------------------------------------------------------------------
+ */
+
+static void port_free(struct port *port)
+{
+	TAILQ_REMOVE(&port->worker->ports, port, link);
+	loop_timer_stop(&port->closing);
+	listener_close(port->listener);
+	exchange_world_unref(port->world);
+	free(port->name);
+	OBJ_FREE(port);
+}
+
+static void drained_check(struct worker *worker)
+{
+	if (!worker->draining || !TAILQ_EMPTY(&worker->ports))
+		return;
+	/* Who was told the end of all has a moment to hear it: a process that exits resets those
+	 * who still speak. */
+	if (conn_any_lingers() && worker->n_lingered < LINGER_LOOKS) {
+		worker->n_lingered++;
+		loop_timer_set(&worker->lingered,
+			       mono_add_ms(loop_now(worker->thread.loop), LINGER_LOOK_MS));
+		return;
+	}
+	worker->draining = false; /* it is told once */
+	mailbox_post(worker->setup.control, &worker->drained_mail);
+}
+
+static void on_lingered(void *arg)
+{
+	drained_check(OBJ_CAST(struct worker, arg, WORKER_KIND));
+}
+
+static void on_port_empty(void *arg)
+{
+	struct port *port = OBJ_CAST(struct port, arg, PORT_KIND);
+	struct worker *worker = port->worker;
+
+	if (port->leaving)
+		sock_give_back(worker->setup.socks, worker->setup.control, port->fd);
+	port_free(port);
+	drained_check(worker);
+}
+
+static struct progress_span span_make(const struct edge_conf *edge, int64_t timeout_ms)
+{
+	return (struct progress_span){ timeout_ms, edge->limits.client_rate_bytes *
+							   (uint64_t)timeout_ms / MS_PER_S };
+}
+
+static struct h2_limits http2_limits(const struct edge_conf *edge)
+{
+	const struct timeouts_conf *timeouts = &edge->timeouts;
+	const struct http2_section *http2 = &edge->http2;
+
+	return (struct h2_limits){
+		.max_streams = http2->max_streams,
+		.window_bytes = (uint32_t)http2->window_bytes,
+		.max_line_bytes = edge->limits.request_line_bytes,
+		.head = { .max_bytes = edge->limits.request_head_bytes,
+			  .max_fields = (uint16_t)edge->limits.request_fields },
+		.head_timeout_ms = timeouts->client_header_ms,
+		.body = span_make(edge, timeouts->client_body_ms),
+		.idle_timeout_ms = timeouts->keep_alive_ms,
+		.write = span_make(edge, timeouts->client_write_ms),
+		.pressure_ms = h2_limits_usual.pressure_ms,
+		.linger_ms = timeouts->linger_ms,
+		.drain_grace_ms = h2_limits_usual.drain_grace_ms,
+		.resets = { http2->resets, http2->resets_per_s },
+		.controls = { http2->control_frames, http2->control_frames_per_s },
+	};
+}
+
+/* One connection has the requests of many clients, each of whom was held to the limits where he has
+ * come: none of them may end it for all. It is closed by who has made it. */
+static void listener_conf_for_edges(struct tls_context *tls, struct listener_conf *conf)
+{
+	enum { MAX_STREAMS = 256, ANY = 1000 * 1000 };
+	struct h2_limits *http2 = &conf->http2;
+
+	MUST(tls);
+	conf->edges = tls;
+	conf->measured = NULL;
+	conf->max_client_conns = 0;
+	http2->max_streams = MAX_STREAMS;
+	http2->window_bytes = h2_limits_usual.window_bytes;
+	http2->head.max_bytes += HAVEN_MORE_HEAD_BYTES;
+	http2->head.max_fields = HTTP_MAX_FIELDS;
+	http2->body.min_bytes = http2->write.min_bytes = 0;
+	http2->idle_timeout_ms = 2 * (int64_t)HAVEN_IDLE_MS;
+	http2->resets = http2->controls = (struct h2_budget_conf){ ANY, ANY };
+}
+
+/* The world is the plan's. */
+static void listener_conf_fill(const struct edge_plan *plan, size_t i, struct exchange_world *world,
+			       struct listener_conf *ret_conf)
+{
+	const struct timeouts_conf *timeouts = &plan->edge->timeouts;
+	const struct limits_conf *limits = &plan->edge->limits;
+
+	*ret_conf = (struct listener_conf){
+		.certs = plan->certs->sets[i],
+		.http1 = { .max_line_bytes = limits->request_line_bytes,
+			   .max_head_bytes = limits->request_head_bytes,
+			   .max_fields = (uint16_t)limits->request_fields,
+			   .head_timeout_ms = timeouts->client_header_ms,
+			   .body = span_make(plan->edge, timeouts->client_body_ms),
+			   .idle_timeout_ms = timeouts->keep_alive_ms,
+			   .write = span_make(plan->edge, timeouts->client_write_ms),
+			   .pressure_ms = h1_server_limits_usual.pressure_ms,
+			   .linger_ms = timeouts->linger_ms,
+			   .drain_grace_ms = h1_server_limits_usual.drain_grace_ms },
+		.http = (enum listener_http)plan->edge->listeners[i].http,
+		.http2 = http2_limits(plan->edge),
+		.tcp = plan->tcp[i],
+		.world = world,
+		.guards = plan->doors[i],
+		.proxies = plan->edge->listeners[i].proxy_protocol.trusted,
+		.n_proxies = plan->edge->listeners[i].proxy_protocol.n_trusted,
+		.measured = plan->edge->listeners[i].measure_latency ? &plan->edge->forwarded.client
+								     : NULL,
+		.handshake_timeout_ms = timeouts->tls_handshake_ms,
+		.max_conns = limits->connections,
+		.max_client_conns = limits->client_connections,
+		.client_v4_bits = (uint8_t)limits->client_v4_bits,
+		.client_v6_bits = (uint8_t)limits->client_v6_bits,
+	};
+	if (plan->edge->listeners[i].rescue)
+		listener_conf_for_edges(plan->rescue.server, ret_conf);
+}
+
+/* Who was in the middle of connecting has come through. Who comes now is refused, and not left
+ * waiting for somebody who will never come. */
+static void on_port_closing(void *arg)
+{
+	struct port *port = OBJ_CAST(struct port, arg, PORT_KIND);
+
+	listener_drain(port->listener);
+	shutdown(port->fd, SHUT_RD);
+}
+
+static int port_open(struct worker *worker, const struct edge_plan *plan, size_t i,
+		     struct worker_socket socket)
+{
+	const struct listener_section *section = &plan->edge->listeners[i];
+	struct port *port = OBJ_NEW(struct port, PORT_KIND);
+	struct listener_conf conf;
+
+	if (!port)
+		return err_new(-ENOMEM);
+	*port = (struct port){ .kind = PORT_KIND,
+			       .worker = worker,
+			       .index = i,
+			       .address = section->address,
+			       .name = strdup(section->name),
+			       .fd = socket.fd,
+			       .is_lent = socket.is_lent,
+			       .world = exchange_world_ref(worker->env.world) };
+	TAILQ_INSERT_TAIL(&worker->ports, port, link);
+	loop_timer_init(&port->closing, worker->thread.loop, on_port_closing, port);
+	const struct listener_setup setup = {
+		.name = port->name,
+		.fds = &port->fd,
+		.n_fds = 1,
+		.maker = &worker->maker,
+		.env = &worker->env,
+		.n_open = worker->setup.n_open,
+		.crowd = &worker->crowd,
+		.sampler = worker->sampler,
+		.counts = worker->setup.counts,
+		.max_fd = worker->setup.client_max_fd,
+		.on_empty = on_port_empty,
+		.on_empty_arg = port,
+	};
+	listener_conf_fill(plan, i, port->world, &conf);
+	int r = port->name ? listener_open(&setup, &conf, &port->listener) : err_new(-ENOMEM);
+	if (r < 0)
+		port_free(port);
+	return err_pass(r);
+}
+
+/* One address has one port, or another that is leaving beside it. */
+static struct port *port_find(struct worker *worker, const struct addr *address)
+{
+	struct port *port;
+
+	TAILQ_FOREACH (port, &worker->ports, link) {
+		if (!port->leaving && addr_eq(&port->address, address))
+			return port;
+	}
+	return NULL;
+}
+
+static bool plan_has(const struct edge_plan *plan, const struct addr *address)
+{
+	for (size_t i = 0; i < plan->edge->n_listeners; i++) {
+		if (addr_eq(&plan->edge->listeners[i].address, address))
+			return true;
+	}
+	return false;
+}
+
+static void port_drain(struct port *port, bool close_socket)
+{
+	struct loop *loop = port->worker->thread.loop;
+
+	if (!close_socket || port->is_lent) {
+		listener_drain(port->listener);
+		return;
+	}
+	sock_take_no_more(port->fd);
+	loop_timer_set(&port->closing, mono_add_ms(loop_now(loop), CLOSING_MS));
+}
+
+static void port_renew(struct port *port, const struct edge_plan *plan, size_t i)
+{
+	struct exchange_world *before = port->world;
+	struct listener_conf conf;
+
+	port->index = i;
+	port->world = exchange_world_ref(port->worker->env.world);
+	listener_conf_fill(plan, i, port->world, &conf);
+	listener_update(port->listener, &conf);
+	exchange_world_unref(before);
+}
+
+static void ports_renew(struct worker *worker, const struct edge_plan *plan,
+			const struct worker_socket *sockets)
+{
+	struct port *port, *next;
+
+	for (size_t i = 0; i < plan->edge->n_listeners; i++) {
+		port = port_find(worker, &plan->edge->listeners[i].address);
+		if (port) {
+			port_renew(port, plan, i);
+			continue;
+		}
+		int r = port_open(worker, plan, i, sockets[i]);
+		if (r < 0)
+			LOG_ERROR("listener.open",
+				  kv_str("listener", plan->edge->listeners[i].name), kv_err(r));
+	}
+	TAILQ_FOREACH_SAFE (port, &worker->ports, link, next) {
+		if (port->leaving || plan_has(plan, &port->address))
+			continue;
+		port->leaving = true;
+		port_drain(port, true);
+	}
+}
+
+/* ---- mail --------------------------------------------------------------------------------------
+ */
+
+struct plan_mail {
+	struct mail mail;
+	struct worker *worker;
+	struct edge_plan *plan;
+	struct origin_view *origins;
+	struct worker_socket sockets[];
+};
+
+static void chart_apply(struct worker *worker)
+{
+	struct havens *havens = worker->env.world ? worker->env.world->havens : NULL;
+	int r = havens && worker->chart ? havens_set_chart(havens, worker->chart) : 0;
+
+	if (r < 0)
+		LOG_ERROR("worker.rescue", kv_uint("worker", worker->setup.slot), kv_err(r));
+}
+
+static void on_chart(struct snapshot *snapshot, void *arg)
+{
+	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
+
+	chart_unref(worker->chart);
+	worker->chart = CONTAINER_OF(snapshot, struct chart, snapshot);
+	chart_apply(worker);
+}
+
+int worker_set_chart(struct worker *worker, struct chart *chart)
+{
+	snapshot_ref(&chart->snapshot);
+	return err_pass(snapshot_post(&worker->thread.mailbox, &chart->snapshot, on_chart, worker));
+}
+
+static int plan_take(struct worker *worker, const struct plan_mail *order)
+{
+	struct exchange_world *world;
+	int r = worker_world_new(&worker->env, order->plan, &world);
+	if (r < 0)
+		return err_pass(r);
+	r = worker_world_set_origins(world, order->origins);
+	if (r < 0) {
+		exchange_world_unref(world);
+		return err_pass(r);
+	}
+	exchange_world_unref(worker->env.world);
+	worker->env.world = world;
+	chart_apply(worker);
+	splice_pool_set_max(worker->pipes, order->plan->edge->limits.splice_pipes);
+	coder_pool_set_max(worker->coders, order->plan->edge->limits.compression_bytes);
+	if (!worker->draining)
+		ports_renew(worker, order->plan, order->sockets);
+	return 0;
+}
+
+static void on_plan_mail(struct mail *mail, bool dropped)
+{
+	struct plan_mail *order = CONTAINER_OF(mail, struct plan_mail, mail);
+	int r = dropped ? 0 : plan_take(order->worker, order);
+
+	if (r < 0)
+		LOG_ERROR("worker.plan", kv_uint("worker", order->worker->setup.slot), kv_err(r));
+	edge_plan_unref(order->plan);
+	origin_view_unref(order->origins);
+	free(order);
+}
+
+int worker_set_plan(struct worker *worker, const struct worker_orders *orders)
+{
+	size_t n = orders->plan->edge->n_listeners;
+	struct plan_mail *order = calloc(1, sizeof(*order) + n * sizeof(struct worker_socket));
+
+	if (!order)
+		return err_new(-ENOMEM);
+	order->mail.fn = on_plan_mail;
+	order->worker = worker;
+	order->plan = edge_plan_ref(orders->plan);
+	snapshot_ref(&orders->origins->snapshot);
+	order->origins = orders->origins;
+	memcpy(order->sockets, orders->sockets, n * sizeof(struct worker_socket));
+	mailbox_post(&worker->thread.mailbox, &order->mail);
+	return 0;
+}
+
+static void on_origins(struct snapshot *snapshot, void *arg)
+{
+	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
+	struct origin_view *origins = CONTAINER_OF(snapshot, struct origin_view, snapshot);
+	int r = worker->env.world ? worker_world_set_origins(worker->env.world, origins) : 0;
+
+	if (r < 0)
+		LOG_ERROR("worker.origins", kv_uint("worker", worker->setup.slot), kv_err(r));
+	origin_view_unref(origins);
+}
+
+/* Files of certificates have changed; the plan is the same. */
+static void on_certs(struct snapshot *snapshot, void *arg)
+{
+	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
+	struct edge_certs *certs = CONTAINER_OF(snapshot, struct edge_certs, snapshot);
+	struct port *port;
+
+	TAILQ_FOREACH (port, &worker->ports, link) {
+		if (!port->leaving && port->index < certs->n_sets && certs->sets[port->index])
+			listener_set_certs(port->listener, certs->sets[port->index]);
+	}
+	edge_certs_unref(certs);
+}
+
+int worker_set_certs(struct worker *worker, struct edge_certs *certs)
+{
+	snapshot_ref(&certs->snapshot);
+	return err_pass(snapshot_post(&worker->thread.mailbox, &certs->snapshot, on_certs, worker));
+}
+
+static void on_tokens(struct snapshot *tokens, void *arg)
+{
+	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
+
+	snapshot_unref(worker->env.acme_tokens);
+	worker->env.acme_tokens = tokens;
+}
+
+int worker_set_tokens(struct worker *worker, struct snapshot *tokens)
+{
+	return err_pass(
+		snapshot_post(&worker->thread.mailbox, snapshot_ref(tokens), on_tokens, worker));
+}
+
+int worker_set_origins(struct worker *worker, struct origin_view *origins)
+{
+	snapshot_ref(&origins->snapshot);
+	return err_pass(
+		snapshot_post(&worker->thread.mailbox, &origins->snapshot, on_origins, worker));
+}
+
+static void on_outlasted(struct snapshot *snapshot, void *arg)
+{
+	(void)arg;
+	snapshot_unref(snapshot);
+}
+
+void worker_outlast(struct worker *worker, struct snapshot *snapshot)
+{
+	snapshot_ref(snapshot); /* of the mail, and one that stays when there is no memory for it */
+	snapshot_ref(snapshot);
+	if (snapshot_post(&worker->thread.mailbox, snapshot, on_outlasted, worker) == 0)
+		snapshot_unref(snapshot);
+}
+
+struct drain_mail {
+	struct mail mail;
+	struct worker *worker;
+	bool close_sockets;
+};
+
+static void on_drain_mail(struct mail *mail, bool dropped)
+{
+	struct drain_mail *order = CONTAINER_OF(mail, struct drain_mail, mail);
+	struct worker *worker = order->worker;
+	struct port *port, *next;
+
+	if (!dropped) {
+		worker->draining = true;
+		TAILQ_FOREACH_SAFE (port, &worker->ports, link, next)
+			port_drain(port, order->close_sockets);
+		drained_check(worker);
+	}
+	free(order);
+}
+
+int worker_drain(struct worker *worker, bool close_sockets)
+{
+	struct drain_mail *order = calloc(1, sizeof(*order));
+
+	if (!order)
+		return err_new(-ENOMEM);
+	*order = (struct drain_mail){ { .fn = on_drain_mail }, worker, close_sockets };
+	mailbox_post(&worker->thread.mailbox, &order->mail);
+	return 0;
+}
+
+/* ---- life --------------------------------------------------------------------------------------
+ */
+
+/* On the worker's own thread, if it ever had one: what lingers is the thread's. */
+static void on_end(void *arg)
+{
+	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
+	struct port *port;
+
+	while ((port = TAILQ_FIRST(&worker->ports)))
+		port_free(port);
+	exchange_world_unref(worker->env.world);
+	worker->env.world = NULL;
+	chart_unref(TAKE(worker->chart));
+	snapshot_unref(TAKE(worker->env.acme_tokens));
+	loop_timer_stop(&worker->lingered);
+	sampler_free(TAKE(worker->sampler));
+	conn_end_lingering(worker->thread.loop);
+	exchange_env_fini(&worker->env);
+	outcome_recorder_fini(&worker->outcomes);
+}
+
+static int sampler_make(struct worker *worker)
+{
+	const struct sampler_setup setup = {
+		.loop = worker->thread.loop,
+		.crowd = &worker->crowd,
+		.metrics = worker->metrics,
+		.mailbox = worker->setup.control,
+		.fn = worker->setup.on_samples,
+		.arg = worker->setup.arg,
+	};
+
+	return setup.fn ? err_pass(sampler_new(&setup, &worker->sampler)) : 0;
+}
+
+static int worker_make(struct worker *worker)
+{
+	char name[32];
+
+	snprintf(name, sizeof(name), "worker-%u", worker->setup.slot);
+	int r = loop_thread_init(&worker->thread, name, on_end, worker);
+	if (r == 0)
+		loop_timer_init(&worker->lingered, worker->thread.loop, on_lingered, worker);
+	if (r == 0)
+		r = slab_new(worker->setup.max_blocks, &worker->slab);
+	if (r == 0)
+		r = splice_pool_new(0, &worker->pipes);
+	if (r == 0)
+		r = coder_pool_new(0, &worker->coders);
+	if (r == 0)
+		r = edge_metrics_new(&worker->metrics);
+	if (r < 0)
+		return err_pass(r);
+	worker->env = (struct exchange_env){
+		.loop = worker->thread.loop,
+		.slab = worker->slab,
+		.pipes = worker->pipes,
+		.coders = worker->coders,
+		.metrics = worker->metrics,
+		.mailbox = &worker->thread.mailbox,
+		.begin_requester = h1_client_begin,
+		.node = worker->setup.node,
+		.region = worker->setup.region,
+		.origin_max_fd = worker->setup.origin_max_fd,
+	};
+	outcome_recorder_init(&worker->outcomes, worker->setup.outcomes, worker->thread.loop,
+			      worker->setup.control);
+	worker->env.outcomes = worker->setup.outcomes ? &worker->outcomes : NULL;
+	rng_seed_os(&worker->env.rng);
+	overload_init(&worker->env.overload);
+	r = errands_new(worker->env.mailbox, &worker->env.errands);
+	if (r == 0)
+		r = errands_new_toil(worker->env.mailbox, &worker->env.toil);
+	if (r == 0)
+		r = errands_new_toil(worker->env.mailbox, &worker->env.inspect);
+	if (r == 0)
+		r = file_shelf_new(worker->thread.loop, &worker->env.shelf);
+	if (r == 0)
+		r = sampler_make(worker);
+	if (r < 0)
+		return err_pass(r);
+	worker->env.guard_site = (struct guard_site){
+		.loop = worker->env.loop,
+		.mailbox = worker->env.mailbox,
+		.errands = worker->env.errands,
+		.toil = worker->env.toil,
+		.inspect = worker->env.inspect,
+		.metrics = worker->env.metrics,
+		.rng = &worker->env.rng,
+	};
+	worker->maker = (struct exchange_maker){
+		.begin = exchange_begin,
+		.arg = &worker->env,
+		.slab = worker->slab,
+		.loop = worker->thread.loop,
+		.metrics = worker->metrics,
+	};
+	return 0;
+}
+
+static void worker_drop(struct worker *worker)
+{
+	loop_thread_stop(&worker->thread);
+	metric_block_free(worker->metrics);
+	slab_free(worker->slab);
+	splice_pool_free(worker->pipes);
+	coder_pool_free(worker->coders);
+	loop_thread_fini(&worker->thread);
+	crowd_fini(&worker->crowd);
+	OBJ_FREE(worker);
+}
+
+int worker_new(const struct worker_setup *setup, struct worker **ret_worker)
+{
+	struct worker *worker = OBJ_NEW(struct worker, WORKER_KIND);
+
+	if (!worker)
+		return err_new(-ENOMEM);
+	worker->setup = *setup;
+	worker->drained_mail.fn = on_drained_mail;
+	TAILQ_INIT(&worker->ports);
+	crowd_init(&worker->crowd);
+	int r = worker_make(worker);
+	if (r < 0) {
+		worker_drop(worker);
+		return err_pass(r);
+	}
+	*ret_worker = worker;
+	return 0;
+}
+
+int worker_start(struct worker *worker, struct watchdog *watchdog)
+{
+	int r = watchdog_watch(watchdog, &worker->thread.mailbox);
+
+	if (r == 0)
+		r = loop_thread_start(&worker->thread);
+	return err_pass(r);
+}
+
+int64_t worker_cpu_ns(const struct worker *worker)
+{
+	return loop_thread_cpu_ns(&worker->thread);
+}
+
+void worker_stop(struct worker *worker)
+{
+	if (worker)
+		loop_thread_stop(&worker->thread);
+}
+
+void worker_free(struct worker *worker)
+{
+	if (worker)
+		worker_drop(worker);
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * answer_chaos: who answers, for operators who ask in class CH (RFC 4892).
+ */
+#include "core/base/obj.h"
+#include "gtm/answer/answer_priv.h"
+
+static struct span text_for(const struct server_self *self, struct span name)
+{
+	const struct {
+		struct span name, text;
+	} rows[] = {
+		{ SPAN_LIT("\7version\4bind\0"), self->version },
+		{ SPAN_LIT("\7version\6server\0"), self->version },
+		{ SPAN_LIT("\10hostname\4bind\0"), self->identity },
+		{ SPAN_LIT("\2id\6server\0"), self->identity },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		if (span_eq(rows[i].name, name))
+			return rows[i].text;
+	}
+	return SPAN_NONE;
+}
+
+void answer_from_self(struct answer *a)
+{
+	const struct query *q = &a->question->query;
+	struct span text = text_for(a->serving->self, span_of(q->name, q->name_len));
+	size_t len = IMAGE_RECORD_HEAD + 1 + text.len;
+
+	if (text.len == 0 || (q->type != DNS_TYPE_TXT && q->type != DNS_TYPE_ANY)) {
+		a->rcode = RCODE_REFUSED;
+		return;
+	}
+	if (len > a->room - a->len) {
+		a->truncated = true;
+		return;
+	}
+	uint8_t *at = a->out + a->len;
+	wire_put_head(at, DNS_TYPE_TXT, 0, 1 + text.len);
+	wire_put_u16(at + 4, CLASS_CH);
+	at[IMAGE_RECORD_HEAD] = (uint8_t)text.len;
+	memcpy(at + IMAGE_RECORD_HEAD + 1, text.at, text.len);
+	a->len += len;
+	a->n_records[SECTION_ANSWER]++;
+	a->flags |= FLAG_AA;
+}

@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * answer_denial: what a signed zone adds to an answer that says "no", or that comes from a wildcard
+ * (RFC 4035 3.1.3, 5155 7.2). The records are chosen as the name is worked on and written when all
+ * answers are: a section must be whole before the next begins.
+ */
+#include "core/base/obj.h"
+#include "gtm/answer/answer_priv.h"
+#include "gtm/answer/gtm_metrics.h"
+
+static struct span labels_of(const struct zone_node *node)
+{
+	return span_of(node->name, node->name_len);
+}
+
+/* Its place in the list, or behind the last: a name has one record of these alone. */
+static size_t find(const struct proofs *proofs, const struct zone_node *denier)
+{
+	size_t i = 0;
+
+	while (i < proofs->n && !span_eq(labels_of(proofs->deniers[i]), labels_of(denier)))
+		i++;
+	return i;
+}
+
+static void add(struct proofs *proofs, const struct zone_node *denier)
+{
+	if (denier && proofs->n < ANSWER_MAX_PROOFS && find(proofs, denier) == proofs->n)
+		proofs->deniers[proofs->n++] = denier;
+}
+
+/* In the place of the zone's own, if that is there: it says at least as much. */
+static void add_instead(struct proofs *proofs, const struct zone_node *denier)
+{
+	size_t at = find(proofs, denier);
+
+	if (at < proofs->n)
+		proofs->deniers[at] = denier;
+	else
+		add(proofs, denier);
+}
+
+typedef const struct zone_node *(*make_fn)(struct online *online, const struct online_ask *ask,
+					   bool *ret_is_new);
+
+static void add_made(struct proofs *proofs, struct span labels, make_fn make)
+{
+	const struct answer *a = proofs->answer;
+	const struct online_ask ask = {
+		.zone = proofs->zone,
+		.labels = labels,
+		.way = a->transport == ANSWER_UDP ? ONLINE_UDP : ONLINE_OTHERS,
+		.now = loop_now(a->serving->loop),
+		.wall_s = loop_wall_s(a->serving->loop),
+	};
+	bool is_new;
+	const struct zone_node *denier = make(a->serving->online, &ask, &is_new);
+
+	if (denier)
+		add_instead(proofs, denier);
+	else
+		proofs->is_missing = true;
+	if (is_new)
+		metric_add(a->serving->metrics, GTM_METRIC_DENIALS_SIGNED, 1);
+}
+
+/* That there is nothing at a name. */
+static void add_cover(struct proofs *proofs, struct span labels)
+{
+	bool own;
+
+	if (proofs->style == SIGN_AHEAD)
+		add(proofs, zone_denier(proofs->zone, labels, &own));
+	else
+		add_made(proofs, labels, online_gap);
+}
+
+/* The last `len` bytes. */
+static struct span end_of(struct span labels, size_t len)
+{
+	return span_from(labels, labels.len - len);
+}
+
+/* The name that is one label longer than its encloser: if that is not there, nothing below is. */
+static struct span next_closer(struct span labels, size_t encloser_len)
+{
+	while (labels.len > encloser_len && wire_parent(labels).len > encloser_len)
+		labels = wire_parent(labels);
+	return labels;
+}
+
+static void add_gap(struct proofs *proofs, struct span labels, size_t encloser_len)
+{
+	add_cover(proofs, next_closer(labels, encloser_len));
+}
+
+/* RFC 5155 7.2.1: the nearest encloser that has an NSEC3 (with opt-out not all have), and that
+ * nothing is between it and the name. An NSEC says the first by saying the second. */
+static void add_encloser(struct proofs *proofs, struct span labels, size_t encloser_len)
+{
+	struct span encloser = end_of(labels, encloser_len);
+	const struct zone_node *denier;
+	bool own = false;
+
+	if (zone_denial_type(proofs->zone) == DNS_TYPE_NSEC3) {
+		denier = zone_denier(proofs->zone, encloser, &own);
+		while (!own && encloser.len) {
+			encloser = wire_parent(encloser);
+			denier = zone_denier(proofs->zone, encloser, &own);
+		}
+		add(proofs, denier);
+	}
+	add_gap(proofs, labels, encloser.len);
+}
+
+void proofs_init(struct proofs *proofs, const struct answer *a, const struct zone *zone)
+{
+	bool are_wanted = a->question->query.wants_dnssec && zone_denial_type(zone);
+
+	proofs->zone = are_wanted ? zone : NULL;
+	proofs->answer = a;
+	proofs->n = 0;
+	proofs->is_missing = proofs->hides_code = false;
+	proofs->style = are_wanted && a->serving->online ? online_style(a->serving->online, zone)
+							 : SIGN_AHEAD;
+}
+
+/* By one record that calls it a name without types: also where two would contradict each other, as
+ * for "*\000". */
+static bool is_denied_alone(const struct proofs *proofs, struct span labels, struct span wildcard)
+{
+	struct span name = next_closer(labels, wire_parent(wildcard).len);
+
+	return proofs->style == SIGN_COMPACT || online_gap_claims(proofs->zone, wildcard, name);
+}
+
+void proofs_of_no_name(struct proofs *proofs, struct span labels, const struct zone_node *encloser)
+{
+	uint8_t wild[ZONE_MAX_NAME + 2];
+	struct span wildcard = span_of(wild, encloser->name_len + 2u);
+
+	if (!proofs->zone)
+		return;
+	wild[0] = 1;
+	wild[1] = '*';
+	memcpy(wild + 2, encloser->name, encloser->name_len);
+	if (proofs->style != SIGN_AHEAD && is_denied_alone(proofs, labels, wildcard)) {
+		add_made(proofs, labels, online_name);
+		proofs->hides_code = true;
+		return;
+	}
+	add_encloser(proofs, labels, encloser->name_len);
+	add_cover(proofs, wildcard);
+}
+
+void proofs_of_no_type(struct proofs *proofs, const struct zone_node *node)
+{
+	struct span labels = labels_of(node);
+	bool own;
+
+	if (!proofs->zone)
+		return;
+	const struct zone_node *denier = zone_denier(proofs->zone, labels, &own);
+	if (own || zone_denial_type(proofs->zone) == DNS_TYPE_NSEC)
+		add(proofs, denier); /* one that covers is that of an empty non-terminal */
+	else if (labels.len)
+		add_encloser(proofs, labels, wire_parent(labels).len); /* opt-out */
+}
+
+void proofs_of_no_address(struct proofs *proofs, const struct zone_node *denier)
+{
+	if (proofs->zone)
+		add_instead(proofs, denier);
+}
+
+void proofs_of_wildcard(struct proofs *proofs, struct span labels, const struct zone_node *wild,
+			bool has_type)
+{
+	size_t encloser_len = wire_parent(labels_of(wild)).len;
+
+	if (!proofs->zone)
+		return;
+	if (has_type)
+		add_gap(proofs, labels, encloser_len);
+	else
+		add_encloser(proofs, labels, encloser_len);
+}
+
+/* Its owner stands nowhere yet: labels, and as the record's own owner a pointer to the zone. */
+static bool put(struct answer *a, const struct zone_node *denier, uint16_t type, size_t zone_at)
+{
+	const struct rr_image *set = zone_node_set(denier, type);
+	const struct rr_image *signatures = zone_node_signatures(denier, set);
+	size_t owner_at = denier->name_len ? a->len : zone_at;
+
+	if (denier->name_len > a->room - a->len) {
+		a->truncated = true;
+		return false;
+	}
+	memcpy(a->out + a->len, denier->name, denier->name_len);
+	a->len += denier->name_len;
+	if (!answer_add(a, SECTION_AUTHORITY, set, zone_at)) {
+		a->len -= denier->name_len;
+		return false;
+	}
+	return !signatures || answer_add(a, SECTION_AUTHORITY, signatures, owner_at);
+}
+
+/* Nobody believes a denial without its proof. Who comes again over TCP is no forged address, and
+ * others have not used up what there is for him. */
+static void give_up(struct answer *a)
+{
+	metric_add(a->serving->metrics, GTM_METRIC_DENIALS_MISSING, 1);
+	memset(a->n_records, 0, sizeof(a->n_records));
+	a->len = IMAGE_QUESTION_AT + a->question->query.name_len + 4u;
+	a->rcode = RCODE_NOERROR;
+	a->truncated = a->transport == ANSWER_UDP;
+	if (a->truncated)
+		return;
+	a->rcode = RCODE_SERVFAIL;
+	a->flags &= (uint16_t)~FLAG_AA;
+	a->why = EDE_NOT_READY;
+}
+
+bool proofs_write(const struct proofs *proofs, struct answer *a, size_t zone_at)
+{
+	if (proofs->is_missing) {
+		give_up(a);
+		return false;
+	}
+	a->is_compact = proofs->hides_code && a->question->query.takes_compact;
+	if (proofs->hides_code && !a->is_compact)
+		a->rcode = RCODE_NOERROR; /* as the proof has it: RFC 9824 3.1 */
+	for (size_t i = 0; i < proofs->n; i++) {
+		if (!put(a, proofs->deniers[i], zone_denial_type(proofs->zone), zone_at))
+			break;
+	}
+	return true;
+}

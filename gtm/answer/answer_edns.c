@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * answer_edns: the OPT record of an answer, option by option.
+ */
+#include "core/base/obj.h"
+#include "gtm/answer/answer_priv.h"
+
+enum {
+	OPT_BYTES = 11,
+	ECS_BYTES = 8, /* and the address */
+	EDE_BYTES = 6,
+	KEEPALIVE_BYTES = 6,
+	PADDED_TO = 468,
+	OPTION_BYTES = 4, /* code and length */
+	OPTION_NSID = 3,
+	OPTION_ECS = 8,
+	OPTION_COOKIE = 10,
+	OPTION_KEEPALIVE = 11,
+	OPTION_PADDING = 12,
+	OPTION_EDE = 15,
+	FLAG_DO = 0x8000,
+	FLAG_CO = 0x4000, /* RFC 9824 5.1 */
+};
+
+/* On an encrypted way nobody shall tell answers by their length (RFC 8467 4.1). */
+static bool is_padded(const struct answer *a)
+{
+	return a->transport == ANSWER_TLS && a->question->query.wants_padding;
+}
+
+size_t answer_opt_room(const struct answer *a)
+{
+	const struct query *query = &a->question->query;
+	size_t ecs = query->has_ecs ? ECS_BYTES + query->ecs_bytes.len : 0;
+	size_t cookie = query->cookie.len ? OPTION_BYTES + COOKIE_BYTES : 0;
+	size_t nsid = query->wants_nsid ? OPTION_BYTES + a->serving->self->nsid.len : 0;
+
+	size_t padding = is_padded(a) ? OPTION_BYTES + PADDED_TO : 0;
+
+	if (!query->has_edns)
+		return 0;
+	return OPT_BYTES + ecs + cookie + nsid + EDE_BYTES + KEEPALIVE_BYTES + padding;
+}
+
+static uint8_t *put_option(uint8_t *at, uint16_t code, size_t len)
+{
+	wire_put_u16(at, code);
+	wire_put_u16(at + 2, (uint32_t)len);
+	return at + OPTION_BYTES;
+}
+
+static uint8_t *put_ecs(uint8_t *at, const struct answer *a)
+{
+	const struct query *q = &a->question->query;
+
+	put_option(at, OPTION_ECS, ECS_BYTES - OPTION_BYTES + q->ecs_bytes.len);
+	wire_put_u16(at + 4, q->ecs_family);
+	at[6] = q->ecs_source_bits;
+	at[7] = a->scope_bits;
+	if (q->ecs_bytes.len)
+		memcpy(at + ECS_BYTES, q->ecs_bytes.at, q->ecs_bytes.len);
+	return at + ECS_BYTES + q->ecs_bytes.len;
+}
+
+static uint8_t *put_cookie(uint8_t *at, const struct answer *a)
+{
+	at = put_option(at, OPTION_COOKIE, COOKIE_BYTES);
+	cookie_make(server_cookies(a->serving->self), a->question->query.cookie, a->from,
+		    loop_wall_s(a->serving->loop), at);
+	return at + COOKIE_BYTES;
+}
+
+static uint8_t *put_nsid(uint8_t *at, struct span nsid)
+{
+	at = put_option(at, OPTION_NSID, nsid.len);
+	memcpy(at, nsid.at, nsid.len);
+	return at + nsid.len;
+}
+
+/* How long we wait for the next query, in tenths of a second (RFC 7828 3.1); 0 asks the client to
+ * close (3.3.2). */
+static uint8_t *put_keepalive(uint8_t *at, int64_t wait_ms)
+{
+	at = put_option(at, OPTION_KEEPALIVE, KEEPALIVE_BYTES - OPTION_BYTES);
+	wire_put_u16(at, (uint32_t)MIN(wait_ms / 100, UINT16_MAX));
+	return at + KEEPALIVE_BYTES - OPTION_BYTES;
+}
+
+/* Behind all else. */
+static uint8_t *put_padding(uint8_t *at, const struct answer *a)
+{
+	size_t len = (size_t)(at - a->out) + OPTION_BYTES;
+	size_t padding = (PADDED_TO - len % PADDED_TO) % PADDED_TO;
+
+	at = put_option(at, OPTION_PADDING, padding);
+	memset(at, 0, padding);
+	return at + padding;
+}
+
+static uint8_t *put_ede(uint8_t *at, enum extended_error why)
+{
+	at = put_option(at, OPTION_EDE, EDE_BYTES - OPTION_BYTES);
+	wire_put_u16(at, why);
+	return at + EDE_BYTES - OPTION_BYTES;
+}
+
+void answer_add_opt(struct answer *a)
+{
+	const struct query *q = &a->question->query;
+	uint8_t *start = a->out + a->len, *at = start + OPT_BYTES;
+
+	if (!q->has_edns)
+		return;
+	start[0] = 0;
+	wire_put_u16(start + 1, DNS_TYPE_OPT);
+	wire_put_u16(start + 3, DNS_MAX_UDP);
+	start[5] = a->rcode >> 4;
+	start[6] = 0;
+	wire_put_u16(start + 7,
+		     (uint32_t)((q->wants_dnssec ? FLAG_DO : 0) | (a->is_compact ? FLAG_CO : 0)));
+	if (q->has_ecs && a->rcode != RCODE_FORMERR)
+		at = put_ecs(at, a);
+	if (q->cookie.len && a->rcode != RCODE_FORMERR)
+		at = put_cookie(at, a);
+	if (q->wants_nsid && a->serving->self->nsid.len)
+		at = put_nsid(at, a->serving->self->nsid);
+	if (a->why)
+		at = put_ede(at, a->why);
+	if (q->wants_keepalive && a->transport != ANSWER_UDP)
+		at = put_keepalive(at, q->shall_leave ? 0 : a->serving->tcp->idle_timeout_ms);
+	if (is_padded(a))
+		at = put_padding(at, a);
+	wire_put_u16(start + 9, (uint32_t)(at - start - OPT_BYTES));
+	a->len += (size_t)(at - start);
+	a->n_records[SECTION_ADDITIONAL]++;
+}

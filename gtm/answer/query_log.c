@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * query_log: see the header. Which queries have a line is counted, as for dnstap, and not drawn.
+ */
+#include "gtm/answer/query_log.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "gtm/zone/zone_rdata.h"
+
+struct query_log {
+	uint32_t one_in;
+	_Atomic uint32_t n_seen;
+	struct log_site site;
+};
+
+int query_log_new(const struct query_log_conf *conf, struct query_log **ret_log)
+{
+	struct query_log *log = calloc(1, sizeof(*log));
+
+	if (!log)
+		return err_new(-ENOMEM);
+	log->one_in = conf->one_in;
+	log->site.max_per_s = conf->max_per_s;
+	*ret_log = log;
+	return 0;
+}
+
+void query_log_free(struct query_log *log)
+{
+	free(log);
+}
+
+static const char *outcome_of(const struct query_line *line)
+{
+	static const char *const codes[] = {
+		[RCODE_NOERROR] = "NOERROR",   [RCODE_FORMERR] = "FORMERR",
+		[RCODE_SERVFAIL] = "SERVFAIL", [RCODE_NXDOMAIN] = "NXDOMAIN",
+		[RCODE_NOTIMP] = "NOTIMP",     [RCODE_REFUSED] = "REFUSED",
+		[RCODE_YXDOMAIN] = "YXDOMAIN", [RCODE_NOTAUTH] = "NOTAUTH",
+		[RCODE_BADVERS] = "BADVERS",
+	};
+
+	if (line->answer_bytes == 0)
+		return "dropped";
+	return line->rcode < ARRAY_LEN(codes) && codes[line->rcode] ? codes[line->rcode] : "other";
+}
+
+void query_log_tell(struct query_log *log, const struct query_line *line)
+{
+	const struct query *query = line->query;
+	char name[ZONE_MAX_NAME * 4], type[ZONE_TYPE_TEXT];
+
+	if (atomic_fetch_add_explicit(&log->n_seen, 1, memory_order_relaxed) % log->one_in ||
+	    !log_wants(LOG_LEVEL_INFO))
+		return;
+	if (query->name_len)
+		zone_name_to_text(span_of(query->name, query->name_len), name, sizeof(name));
+	const struct log_field fields[] = {
+		kv_client("client", line->from),
+		kv_str("over", line->over),
+		kv_str("name", query->name_len ? name : "-"),
+		kv_str("type", query->name_len ? zone_type_text(query->type, type) : "-"),
+		kv_str("answer", outcome_of(line)),
+		kv_uint("bytes", line->answer_bytes),
+		kv_uint("weight", log->one_in),
+	};
+	log_write(&log->site, LOG_LEVEL_INFO, "dns.query", fields, ARRAY_LEN(fields));
+}

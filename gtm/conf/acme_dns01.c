@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * acme_dns01: the name of a challenge is in the zone's file, always. One that came and went would
+ * be denied by signatures that resolvers keep, and would hide a wildcard from the name above it.
+ */
+#include "gtm/conf/acme_dns01.h"
+
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "gtm/conf/dnssec.h"
+
+#define LABEL "_acme-challenge."
+
+enum { LONG_TTL_S = 60 };
+
+/* Where a host's challenges stand. */
+struct spot {
+	uint8_t wire[ZONE_MAX_NAME];
+	struct span name;
+	const struct zone *zone; /* NULL: in none of ours */
+	const struct zone_node *node;
+	const struct rr_image *texts; /* NULL: it has none */
+};
+
+static void spot_find(const struct zone_set *zones, const char *host, struct spot *spot)
+{
+	char text[sizeof(LABEL) + ACME_HOST_TEXT];
+
+	snprintf(text, sizeof(text), LABEL "%s", host);
+	*spot = (struct spot){ .zone = NULL };
+	spot->name = span_of(spot->wire, zone_name_from_text(text, spot->wire));
+	spot->zone = spot->name.len ? zone_set_find(zones, spot->name) : NULL;
+	if (!spot->zone || zone_is_absent(spot->zone))
+		return;
+	const struct zone_seek seek = zone_seek(spot->zone, spot->name);
+	if (zone_lookup(&seek, &spot->node) == ZONE_FOUND)
+		spot->texts = zone_node_set(spot->node, DNS_TYPE_TXT);
+}
+
+static void host_check(struct conf *conf, const struct zone_set *zones, size_t i_zone,
+		       const char *const *host)
+{
+	struct spot spot;
+
+	if (!acme_is_host(*host)) {
+		conf_fault(conf, host,
+			   "expected a host name in lower case, without \"*.\": each name also "
+			   "covers its wildcard");
+		return;
+	}
+	spot_find(zones, *host, &spot);
+	if (spot.zone != zone_set_at(zones, i_zone))
+		conf_fault(conf, host, LABEL "%s is not in this zone", *host);
+	else if (!spot.texts)
+		conf_fault(conf, host,
+			   "the zone file needs this line: " LABEL "%s. 1 IN TXT \"acme\"", *host);
+	else if (zone_node_signatures(spot.node, spot.texts) && !gtm_signer_of(spot.zone))
+		conf_fault(conf, host,
+			   "the GTM cannot add challenges to a pre-signed zone: sign it with "
+			   "`dnssec`, or use http-01");
+	else if (image_ttl_s(spot.texts) > LONG_TTL_S)
+		conf_warn(conf, host,
+			  "a CA may cache " LABEL
+			  "%s for %u s and miss a challenge: give the record a TTL of 1",
+			  *host, image_ttl_s(spot.texts));
+}
+
+void gtm_acme_check(struct conf *conf, const struct gtm_dns_conf *dns, const struct zone_set *zones)
+{
+	for (size_t i = 0; i < dns->n_zones; i++) {
+		const struct gtm_zone_conf *zone = &dns->zones[i];
+		if (zone->n_acme && zone->n_primaries) {
+			conf_fault(conf, &zone->acme,
+				   "the GTM cannot add challenges to a zone with `primaries`: "
+				   "delegate " LABEL "HOST to the GTMs, or use http-01");
+			continue;
+		}
+		if (zone->n_acme && zone->n_secondaries)
+			conf_warn(conf, &zone->acme,
+				  "secondaries do not receive ACME challenges: if a CA can query "
+				  "them, delegate " LABEL "HOST to the GTMs only");
+		for (size_t k = 0; k < zone->n_acme; k++) {
+			for (size_t h = 0; h < zone->acme[k].n_hosts; h++)
+				host_check(conf, zones, i, &zone->acme[k].hosts[h]);
+		}
+	}
+}
+
+static bool is_allowed(const struct gtm_zone_conf *zone, const struct acme_challenge *challenge)
+{
+	for (size_t i = 0; i < zone->n_acme; i++) {
+		const struct gtm_acme_conf *rule = &zone->acme[i];
+		if (!acme_region_is_among(challenge->member->region, rule->regions,
+					  rule->n_regions))
+			continue;
+		for (size_t k = 0; k < rule->n_hosts; k++) {
+			if (strcmp(rule->hosts[k], challenge->host) == 0)
+				return true;
+		}
+	}
+	return false;
+}
+
+int gtm_acme_answer(const struct gtm_dns_conf *dns, const struct acme_challenge *challenge,
+		    struct overlay *overlay)
+{
+	struct spot spot;
+
+	spot_find(overlay->zones, challenge->host, &spot);
+	if (!spot.zone)
+		return ACME_FOREIGN;
+	if (!spot.texts || !is_allowed(&dns->zones[zone_index(spot.zone)], challenge))
+		return ACME_REFUSED;
+	const struct sign_whom whom = { gtm_signer_of(spot.zone), spot.zone, spot.name };
+	int r = overlay_add_text(overlay, &whom, spot.texts, span_str(challenge->answer));
+	return r < 0 ? err_pass(r) : ACME_ANSWERED;
+}

@@ -1,0 +1,579 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * gtm_conf: the tables, and the checks that tables cannot say.
+ */
+#include "gtm/conf/gtm_conf.h"
+
+#include <ctype.h>
+#include <sys/stat.h>
+
+#include "core/base/obj.h"
+#include "core/process/privileges.h"
+#include "gtm/dnssec/dnskey.h"
+#include "gtm/steer/table.h"
+#include "gtm/zone/wire.h"
+#include "gtm/zone/zone.h"
+
+/* clang-format off */
+#define S      INT64_C(1000)
+#define DAY_MS (86400 * S)
+/* As CONF_DURATION, and sets has_NAME if the key is in the file. */
+#define DURATION_GIVEN(type_, name_, field_, min_ms_, max_ms_, initial_, help_) \
+	{ .name = #name_, .type = CONF_TYPE_DURATION, CONF_AT(type_, field_), .set_offset = offsetof(type_, has_##name_), .has_range = true, .min = (min_ms_), .max = (max_ms_), .initial = (initial_), .help = (help_) }
+
+static const struct conf_choice policies[] = {
+	{ "nearest", STEER_NEAREST }, { "latency", STEER_LATENCY }, { "failover", STEER_FAILOVER }, { "weighted", STEER_WEIGHTED }, { "all", STEER_ALL }, { NULL, 0 }
+};
+
+static const struct conf_key weight_keys[] = {
+	{ .name = "", .type = CONF_TYPE_COUNT, .offset = offsetof(struct gtm_weight_conf, weight), .has_range = true, .min = 0, .max = 1000000, .required = true,
+	  .help = "The region's share of clients relative to all weights, in steps of 1/512. With 0, it gets clients only when the others are down or full. If all are 0, the shares are equal." },
+	CONF_END
+};
+static const struct conf_section weight_section = {
+	.name = "dns.zones[].steer[].weights", .struct_size = sizeof(struct gtm_weight_conf), .keys = weight_keys,
+	.key_offset = offsetof(struct gtm_weight_conf, region),
+	.help = "The weight of each region for weighted routing, keyed by region name.",
+};
+
+static const struct conf_key override_keys[] = {
+	CONF_LIST_OF(struct gtm_override_conf, clients, n_clients, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Matches clients in these networks. If the query has no EDNS Client Subnet (ECS), the resolver's address is compared."),
+	CONF_LIST_OF(struct gtm_override_conf, countries, n_countries, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches clients that `geography.database` locates in these countries, as ISO 3166-1 alpha-2 codes in either case: `[IE, GB]` (not UK)."),
+	CONF_LIST_OF(struct gtm_override_conf, continents, n_continents, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches clients on these continents: AF, AN, AS, EU, NA, OC or SA."),
+	CONF_LIST_OF(struct gtm_override_conf, regions, n_regions, CONF_TYPE_STRING, CONF_REQUIRED, "The regions for matching clients, which must be among the name's `regions` or `weights`. The first healthy one is used. If none is healthy, `policy` decides."),
+	CONF_END
+};
+static const struct conf_section override_section = {
+	.name = "dns.zones[].steer[].overrides[]", .struct_size = sizeof(struct gtm_override_conf), .keys = override_keys,
+	.help = "A rule that sends some clients to fixed regions regardless of `policy` (geolocation or IP-based routing). The first matching rule applies.",
+};
+
+static const struct conf_key https_keys[] = {
+	CONF_LIST_OF(struct gtm_https_conf, alpn, n_alpn, CONF_TYPE_STRING, CONF_OPTIONAL, "The ALPN protocols to advertise in addition to HTTP/1.1, such as `[h2]`."),
+	CONF_COUNT  (struct gtm_https_conf, port, 1, 65535, CONF_NO_INITIAL, "The port to advertise. Without it, clients use 443."),
+	CONF_END
+};
+static const struct conf_section https_section = {
+	.name = "dns.zones[].steer[].https", .struct_size = sizeof(struct gtm_https_conf), .keys = https_keys,
+	.help = "An HTTPS record (RFC 9460) with the client's steered addresses as hints, so that browsers connect over TLS on the first attempt.",
+};
+
+static const struct conf_key steer_keys[] = {
+	CONF_STRING  (struct gtm_steer_conf, name,    CONF_REQUIRED, CONF_NO_INITIAL, "The full domain name to steer, which may be the zone apex or a wildcard. The zone file must not have A, AAAA or CNAME records for it."),
+	CONF_STRING  (struct gtm_steer_conf, service, CONF_REQUIRED, CONF_NO_INITIAL, "The service whose health and load decide the answer. It must match a `services[].name` on the edges."),
+	CONF_CHOICE (struct gtm_steer_conf, policy, policies, "nearest", "The routing policy. `nearest` ranks healthy regions by measured latency, then geography; `latency` ignores geography; `failover` follows the order of `regions`; `weighted` uses `weights`; `all` answers with every healthy region."),
+	{ .name = "explore", .type = CONF_TYPE_BOOL, CONF_AT(struct gtm_steer_conf, explore), .set_offset = offsetof(struct gtm_steer_conf, has_explore), .initial = "true",
+	  .help = "With `policy: nearest` or `latency`, allows the GTM to send some clients temporarily to a region that may be nearer, to measure its latency. See `steering.latency`." },
+	CONF_LIST_OF(struct gtm_steer_conf, needs, n_needs, CONF_TYPE_STRING, CONF_OPTIONAL, "Services that this service depends on. In a region where one of them is down, this service counts as down for all its steered names."),
+	CONF_LIST_OF(struct gtm_steer_conf, regions, n_regions, CONF_TYPE_STRING, CONF_OPTIONAL, "The regions that may serve this name, in failover order. Without it, all regions may."),
+	CONF_MAP    (struct gtm_steer_conf, weights, n_weights, &weight_section, "The share of clients for each region with `policy: weighted`, such as `{eu-west: 3, us-east: 1}`."),
+	CONF_LIST   (struct gtm_steer_conf, overrides, n_overrides, &override_section, CONF_OPTIONAL, "Rules that send clients to fixed regions by network, country or continent."),
+	CONF_DURATION(struct gtm_steer_conf, "ttl", ttl_ms, 1 * S, DAY_MS, "30s", "The TTL of steered answers: how long resolvers may cache them, and so how long clients take to follow a failover."),
+	DURATION_GIVEN(struct gtm_steer_conf, failover_ttl, failover_ttl_ms, 1 * S, DAY_MS, "10s", "The maximum TTL of steered answers while one of the name's regions is down, or the GTM is cut off from the cluster. A short value speeds up failback."),
+	CONF_SECTION_OPTIONAL(struct gtm_steer_conf, https, &https_section, "Publishes an HTTPS record for the name. Without it, the GTM generates none."),
+	CONF_SECTION_OPTIONAL(struct gtm_steer_conf, probe, &probe_section, "Probes the name's regions from other regions (external health checks)."),
+	CONF_COUNT   (struct gtm_steer_conf, answers, 1, STEER_MAX_ANSWERS, "1", "The number of addresses in an answer (multivalue answers). They come from the chosen region, or from all healthy regions with `policy: all`."),
+	CONF_END
+};
+static const struct conf_section steer_section = {
+	.name = "dns.zones[].steer[]", .struct_size = sizeof(struct gtm_steer_conf), .keys = steer_keys,
+	.aliases = CONF_ALIASES({ "needs", "depends_on" }),
+	.help = "A steered name: the GTM chooses its A and AAAA records for each client by health, load and routing policy (GSLB).",
+};
+
+static const struct conf_choice denials[] = {
+	{ "nsec", GTM_DENIAL_NSEC }, { "nsec3", GTM_DENIAL_NSEC3 }, { "minimal", GTM_DENIAL_MINIMAL }, { "compact", GTM_DENIAL_COMPACT }, { NULL, 0 }
+};
+
+static const struct conf_choice key_policies[] = {
+	{ "files", GTM_POLICY_FILES }, { "csk", GTM_POLICY_CSK }, { "ksk-and-zsk", GTM_POLICY_KSK_AND_ZSK }, { NULL, 0 }
+};
+static const struct conf_choice key_algorithms[] = { { "ecdsap256sha256", DNSKEY_ECDSA_P256 }, { "ed25519", DNSKEY_ED25519 }, { "13", DNSKEY_ECDSA_P256 }, { "15", DNSKEY_ED25519 }, { NULL, 0 } };
+
+static const struct conf_key dnssec_keys[] = {
+	CONF_PATH    (struct gtm_dnssec_conf, keys,   CONF_REQUIRED, CONF_NO_INITIAL, "The directory of the zone's keys, with BIND's file names: `Kexample.com.+013+12345.key` and `.private`. With an automatic `policy`, `process.user` must be able to write to it."),
+	CONF_CHOICE  (struct gtm_dnssec_conf, denial, denials, "nsec", "The method for denial of existence. `nsec` and `nsec3` are signed in advance. `minimal` (RFC 4470) and `compact` (RFC 9824) are signed per query and prevent zone walking."),
+	CONF_DURATION(struct gtm_dnssec_conf, "validity", validity_ms, 10 * S, 90 * DAY_MS, "14d", "How long a signature (RRSIG) is valid. The GTM renews it after half of this time."),
+	CONF_CHOICE  (struct gtm_dnssec_conf, policy, key_policies, "files", "How keys are managed. `files` uses keys that you create. `csk` creates and rolls one combined signing key. `ksk-and-zsk` creates and rolls a separate KSK and ZSK."),
+	{ .name = "algorithm", .type = CONF_TYPE_CHOICE, CONF_AT(struct gtm_dnssec_conf, algorithm), .set_offset = offsetof(struct gtm_dnssec_conf, has_algorithm), .choices = key_algorithms, .initial = "ecdsap256sha256",
+	  .help = "The algorithm of the keys that the GTM creates. Changing it starts an algorithm rollover." },
+	DURATION_GIVEN(struct gtm_dnssec_conf, ksk_lifetime, ksk_lifetime_ms, 0, 3650 * DAY_MS, "0s", "How long a KSK or CSK is used before an automatic key rollover, which needs a new DS record in the parent zone. 0s disables the rollover."),
+	DURATION_GIVEN(struct gtm_dnssec_conf, zsk_lifetime, zsk_lifetime_ms, 0, 3650 * DAY_MS, "90d", "How long a ZSK is used before an automatic key rollover, with `policy: ksk-and-zsk`. 0s disables the rollover."),
+	CONF_DURATION(struct gtm_dnssec_conf, "dnskey_ttl", dnskey_ttl_ms, 1 * S, 7 * DAY_MS, "1h", "The TTL of the DNSKEY records. A new key waits this long, plus `propagation_delay`, before it signs zone data."),
+	CONF_DURATION(struct gtm_dnssec_conf, "propagation_delay", propagation_ms, 0, 7 * DAY_MS, "1h", "The longest time that a change takes to reach all name servers of the zone. It is added to every TTL that a key rollover waits for."),
+	DURATION_GIVEN(struct gtm_dnssec_conf, max_zone_ttl, max_zone_ttl_ms, 1 * S, 30 * DAY_MS, "1d", "The longest TTL allowed in the zone with an automatic `policy`. A retired key stays published this long, while resolvers may still cache its signatures."),
+	DURATION_GIVEN(struct gtm_dnssec_conf, parent_ds_ttl, parent_ds_ttl_ms, 1 * S, 30 * DAY_MS, "1d", "The TTL of the DS record in the parent zone. With an automatic `policy`, the old KSK keeps signing this long after the new DS is confirmed."),
+	CONF_END
+};
+static const struct conf_section dnssec_section = {
+	.name = "dns.zones[].dnssec", .struct_size = sizeof(struct gtm_dnssec_conf), .keys = dnssec_keys,
+	.help = "DNSSEC signing of the zone by the GTM. See docs/guides/dns/dnssec.md.",
+};
+
+static const struct conf_key secondary_keys[] = {
+	CONF_SCALAR(struct gtm_secondary_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "The address that NOTIFY is sent to; the port defaults to 53. Zone transfers are allowed from this IP address."),
+	CONF_STRING(struct gtm_secondary_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The name of the TSIG key in `dns.keys` that signs transfers and NOTIFY. Without it, only the source address is checked."),
+	CONF_END
+};
+static const struct conf_section secondary_section = {
+	.name = "dns.zones[].secondaries[]", .struct_size = sizeof(struct gtm_secondary_conf), .keys = secondary_keys,
+	.help = "A secondary (slave) name server. It receives NOTIFY and may transfer the zone by AXFR or IXFR.",
+};
+
+static const struct conf_key primary_keys[] = {
+	CONF_SCALAR(struct gtm_secondary_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "The address to transfer the zone from, over TCP; the port defaults to 53. NOTIFY is accepted from this IP address."),
+	CONF_STRING(struct gtm_secondary_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The name of the TSIG key in `dns.keys` that signs transfers and NOTIFY. Without it, messages are not signed."),
+	CONF_END
+};
+static const struct conf_section primary_section = {
+	.name = "dns.zones[].primaries[]", .struct_size = sizeof(struct gtm_secondary_conf), .keys = primary_keys,
+	.help = "A primary (master) name server that the GTM transfers the zone from. If it fails, the GTM tries the next one.",
+};
+
+static const struct conf_choice algorithms[] = {
+	{ "hmac-sha1", 0 }, { "hmac-sha224", 1 }, { "hmac-sha256", 2 }, { "hmac-sha384", 3 }, { "hmac-sha512", 4 }, { NULL, 0 }
+};
+static const struct conf_key key_keys[] = {
+	CONF_STRING(struct gtm_key_conf, name,   CONF_REQUIRED, CONF_NO_INITIAL, "The key's name, in the form of a domain name. It must be the same on both servers."),
+	CONF_CHOICE(struct gtm_key_conf, algorithm, algorithms, "hmac-sha256", "The HMAC algorithm. It must be the same on both servers."),
+	CONF_PATH  (struct gtm_key_conf, secret, CONF_REQUIRED, CONF_NO_INITIAL, "The file that contains the secret in base64. Only its owner and group may have access to it."),
+	CONF_END
+};
+static const struct conf_section key_section = {
+	.name = "dns.keys[]", .struct_size = sizeof(struct gtm_key_conf), .keys = key_keys,
+	.help = "A TSIG key (RFC 8945): a secret that is shared with another name server to authenticate zone transfers and NOTIFY.",
+};
+
+static const struct conf_key acme_keys[] = {
+	CONF_LIST_OF(struct gtm_acme_conf, hosts,   n_hosts,   CONF_TYPE_STRING, CONF_REQUIRED, "The host names that edges may validate. Each also covers its wildcard. The zone file must have a TXT record at `_acme-challenge.HOST` for each."),
+	CONF_LIST_OF(struct gtm_acme_conf, regions, n_regions, CONF_TYPE_STRING, CONF_OPTIONAL, "The regions whose edges may publish challenges for these hosts. Without it, all edges may."),
+	CONF_END
+};
+static const struct conf_section acme_section = {
+	.name = "dns.zones[].acme[]", .struct_size = sizeof(struct gtm_acme_conf), .keys = acme_keys,
+	.help = "Host names for which the GTM answers the ACME dns-01 challenges of edges. An edge that may publish a challenge can obtain a certificate for the host.",
+};
+
+static const struct conf_key zone_keys[] = {
+	CONF_STRING(struct gtm_zone_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The domain name of the zone (its apex), such as `example.com`."),
+	CONF_PATH  (struct gtm_zone_conf, file, CONF_REQUIRED, CONF_NO_INITIAL, "The zone file, with the SOA, the NS records and all static records. With `primaries`, the GTM writes this file."),
+	CONF_SECTION_OPTIONAL(struct gtm_zone_conf, dnssec, &dnssec_section, "Signs the zone with DNSSEC. Without it, the zone file is served unchanged, including any signatures that it has."),
+	CONF_BOOL  (struct gtm_zone_conf, allow_unsigned, "false", "Allows a signed zone to become unsigned, which a reload, restart or upgrade otherwise refuses. Set it only after the parent's DS record is removed and its TTL has passed."),
+	CONF_LIST  (struct gtm_zone_conf, primaries, n_primaries, &primary_section, CONF_OPTIONAL, "Makes the GTM a secondary that transfers the zone from these name servers. `file` need not exist yet."),
+	CONF_LIST  (struct gtm_zone_conf, secondaries, n_secondaries, &secondary_section, CONF_OPTIONAL, "The name servers that receive NOTIFY and may transfer the zone. Without it, all zone transfers are refused."),
+	CONF_LIST  (struct gtm_zone_conf, steer, n_steer, &steer_section, CONF_OPTIONAL, "The steered names of this zone, whose addresses are chosen for each client."),
+	CONF_LIST  (struct gtm_zone_conf, acme, n_acme, &acme_section, CONF_OPTIONAL, "The host names for which edges may obtain certificates with ACME dns-01 challenges."),
+	CONF_END
+};
+static const struct conf_section zone_section = {
+	.name = "dns.zones[]", .struct_size = sizeof(struct gtm_zone_conf), .keys = zone_keys,
+	.help = "A zone that the GTM is authoritative for.",
+};
+
+static const struct conf_key response_limit_keys[] = {
+	{ .name = "rate", .type = CONF_TYPE_RATE, .offset = offsetof(struct response_limit_conf, rate_per_s), .has_range = true, .min = 1, .max = 1e6, .initial = "200/s",
+	  .help = "The rate of similar responses that one /24 or /56 may receive over UDP. Each name has its own count. Negative, wildcard and error responses share one count per zone and response code." },
+	CONF_COUNT  (struct response_limit_conf, slip, 0, 1000, "2", "One in this many responses over the limit is sent empty with the TC bit, so that real resolvers retry over TCP. The rest are dropped. 0 drops all."),
+	CONF_COUNT  (struct response_limit_conf, max_networks, 1000, 100000000, "100000", "The number of counters, one for each pair of client network and response. Each takes 64 bytes."),
+	CONF_LIST_OF(struct response_limit_conf, exempt, n_exempt, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Client networks that are exempt from response rate limiting."),
+	CONF_END
+};
+static const struct conf_section response_limit_section = {
+	.name = "dns.response_limit", .struct_size = sizeof(struct response_limit_conf), .keys = response_limit_keys,
+	.help = "Response rate limiting (RRL) against reflection and amplification attacks. It applies only to UDP queries without a valid DNS cookie.",
+};
+
+static const struct conf_choice dnstap_whats[] = {
+	{ "queries", DNSTAP_QUERIES }, { "answers", DNSTAP_ANSWERS }, { "both", DNSTAP_QUERIES | DNSTAP_ANSWERS }, { NULL, 0 }
+};
+static const struct conf_key dnstap_keys[] = {
+	CONF_SCALAR(struct dnstap_conf, CONF_TYPE_ADDRESS, listener, CONF_REQUIRED, "The address of the dnstap collector: `unix:/run/dnstap.sock`, or an IP address and TCP port. The GTM reconnects automatically."),
+	CONF_CHOICE(struct dnstap_conf, what, dnstap_whats, "both", "Selects whether queries, responses or both are sent to the collector."),
+	CONF_COUNT (struct dnstap_conf, one_in, 1, 1000000000, "1", "The sampling ratio: one in this many queries is sent, together with its response."),
+	CONF_STRING(struct dnstap_conf, identity, CONF_OPTIONAL, CONF_NO_INITIAL, "The server identity that is included in each dnstap message."),
+	CONF_END
+};
+static const struct conf_section dnstap_section = {
+	.name = "dns.dnstap", .struct_size = sizeof(struct dnstap_conf), .keys = dnstap_keys,
+	.aliases = CONF_ALIASES({ "what", "messages" }),
+	.help = "Export of queries and responses in wire format to a dnstap collector. Messages that the collector does not read in time are dropped.",
+};
+
+static const struct conf_key query_log_keys[] = {
+	CONF_COUNT(struct query_log_conf, one_in, 1, 1000000000, "1", "The sampling ratio: one in this many queries is logged. Each line reports this number as `weight`."),
+	{ .name = "lines_per_second", .type = CONF_TYPE_COUNT, .offset = offsetof(struct query_log_conf, max_per_s), .has_range = true, .min = 1, .max = 10000, .initial = "100",
+	  .help = "The maximum number of query log lines per second. The next line that is written counts the omitted ones in `suppressed`." },
+	CONF_END
+};
+static const struct conf_section query_log_section = {
+	.name = "dns.query_log", .struct_size = sizeof(struct query_log_conf), .keys = query_log_keys,
+	.help = "Query logging: a `dns.query` line at level info with the client, the question and the response code. `query_log: {}` enables it with the defaults.",
+};
+
+static const struct conf_key tls_keys[] = {
+	{ .name = "listen", .type = CONF_TYPE_LIST, CONF_AT(struct gtm_tls_conf, listen), .n_offset = offsetof(struct gtm_tls_conf, n_listen), .item = CONF_TYPE_LISTEN, .required = true, .default_port = 853,
+	  .help = "The addresses for DNS over TLS. The port defaults to 853." },
+	CONF_PATH   (struct gtm_tls_conf, certificate, CONF_REQUIRED, CONF_NO_INITIAL, "The PEM file with the certificate chain, starting with the server's certificate."),
+	CONF_PATH   (struct gtm_tls_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The PEM file with the private key. Without it, the key is read from `certificate`."),
+	CONF_END
+};
+static const struct conf_section tls_section = {
+	.name = "dns.tls", .struct_size = sizeof(struct gtm_tls_conf), .keys = tls_keys,
+	.help = "DNS over TLS (DoT, RFC 7858). A reload reads the certificate again.",
+};
+
+static const struct conf_key dns_keys[] = {
+	{ .name = "listen", .type = CONF_TYPE_LIST, CONF_AT(struct gtm_dns_conf, listen), .n_offset = offsetof(struct gtm_dns_conf, n_listen), .item = CONF_TYPE_LISTEN, .required = true, .default_port = 53,
+	  .help = "The addresses for DNS over UDP and TCP. `:53` is all IPv4 and IPv6 addresses, `0.0.0.0:53` only IPv4, and `[::]:53` only IPv6." },
+	CONF_COUNT   (struct gtm_dns_conf, workers, 0, 512, "auto", "The number of worker threads. `auto` or 0 starts one for each CPU that the affinity mask and the cgroup's CPU quota allow. A change needs a restart."),
+	CONF_BOOL    (struct gtm_dns_conf, pin_workers, "false", "Pins each worker to one CPU and gives it the queries that the kernel receives on that CPU (SO_INCOMING_CPU). A change needs a restart."),
+	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, tls, &tls_section, "Enables DNS over TLS (DoT)."),
+	CONF_DURATION(struct gtm_dns_conf, "tcp_idle_timeout", tcp.idle_timeout_ms, 100, 600 * S, "10s", "How long the GTM waits for a complete query on a TCP or TLS connection before it closes the connection."),
+	{ .name = "tcp_connections", .type = CONF_TYPE_COUNT, .offset = offsetof(struct gtm_dns_conf, tcp.max_conns), .has_range = true, .min = 1, .max = 1000000, .initial = "1000",
+	  .help = "The maximum number of TCP or TLS connections per worker and listen address. At the limit, idle connections are closed to admit new ones." },
+	{ .name = "tcp_client_connections", .type = CONF_TYPE_COUNT, .offset = offsetof(struct gtm_dns_conf, tcp.max_client_conns), .has_range = true, .min = 0, .max = 1000000, .initial = "100",
+	  .help = "The maximum number of TCP and TLS connections from one IPv4 address or IPv6 /64. Further connections are closed immediately. 0 means no limit." },
+	{ .name = "signed_denials", .type = CONF_TYPE_RATE, .offset = offsetof(struct gtm_dns_conf, signed_denials_per_s), .set_offset = offsetof(struct gtm_dns_conf, has_signed_denials), .has_range = true, .min = 10, .max = 1e6, .initial = "5000/s",
+	  .help = "The rate at which each worker signs negative answers for `denial: minimal` or `compact`, counted separately for UDP and TCP. Beyond it, UDP responses are truncated and TCP queries get SERVFAIL." },
+	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, response_limit, &response_limit_section, "Enables response rate limiting (RRL). Without it, responses are not limited."),
+	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, dnstap, &dnstap_section, "Sends queries and responses to a dnstap collector."),
+	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, query_log, &query_log_section, "Enables query logging. Without it, no queries are logged."),
+	CONF_STRING  (struct gtm_dns_conf, nsid,     CONF_OPTIONAL, CONF_NO_INITIAL, "The name server identifier (NSID, RFC 5001) that `dig +nsid` shows. Without it, none is sent."),
+	CONF_STRING  (struct gtm_dns_conf, identity, CONF_OPTIONAL, CONF_NO_INITIAL, "The answer to CH TXT queries for `id.server` and `hostname.bind` (RFC 4892). Without it, these queries are refused."),
+	CONF_STRING  (struct gtm_dns_conf, version,  CONF_OPTIONAL, CONF_NO_INITIAL, "The answer to CH TXT queries for `version.server` and `version.bind`. Without it, these queries are refused."),
+	CONF_PATH    (struct gtm_dns_conf, cookie_secrets, CONF_OPTIONAL, CONF_NO_INITIAL, "A file of up to 4 DNS cookie secrets (RFC 9018), each a line of 32 hexadecimal digits. The first creates cookies. Without it, the cluster's GTMs share a secret and rotate it daily."),
+	CONF_LIST    (struct gtm_dns_conf, keys, n_keys, &key_section, CONF_OPTIONAL, "The TSIG keys that `primaries` and `secondaries` refer to."),
+	CONF_LIST_OF (struct gtm_dns_conf, ds_resolvers, n_ds_resolvers, CONF_TYPE_NAME_SERVER, CONF_OPTIONAL, "Resolvers that the GTM queries for the new DS record during a KSK rollover. The rollover continues when all of them return the record. Without them, confirm the record with `meridianctl dnssec ds-seen`."),
+	CONF_LIST_OF (struct gtm_dns_conf, notify_source, n_notify_source, CONF_TYPE_IP, CONF_OPTIONAL, "The source addresses of NOTIFY messages, one for IPv4 and one for IPv6. Without it, an address from `listen` is used. `0.0.0.0` and `::` leave the choice to the kernel."),
+	CONF_LIST    (struct gtm_dns_conf, zones, n_zones, &zone_section, CONF_REQUIRED, "The zones that the GTM serves. Queries for other zones are refused."),
+	CONF_END
+};
+static const struct conf_section dns_section = {
+	.name = "dns", .struct_size = sizeof(struct gtm_dns_conf), .keys = dns_keys,
+	.help = "The authoritative DNS server. See docs/guides/dns/authoritative-dns.md.",
+};
+
+static const struct conf_key location_keys[] = {
+	CONF_REAL(struct node_location, latitude,  CONF_REQUIRED,  -90,  90, CONF_NO_INITIAL, "The latitude in degrees. North is positive."),
+	CONF_REAL(struct node_location, longitude, CONF_REQUIRED, -180, 180, CONF_NO_INITIAL, "The longitude in degrees. East is positive."),
+	CONF_END
+};
+static const struct conf_section location_section = {
+	.name = "regions[].location", .struct_size = sizeof(struct node_location), .keys = location_keys,
+	.help = "The region's coordinates. `policy: nearest` ranks regions by great-circle distance until their latency is measured.",
+};
+
+static const struct conf_key region_keys[] = {
+	CONF_STRING (struct gtm_region_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The region's name. It must match `node.region` and the member certificates of its edges."),
+	CONF_SECTION_OPTIONAL(struct gtm_region_conf, location, &location_section, "The region's coordinates for geographic steering. A region without them is ranked last."),
+	CONF_LIST_OF(struct gtm_region_conf, addresses, n_addresses, CONF_TYPE_PREFIX, CONF_OPTIONAL, "The networks allowed for this region's edges. DNS answers with an address from an edge's `node.addresses` only if it is inside one of them."),
+	CONF_LIST_OF(struct gtm_region_conf, static_addresses, n_static_addresses, CONF_TYPE_IP, CONF_OPTIONAL, "The addresses of servers outside the cluster, such as a load balancer. DNS answers with each unless it fails its probe. A region that has them counts as having unlimited capacity."),
+	CONF_END
+};
+static const struct conf_section region_section = {
+	.name = "regions[]", .struct_size = sizeof(struct gtm_region_conf), .keys = region_keys,
+	.help = "A region that clients can be steered to. Clients whose location is unknown get the regions in the order of this list.",
+};
+
+static const struct conf_key fallback_keys[] = {
+	{ .name = "", .type = CONF_TYPE_LIST, .offset = offsetof(struct gtm_fallback_conf, addresses), .n_offset = offsetof(struct gtm_fallback_conf, n_addresses),
+	  .item = CONF_TYPE_IP, .required = true, .help = "The fallback IPv4 and IPv6 addresses of the steered name." },
+	CONF_END
+};
+static const struct conf_section fallback_section = {
+	.name = "fallback", .struct_size = sizeof(struct gtm_fallback_conf), .keys = fallback_keys,
+	.key_offset = offsetof(struct gtm_fallback_conf, name),
+	.help = "Fixed addresses for steered names, keyed by name. The GTM answers with them while no edge with an address reports the name's service. Secondary name servers always answer with them. Without a fallback, the GTM answers SERVFAIL with the extended error \"not ready\".",
+};
+
+static const struct conf_key gtm_keys[] = {
+	CONF_SECTION(struct gtm_conf, node, &node_section, CONF_REQUIRED, "The name and region of this GTM."),
+	{ .name = "cluster", .type = CONF_TYPE_SECTION, .offset = offsetof(struct gtm_conf, cluster.conf), .section = &cluster_section,
+	  .set_offset = offsetof(struct gtm_conf, cluster.set), .help = "Joins the cluster whose edges this GTM steers clients to. Without it, steered names get only the addresses in `regions[].static_addresses` and `fallback`." },
+	CONF_SECTION(struct gtm_conf, drills, &drills_section, CONF_OPTIONAL, "Controls whether this GTM takes part in failover drills."),
+	CONF_SECTION_OPTIONAL(struct gtm_conf, admin, &admin_section, "The admin API: status, metrics, the dashboard and the commands of meridianctl."),
+	CONF_SECTION(struct gtm_conf, log,       &log_section,       CONF_OPTIONAL, "The level, format and destination of the log."),
+	CONF_SECTION(struct gtm_conf, process,   &process_section,   CONF_OPTIONAL, "Process settings: the user, the sandbox, binary upgrades and automatic reloads."),
+	CONF_SECTION(struct gtm_conf, dns,       &dns_section,       CONF_REQUIRED, "The DNS listeners, the zones and their steered names."),
+	CONF_LIST   (struct gtm_conf, regions,   n_regions, &region_section, CONF_OPTIONAL, "The regions that clients can be steered to."),
+	CONF_MAP    (struct gtm_conf, fallback,  n_fallback, &fallback_section, "The fallback addresses of steered names, keyed by name."),
+	CONF_SECTION(struct gtm_conf, geography, &geography_section, CONF_OPTIONAL, "The GeoIP database that locates clients."),
+	CONF_SECTION(struct gtm_conf, steering,  &steer_rules_section, CONF_OPTIONAL, "The settings for failover, failback, spillover, error steering and latency measurement."),
+	CONF_PATH   (struct gtm_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "The directory for state that survives a restart: DNSSEC signatures, overrides and measured latency. Without it, zones are signed again at each start and the other state is kept in the `cluster.identity` directory. A change needs a restart."),
+	CONF_END
+};
+const struct conf_section gtm_section = {
+	.name = "meridian-gtm", .struct_size = sizeof(struct gtm_conf), .keys = gtm_keys,
+	.aliases = CONF_ALIASES({ "state_folder", "state_directory" }),
+	.help = "The configuration file of meridian-gtm.",
+};
+/* clang-format on */
+
+/* ---- checks -------------------------------------------------------------------------------- */
+
+/* The wire form of a name in the file, or a fault at its place. */
+static struct span check_name(struct conf *conf, const char *const *name, uint8_t *wire)
+{
+	size_t len = *name ? zone_name_from_text(*name, wire) : 0;
+
+	if (*name && len == 0)
+		conf_fault(conf, name, "expected a domain name, found \"%s\"", *name);
+	return span_of(wire, len);
+}
+
+/* An invalid name stays as it is, for the message. */
+static void normalize_name(struct conf *conf, const char **name)
+{
+	uint8_t wire[ZONE_MAX_NAME];
+	size_t len = *name ? zone_name_from_text(*name, wire) : 0;
+	char *text = len > 1 ? conf_alloc(conf, len) : NULL;
+
+	if (!text)
+		return;
+	zone_name_to_text(span_of(wire, len), text, len);
+	text[len - 2] = '\0';
+	*name = text;
+}
+
+/* Codes of countries and continents. Other text stays as it is, for the message. */
+static void capitalize_codes(struct conf *conf, const char **codes, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		char *code = codes[i] && strlen(codes[i]) == 2 ? conf_alloc(conf, 3) : NULL;
+
+		for (size_t k = 0; code && k < 3; k++)
+			code[k] = (char)toupper((uint8_t)codes[i][k]);
+		codes[i] = code ? code : codes[i];
+	}
+}
+
+static void normalize_zone(struct conf *conf, const struct gtm_zone_conf *zone)
+{
+	for (size_t i = 0; i < zone->n_steer; i++) {
+		normalize_name(conf, &zone->steer[i].name);
+		normalize_name(conf, &zone->steer[i].probe.host);
+		for (size_t k = 0; k < zone->steer[i].n_overrides; k++) {
+			const struct gtm_override_conf *override = &zone->steer[i].overrides[k];
+
+			capitalize_codes(conf, override->countries, override->n_countries);
+			capitalize_codes(conf, override->continents, override->n_continents);
+		}
+	}
+	for (size_t i = 0; i < zone->n_secondaries; i++)
+		normalize_name(conf, &zone->secondaries[i].key);
+	for (size_t i = 0; i < zone->n_primaries; i++)
+		normalize_name(conf, &zone->primaries[i].key);
+	for (size_t i = 0; i < zone->n_acme; i++) {
+		for (size_t k = 0; k < zone->acme[i].n_hosts; k++)
+			normalize_name(conf, &zone->acme[i].hosts[k]);
+	}
+}
+
+static void normalize_names(struct conf *conf, const struct gtm_conf *gtm)
+{
+	for (size_t i = 0; i < gtm->dns.n_zones; i++)
+		normalize_zone(conf, &gtm->dns.zones[i]);
+	for (size_t i = 0; i < gtm->dns.n_keys; i++)
+		normalize_name(conf, &gtm->dns.keys[i].name);
+	for (size_t i = 0; i < gtm->n_fallback; i++)
+		normalize_name(conf, &gtm->fallback[i].name);
+}
+
+const struct gtm_fallback_conf *gtm_fallback_of(const struct gtm_conf *gtm, const char *name)
+{
+	for (size_t i = 0; i < gtm->n_fallback; i++) {
+		if (gtm->fallback[i].name && strcasecmp(gtm->fallback[i].name, name) == 0)
+			return &gtm->fallback[i];
+	}
+	return NULL;
+}
+
+/* A key needs the time to be known, to sign, and to be forgotten. */
+static void check_lifetimes(struct conf *conf, const struct gtm_dnssec_conf *dnssec)
+{
+	int64_t least_ms =
+		2 * (MAX(dnssec->dnskey_ttl_ms, dnssec->max_zone_ttl_ms) + dnssec->propagation_ms);
+	const int64_t *lifetimes_ms[] = { &dnssec->ksk_lifetime_ms, &dnssec->zsk_lifetime_ms };
+
+	for (size_t i = 0; dnssec->set && i < ARRAY_LEN(lifetimes_ms); i++) {
+		if (*lifetimes_ms[i] && *lifetimes_ms[i] < least_ms)
+			conf_fault(
+				conf, lifetimes_ms[i],
+				"the key lifetime is too short for a rollover: expected at least "
+				"%lld s, which is 2 x (the longest TTL + `propagation_delay`)",
+				(long long)(least_ms / S));
+	}
+}
+
+/* By the user that we become: new keys are made while the zone is served. */
+static void check_key_folder(struct conf *conf, const struct gtm_conf *gtm,
+			     const struct gtm_dnssec_conf *dnssec)
+{
+	struct rights_user user;
+	struct stat folder;
+
+	if (!dnssec->keys || dnssec->policy == GTM_POLICY_FILES ||
+	    rights_user_find(gtm->process.user, &user) < 0 || user.uid == 0 ||
+	    stat(dnssec->keys, &folder) < 0)
+		return;
+	if (!(folder.st_uid == user.uid && folder.st_mode & S_IWUSR) &&
+	    !(folder.st_gid == user.gid && folder.st_mode & S_IWGRP))
+		conf_warn(conf, &dnssec->keys,
+			  "%s: `policy` creates keys in this directory, but %s cannot write to it: "
+			  "chown it to that user, and chmod 750",
+			  dnssec->keys, gtm->process.user ? gtm->process.user : "the current user");
+}
+
+/* False: the name is missing, invalid or outside the zone. */
+static bool check_steered_name(struct conf *conf, const struct gtm_conf *gtm,
+			       const struct gtm_zone_conf *zone, struct span apex,
+			       const char *const *text)
+{
+	uint8_t wire[ZONE_MAX_NAME];
+	struct span name = check_name(conf, text, wire);
+
+	if (!name.len)
+		return false;
+	if (apex.len && !wire_is_below(name, apex)) {
+		conf_fault(conf, text,
+			   "\"%s\" is not in the zone \"%s\": write the full name, such as "
+			   "\"%.*s.%s\"",
+			   *text, zone->name, (int)strcspn(*text, "."), *text, zone->name);
+		return false;
+	}
+	if (zone->n_secondaries && !gtm_fallback_of(gtm, *text))
+		conf_warn(conf, text,
+			  "\"%s\" has no address at the zone's secondaries, which cannot steer: "
+			  "add the name to `fallback`",
+			  *text);
+	return true;
+}
+
+/* False: one of its steered names is invalid. */
+static bool check_zone(struct conf *conf, const struct gtm_conf *gtm, size_t i)
+{
+	const struct gtm_zone_conf *zone = &gtm->dns.zones[i];
+	uint8_t apex_wire[ZONE_MAX_NAME];
+	bool has_valid_names = true;
+	struct span apex = check_name(conf, &zone->name, apex_wire);
+
+	check_lifetimes(conf, &zone->dnssec);
+	check_key_folder(conf, gtm, &zone->dnssec);
+	for (size_t k = 0; k < zone->n_steer; k++)
+		has_valid_names &= check_steered_name(conf, gtm, zone, apex, &zone->steer[k].name);
+	if (zone->dnssec.denial >= GTM_DENIAL_MINIMAL && zone->n_secondaries)
+		conf_fault(conf, &zone->dnssec.denial,
+			   "a zone with `secondaries` needs `denial: nsec` or `nsec3`: secondaries "
+			   "have no private key to sign negative answers");
+	if (zone->n_primaries && (zone->n_steer || zone->dnssec.set))
+		conf_fault(conf, &zone->name,
+			   "a zone with `primaries` is served unchanged and cannot be signed or "
+			   "steered: remove `dnssec` and `steer`");
+	if (zone->n_steer > 0 && gtm->n_regions == 0)
+		conf_fault(
+			conf, &zone->name,
+			"the zone has steered names, but there are no `regions`: add at least one");
+	return has_valid_names;
+}
+
+static void check_regions(struct conf *conf, const struct gtm_conf *gtm)
+{
+	if (gtm->n_regions > STEER_MAX_REGIONS)
+		conf_fault(conf, &gtm->regions, "expected at most %d regions, found %zu",
+			   STEER_MAX_REGIONS, gtm->n_regions);
+	for (size_t i = 0; i < gtm->n_regions; i++) {
+		const struct gtm_region_conf *region = &gtm->regions[i];
+		for (size_t k = 0; region->name && k < i; k++) {
+			if (gtm->regions[k].name && strcmp(gtm->regions[k].name, region->name) == 0)
+				conf_fault(conf, &region->name,
+					   "region \"%s\" is defined twice: remove or rename one",
+					   region->name);
+		}
+		if (region->n_addresses == 0 && region->n_static_addresses == 0)
+			conf_fault(conf, region,
+				   "the region has no addresses: set `addresses` to the networks "
+				   "of its edges, or list servers in `static_addresses`");
+	}
+}
+
+/* `by_first_label`: a steered name was reported as invalid, and `name` may be what it should be. */
+static bool is_steered(const struct gtm_conf *gtm, const char *name, bool by_first_label)
+{
+	size_t len = by_first_label ? strcspn(name, ".") : SIZE_MAX;
+
+	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
+		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++) {
+			const char *steered = gtm->dns.zones[i].steer[k].name;
+			if (steered && strncasecmp(steered, name, len) == 0)
+				return true;
+		}
+	}
+	return false;
+}
+
+/* `place`: the list in the configuration. */
+static void check_address_count(struct conf *conf, struct addr *const *place, size_t n, size_t max)
+{
+	size_t n_v4 = 0;
+
+	for (size_t i = 0; i < n; i++)
+		n_v4 += addr_ip(&(*place)[i]).len == 4;
+	if (MAX(n_v4, n - n_v4) > max)
+		conf_warn(conf, place,
+			  "%zu addresses of one family exceed the limit of %zu, and the others are "
+			  "never answered: remove some",
+			  MAX(n_v4, n - n_v4), max);
+}
+
+static void check_listeners(struct conf *conf, const struct addr *listen, size_t n)
+{
+	char text[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; i < n; i++) {
+		if (listen[i].any.sa_family == AF_UNIX)
+			conf_fault(conf, &listen[i],
+				   "DNS cannot be served on the Unix socket %s: give an IP address "
+				   "and a port, such as 127.0.0.1:53",
+				   addr_text(&listen[i], text));
+	}
+}
+
+void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
+{
+	bool has_valid_names = true;
+
+	normalize_names(conf, gtm);
+	node_section_check(conf, &gtm->node);
+	if (gtm->cluster.set) {
+		cluster_section_check(conf, &gtm->cluster.conf);
+		cluster_credentials_check(conf, &gtm->node, &gtm->cluster.conf, ROLE_GTM);
+	}
+	check_listeners(conf, gtm->dns.listen, gtm->dns.n_listen);
+	drills_section_check(conf, &gtm->drills, gtm->cluster.set);
+	log_section_check(conf, &gtm->log);
+	admin_section_check(conf, &gtm->admin);
+	secret_file_check(conf, gtm->dns.tls.key ? &gtm->dns.tls.key : &gtm->dns.tls.certificate);
+	process_section_check(conf, &gtm->process);
+	if (gtm->dns.query_log.set && gtm->log.level < LOG_LEVEL_INFO)
+		conf_fault(conf, &gtm->dns.query_log,
+			   "`query_log` writes at level info, which `log.level` hides: set "
+			   "`log.level` to info or debug");
+	for (size_t i = 0; i < gtm->dns.n_zones; i++)
+		has_valid_names &= check_zone(conf, gtm, i);
+	check_regions(conf, gtm);
+	steer_rules_check(conf, &gtm->steering);
+	probe_conf_check(conf, gtm);
+	for (size_t i = 0; i < gtm->n_regions; i++)
+		check_address_count(conf, &gtm->regions[i].static_addresses,
+				    gtm->regions[i].n_static_addresses, STEER_MAX_EDGES);
+	for (size_t i = 0; i < gtm->n_fallback; i++) {
+		check_address_count(conf, &gtm->fallback[i].addresses, gtm->fallback[i].n_addresses,
+				    STEER_MAX_ANSWERS);
+		if (gtm->fallback[i].name &&
+		    !is_steered(gtm, gtm->fallback[i].name, !has_valid_names))
+			conf_fault(conf, &gtm->fallback[i].addresses,
+				   "\"%s\" is not a steered name: add it to `dns.zones[].steer`, "
+				   "or remove it from `fallback`",
+				   gtm->fallback[i].name);
+	}
+}

@@ -1,0 +1,173 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * gtm_conf: the configuration file of meridian-gtm, bound to structs.
+ */
+#pragma once
+
+#include "cluster/agent/cluster.h"
+#include "cluster/conf/cluster_conf.h"
+#include "core/conf/common_conf.h"
+#include "core/process/process_conf.h"
+#include "gtm/answer/dnstap.h"
+#include "gtm/answer/query_log.h"
+#include "gtm/answer/rrl.h"
+#include "gtm/answer/tcp_limits.h"
+#include "gtm/conf/probe.h"
+#include "gtm/steer/steer.h"
+
+struct gtm_weight_conf {
+	const char *region;
+	uint32_t weight;
+};
+
+/* Clients of some networks or countries, and where they go. */
+struct gtm_override_conf {
+	const char **regions, **countries, **continents;
+	size_t n_regions, n_countries, n_continents;
+	struct prefix *clients;
+	size_t n_clients;
+};
+
+struct gtm_steer_conf {
+	const char *name, *service;
+	int policy;
+	bool explore;
+	const char **needs;
+	size_t n_needs;
+	const char **regions;
+	size_t n_regions;
+	struct gtm_weight_conf *weights;
+	size_t n_weights;
+	struct gtm_override_conf *overrides;
+	size_t n_overrides;
+	int64_t ttl_ms, failover_ttl_ms;
+	uint32_t answers;
+	struct gtm_https_conf {
+		bool set;
+		const char **alpn;
+		size_t n_alpn;
+		uint32_t port;
+	} https;
+	struct probe_conf probe;
+	bool has_explore, has_failover_ttl; /* the key is in the file */
+};
+
+enum gtm_policy {
+	GTM_POLICY_FILES, /* keys come and go as somebody else says */
+	GTM_POLICY_CSK,
+	GTM_POLICY_KSK_AND_ZSK,
+};
+
+enum gtm_denial { GTM_DENIAL_NSEC, GTM_DENIAL_NSEC3, GTM_DENIAL_MINIMAL, GTM_DENIAL_COMPACT };
+
+struct gtm_dnssec_conf {
+	bool set;
+	const char *keys;
+	int denial; /* enum gtm_denial */
+	int64_t validity_ms;
+	int policy;                               /* enum gtm_policy */
+	int algorithm;                            /* of new keys */
+	int64_t ksk_lifetime_ms, zsk_lifetime_ms; /* 0: for ever */
+	int64_t dnskey_ttl_ms, max_zone_ttl_ms, parent_ds_ttl_ms, propagation_ms;
+	/* The key is in the file: */
+	bool has_algorithm, has_ksk_lifetime, has_zsk_lifetime, has_max_zone_ttl, has_parent_ds_ttl;
+};
+
+/* Another name server that has the zone from us. */
+struct gtm_secondary_conf {
+	struct addr address;
+	const char *key;
+};
+
+struct gtm_key_conf {
+	const char *name, *secret;
+	int algorithm; /* index into tsig_algorithms */
+};
+
+/* For which hosts the edges of which regions may have certificates. */
+struct gtm_acme_conf {
+	const char **hosts, **regions;
+	size_t n_hosts, n_regions;
+};
+
+struct gtm_zone_conf {
+	const char *name, *file;
+	struct gtm_secondary_conf *secondaries, *primaries;
+	size_t n_secondaries, n_primaries;
+	struct gtm_dnssec_conf dnssec;
+	bool allow_unsigned;
+	struct gtm_steer_conf *steer;
+	size_t n_steer;
+	struct gtm_acme_conf *acme;
+	size_t n_acme;
+};
+
+struct gtm_dns_conf {
+	struct addr *listen;
+	size_t n_listen;
+	uint32_t workers;
+	bool pin_workers;
+	struct gtm_tls_conf {
+		bool set;
+		struct addr *listen;
+		size_t n_listen;
+		const char *certificate, *key;
+	} tls;
+	struct tcp_limits tcp;
+	double signed_denials_per_s;
+	bool has_signed_denials; /* the key is in the file */
+	struct response_limit_conf response_limit;
+	struct dnstap_conf dnstap;
+	struct query_log_conf query_log;
+	const char *nsid, *identity, *version, *cookie_secrets;
+	struct gtm_key_conf *keys;
+	size_t n_keys;
+	struct addr *ds_resolvers;
+	size_t n_ds_resolvers;
+	struct addr *notify_source;
+	size_t n_notify_source;
+	struct gtm_zone_conf *zones;
+	size_t n_zones;
+};
+
+struct gtm_region_conf {
+	const char *name;
+	struct node_location location;
+	struct prefix *addresses;
+	size_t n_addresses;
+	struct addr *static_addresses;
+	size_t n_static_addresses;
+};
+
+struct gtm_fallback_conf {
+	const char *name;
+	struct addr *addresses;
+	size_t n_addresses;
+};
+
+struct gtm_conf {
+	struct node_conf node;
+	struct drills_conf drills;
+	struct gtm_cluster_part {
+		bool set;
+		struct cluster_conf conf;
+	} cluster;
+	struct admin_section admin;
+	struct log_section log;
+	struct process_section process;
+	struct gtm_dns_conf dns;
+	struct gtm_region_conf *regions;
+	size_t n_regions;
+	struct gtm_fallback_conf *fallback;
+	size_t n_fallback;
+	struct geography_conf geography;
+	struct steer_rules steering;
+	const char *state_folder; /* NULL: none */
+};
+
+extern const struct conf_section gtm_section;
+/* Of a steered name; NULL: it has none. */
+const struct gtm_fallback_conf *gtm_fallback_of(const struct gtm_conf *gtm, const char *name);
+/* What tables cannot say; adds to conf's errors. It first rewrites the domain names that are
+ * compared as text to lower case without a final dot. */
+void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm);

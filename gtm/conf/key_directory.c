@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * key_directory: see the header.
+ */
+#include "gtm/conf/key_directory.h"
+
+#include <errno.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "gtm/dnssec/key_files.h"
+#include "gtm/dnssec/key_roles.h"
+#include "gtm/zone/zone.h"
+
+enum { MAX_ERROR_BYTES = 16384, MAX_PERIOD_S = 60, NS_PER_S = 1000000000, TICK_S = 1 };
+
+static uint32_t seconds(int64_t ms)
+{
+	return (uint32_t)(ms / MS_PER_S);
+}
+
+struct key_policy gtm_keys_policy(const struct gtm_dnssec_conf *conf)
+{
+	uint32_t way_s = seconds(conf->propagation_ms);
+
+	return (struct key_policy){
+		.algorithm = (uint8_t)conf->algorithm,
+		.is_split = conf->policy == GTM_POLICY_KSK_AND_ZSK,
+		.ksk_lifetime_s = conf->ksk_lifetime_ms / MS_PER_S,
+		.zsk_lifetime_s = conf->zsk_lifetime_ms / MS_PER_S,
+		.key_spread_s = seconds(conf->dnskey_ttl_ms) + way_s,
+		.zone_spread_s = seconds(conf->max_zone_ttl_ms) + way_s,
+		.ds_spread_s = seconds(conf->parent_ds_ttl_ms) + way_s,
+	};
+}
+
+static struct span name_of(const struct gtm_zone_conf *zone, uint8_t wire[ZONE_MAX_NAME])
+{
+	return span_of(wire, zone_name_from_text(zone->name, wire));
+}
+
+/* When it was changed last. 0: just now, and what comes next may bear the same time. */
+static int64_t folder_ns(const char *folder, int64_t now_s)
+{
+	struct stat st;
+
+	if (stat(folder, &st) < 0 || st.st_mtim.tv_sec + TICK_S >= now_s)
+		return 0;
+	return st.st_mtim.tv_sec * NS_PER_S + st.st_mtim.tv_nsec;
+}
+
+/* ---- reading ------------------------------------------------------------------------------- */
+
+static int read_folder(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
+		       int64_t now_s, struct buf *errors, struct gtm_keys *ret_keys)
+{
+	const struct gtm_dnssec_conf *conf = &zone->dnssec;
+	uint8_t wire[ZONE_MAX_NAME];
+
+	ret_keys->folder_ns = folder_ns(conf->keys, now_s);
+	int r = dnskeys_read(conf->keys, name_of(zone, wire), errors, &ret_keys->keys);
+	if (r == 0 && before)
+		key_roles_follow(&ret_keys->keys, &before->keys,
+				 now_s - seconds(conf->propagation_ms));
+	return err_pass(r);
+}
+
+static void log_waits(const struct gtm_zone_conf *zone, const struct dnskeys *keys, int64_t now_s,
+		      uint32_t spread_s)
+{
+	for (size_t i = 0; i < keys->n; i++) {
+		const struct dnskey *key = &keys->keys[i];
+		time_t until_s = key_roles_waits_until_s(keys, key, now_s, spread_s);
+		char until[32];
+		struct tm tm;
+		if (until_s == 0)
+			continue;
+		strftime(until, sizeof(until), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&until_s, &tm));
+		LOG_INFO("dnssec.waits", kv_str("zone", zone->name), kv_uint("key", key->tag),
+			 kv_str("until", until),
+			 kv_str("reason", "resolvers may not have the new key yet"));
+	}
+}
+
+/* False: there is no key that can sign. */
+static bool assign(const struct gtm_zone_conf *zone, int64_t now_s, struct gtm_keys *keys)
+{
+	const struct key_policy policy = gtm_keys_policy(&zone->dnssec);
+
+	if (!key_roles_assign(&keys->keys, now_s, policy.key_spread_s))
+		return false;
+	int64_t next_s = key_roles_next_s(&keys->keys, now_s, policy.key_spread_s);
+	if (zone->dnssec.policy != GTM_POLICY_FILES)
+		next_s = MIN(next_s, key_policy_next_s(&policy, &keys->keys));
+	keys->next_s = next_s;
+	return true;
+}
+
+static bool has_secret(const struct dnskeys *keys)
+{
+	for (size_t i = 0; i < keys->n; i++) {
+		if (keys->keys[i].secret)
+			return true;
+	}
+	return false;
+}
+
+static const char *missing_key_remedy(const struct gtm_zone_conf *zone, const struct dnskeys *keys)
+{
+	if (has_secret(keys))
+		return "; check the Publish, Activate and Delete times of the keys";
+	if (zone->dnssec.policy == GTM_POLICY_FILES)
+		return "; create one, or set `policy: csk`";
+	return ". The zone is signed already, and new keys would not match the parent's DS record: "
+	       "restore the key files. If the parent has no DS, a restart makes new keys";
+}
+
+int gtm_keys_read(const struct gtm_zone_conf *zone, const struct gtm_keys *before, int64_t now_s,
+		  struct buf *errors, struct gtm_keys *ret_keys)
+{
+	const struct key_policy policy = gtm_keys_policy(&zone->dnssec);
+	uint8_t wire[ZONE_MAX_NAME];
+	int r = read_folder(zone, before, now_s, errors, ret_keys);
+
+	bool is_first = !before && !has_secret(&ret_keys->keys);
+	if (r == 0 && is_first && zone->dnssec.policy != GTM_POLICY_FILES)
+		r = key_policy_apply(&policy, name_of(zone, wire), &ret_keys->keys, now_s);
+	if (r < 0)
+		return err_pass(r);
+	if (!assign(zone, now_s, ret_keys)) {
+		char prefix[DNSKEY_PREFIX_MAX];
+
+		buf_printf(errors, "%s: expected a key that can sign now: %s*.key and .private%s\n",
+			   zone->dnssec.keys, dnskey_file_prefix(name_of(zone, wire), prefix),
+			   missing_key_remedy(zone, &ret_keys->keys));
+		return err_new(-EINVAL);
+	}
+	log_waits(zone, &ret_keys->keys, now_s, policy.key_spread_s);
+	return 0;
+}
+
+void gtm_keys_fini(struct gtm_keys *keys)
+{
+	dnskeys_free(&keys->keys);
+}
+
+/* ---- the first ones ------------------------------------------------------------------------ */
+
+static bool has_new(const struct dnskeys *keys)
+{
+	for (size_t i = 0; i < keys->n; i++) {
+		if (keys->keys[i].change == DNSKEY_NEW)
+			return true;
+	}
+	return false;
+}
+
+static int save_first(const struct gtm_zone_conf *zone, struct gtm_keys *keys)
+{
+	const char *folder = zone->dnssec.keys;
+	uint8_t wire[ZONE_MAX_NAME];
+	struct span name = name_of(zone, wire);
+	struct dnskeys there;
+	struct buf errors;
+	int lock;
+	int r = key_files_lock(folder, &lock);
+
+	if (r < 0)
+		return err_pass(r);
+	buf_init(&errors, MAX_ERROR_BYTES);
+	r = dnskeys_read(folder, name, &errors, &there);
+	if (r == 0 && !has_secret(&there))
+		r = key_files_save(folder, name, &keys->keys);
+	dnskeys_free(&there);
+	buf_fini(&errors);
+	key_files_unlock(lock);
+	return err_pass(r);
+}
+
+/* Another server may have been faster: its keys are found at the next look. */
+int gtm_keys_begin(const struct gtm_zone_conf *zone, struct gtm_keys *keys)
+{
+	uint8_t wire[ZONE_MAX_NAME];
+	int r = has_new(&keys->keys) ? save_first(zone, keys) : 0;
+
+	if (zone->dnssec.policy != GTM_POLICY_FILES)
+		key_files_leave(zone->dnssec.keys, name_of(zone, wire), &keys->keys);
+	if (r == 0 || r == -EWOULDBLOCK)
+		return 0;
+	LOG_ERROR("dnssec.keys", kv_str("zone", zone->name), kv_str("folder", zone->dnssec.keys),
+		  kv_err(r),
+		  kv_str("advice", "the key directory must be writable for process.user, because "
+				   "the GTM generates keys"));
+	return err_pass(r);
+}
+
+/* ---- from look to look --------------------------------------------------------------------- */
+
+int64_t gtm_keys_wait_s(const struct gtm_zone_conf *zone, const struct gtm_keys *keys,
+			int64_t now_s)
+{
+	int64_t spread_s = gtm_keys_policy(&zone->dnssec).key_spread_s;
+	int64_t period_s = MIN(spread_s / 16, (int64_t)MAX_PERIOD_S);
+
+	return MAX(MIN(period_s, keys->next_s - now_s), 1);
+}
+
+static bool is_same_key(const struct dnskey *a, const struct dnskey *b)
+{
+	return a->is_published == b->is_published && a->is_for_parent == b->is_for_parent &&
+	       a->signs_keys == b->signs_keys && a->signs_data == b->signs_data &&
+	       memcmp(&a->times, &b->times, sizeof(a->times)) == 0;
+}
+
+static bool are_same(const struct dnskeys *a, const struct dnskeys *b)
+{
+	if (a->n != b->n)
+		return false;
+	for (size_t i = 0; i < a->n; i++) {
+		const struct dnskey *other = dnskeys_find(b, &a->keys[i]);
+		if (!other || !is_same_key(&a->keys[i], other))
+			return false;
+	}
+	return true;
+}
+
+/* What cannot be written has not happened. */
+static int keep(const struct gtm_zone_conf *zone, const struct gtm_keys *before, int64_t now_s,
+		struct buf *errors, struct gtm_keys *keys)
+{
+	const struct gtm_dnssec_conf *conf = &zone->dnssec;
+	const struct key_policy policy = gtm_keys_policy(conf);
+	uint8_t wire[ZONE_MAX_NAME];
+	int lock;
+
+	if (conf->policy == GTM_POLICY_FILES)
+		return err_pass(read_folder(zone, before, now_s, errors, keys));
+	int r = key_files_lock(conf->keys, &lock);
+	if (r < 0)
+		return err_pass(r);
+	r = read_folder(zone, before, now_s, errors, keys);
+	if (r == 0 && !has_secret(&keys->keys)) { /* new ones would be strangers to the parent */
+		buf_add_str(errors, "the directory has no private keys; check that it is mounted");
+		r = err_new(-ENOENT);
+	}
+	if (r == 0)
+		r = key_policy_apply(&policy, name_of(zone, wire), &keys->keys, now_s);
+	if (r == 0)
+		r = key_files_save(conf->keys, name_of(zone, wire), &keys->keys);
+	key_files_unlock(lock);
+	return err_pass(r);
+}
+
+static int look(const struct gtm_zone_conf *zone, const struct gtm_keys *before, int64_t now_s,
+		struct buf *errors, struct gtm_keys *keys)
+{
+	int r = keep(zone, before, now_s, errors, keys);
+
+	if (r < 0)
+		return err_pass(r);
+	if (!assign(zone, now_s, keys)) {
+		buf_add_str(errors, "no key can sign now; check the key files and their times");
+		return err_new(-EINVAL);
+	}
+	if (keys->next_s <= now_s) /* what could not be done now */
+		keys->next_s = now_s + MAX_PERIOD_S;
+	return are_same(&keys->keys, &before->keys) ? GTM_KEYS_SAME : GTM_KEYS_CHANGED;
+}
+
+int gtm_keys_follow(const struct gtm_zone_conf *zone, struct gtm_keys *before, int64_t now_s,
+		    struct gtm_keys *ret_keys)
+{
+	struct gtm_keys keys = { 0 };
+	struct buf errors;
+
+	if (before->next_s > now_s && folder_ns(zone->dnssec.keys, now_s) == before->folder_ns)
+		return GTM_KEYS_SAME;
+	buf_init(&errors, MAX_ERROR_BYTES);
+	int r = look(zone, before, now_s, &errors, &keys);
+	if (r == -EWOULDBLOCK) { /* another server is at it: soon again */
+		before->next_s = now_s;
+	} else if (r < 0) {
+		before->next_s = now_s + MAX_PERIOD_S;
+		LOG_ERROR("dnssec.keys", kv_str("zone", zone->name),
+			  kv_str("folder", zone->dnssec.keys), kv_err(r),
+			  kv_span("reason", buf_span(&errors)),
+			  kv_str("then", "the keys are unchanged; the update is retried"));
+	}
+	buf_fini(&errors);
+	if (r == GTM_KEYS_CHANGED) {
+		log_waits(zone, &keys.keys, now_s, gtm_keys_policy(&zone->dnssec).key_spread_s);
+		*ret_keys = keys;
+		return r;
+	}
+	if (r == GTM_KEYS_SAME) {
+		before->next_s = keys.next_s;
+		before->folder_ns = keys.folder_ns;
+	}
+	gtm_keys_fini(&keys);
+	return GTM_KEYS_SAME;
+}
+
+/* ---- the parent ---------------------------------------------------------------------------- */
+
+static int note_ds(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s,
+		   struct dnskeys *keys)
+{
+	uint8_t wire[ZONE_MAX_NAME];
+
+	for (size_t i = 0; i < keys->n; i++) {
+		struct dnskey *key = &keys->keys[i];
+		if (key->tag != tag || !key->secret || !(key->flags & DNSKEY_SEP))
+			continue;
+		if (key->times.ds_publish_s)
+			return GTM_DS_NOTED;
+		key->times.ds_publish_s = now_s;
+		key->change = DNSKEY_RETIMED;
+		return err_pass(key_files_save(zone->dnssec.keys, name_of(zone, wire), keys));
+	}
+	return GTM_DS_NO_KEY;
+}
+
+int gtm_keys_saw_ds(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s)
+{
+	uint8_t wire[ZONE_MAX_NAME];
+	struct dnskeys keys;
+	struct buf errors;
+	int lock;
+
+	if (zone->dnssec.policy == GTM_POLICY_FILES)
+		return GTM_DS_NO_POLICY;
+	int r = key_files_lock(zone->dnssec.keys, &lock);
+	if (r < 0)
+		return err_pass(r);
+	buf_init(&errors, MAX_ERROR_BYTES);
+	r = dnskeys_read(zone->dnssec.keys, name_of(zone, wire), &errors, &keys);
+	if (r == 0)
+		r = note_ds(zone, tag, now_s, &keys);
+	dnskeys_free(&keys);
+	buf_fini(&errors);
+	key_files_unlock(lock);
+	return r;
+}

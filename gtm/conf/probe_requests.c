@@ -1,0 +1,320 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * probe_requests: of a region, the edges of the best fitness that it has are asked, and no others:
+ * that a draining edge answers is no help to clients. Among these the choice is by hash, so that it
+ * is the same at all GTMs, for most services, and from one view to the next.
+ */
+#include "gtm/conf/probe_requests.h"
+
+#include "cluster/records/address_probe_result.h"
+#include "cluster/records/probe_request.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+
+enum { PER_FAMILY = ASK_MAX_ADDRESSES / 2, SCRATCH_BYTES = 64 * 1024 * 1024 };
+_Static_assert((int)STEER_MAX_REGIONS <= (int)ASK_MAX_TARGETS, "an ask has all regions");
+
+enum fitness {
+	NOBODY,
+	UNFIT,  /* sick, draining or ended: it is to be seen when it returns */
+	SILENT, /* it served when we heard of it last */
+	SERVES,
+};
+
+/* --- a region's addresses ------------------------------------------------------------------- */
+
+struct choice {
+	enum fitness fitness;
+	struct family {
+		struct pick {
+			const struct addr *addr;
+			uint64_t rank;
+		} picks[PER_FAMILY]; /* the lowest first */
+		size_t n;
+	} families[2];
+};
+
+static bool is_v6(const struct addr *addr)
+{
+	return addr_ip(addr).len == 16;
+}
+
+/* `nth` of its edge in that family: each edge has one among them before any has two. */
+static void offer(struct choice *choice, enum fitness fitness, const struct addr *addr,
+		  uint64_t nth)
+{
+	struct family *family = &choice->families[is_v6(addr)];
+	struct pick pick = { addr, nth << 56 | hash_fixed(addr_ip(addr), 0) >> 8 };
+
+	if (fitness < choice->fitness)
+		return;
+	if (fitness > choice->fitness)
+		*choice = (struct choice){ .fitness = fitness };
+	for (size_t i = 0; i < family->n; i++) {
+		if (addr_ip_eq(family->picks[i].addr, addr))
+			return;
+	}
+	for (size_t i = 0; i < family->n; i++) {
+		const struct pick other = family->picks[i];
+
+		if (pick.rank < other.rank) {
+			family->picks[i] = pick;
+			pick = other;
+		}
+	}
+	if (family->n < PER_FAMILY)
+		family->picks[family->n++] = pick;
+}
+
+static enum fitness fitness_of(const struct view_member *edge, const char *service_name)
+{
+	const struct view_service *service = view_service_by_name(edge, service_name);
+
+	if (!service || edge->state == MEMBER_LEFT)
+		return NOBODY;
+	if (edge->draining || edge->was_refused ||
+	    (service->health != HEALTH_UP && service->health != HEALTH_DEGRADED))
+		return UNFIT;
+	return member_is_live(edge->state) ? SERVES : SILENT;
+}
+
+static bool is_allowed(const struct gtm_region_conf *region, const struct addr *addr)
+{
+	return prefixes_have(region->addresses, region->n_addresses, addr);
+}
+
+static void offer_edge(struct choice *choice, const struct gtm_region_conf *region,
+		       const struct view_member *edge, const char *service)
+{
+	enum fitness fitness = fitness_of(edge, service);
+	uint64_t n_offered[2] = { 0 };
+
+	for (size_t i = 0; fitness != NOBODY && i < edge->n_addresses; i++) {
+		const struct addr *addr = &edge->addresses[i];
+
+		if (is_allowed(region, addr))
+			offer(choice, fitness, addr, n_offered[is_v6(addr)]++);
+	}
+}
+
+/* --- where a service is --------------------------------------------------------------------- */
+
+static bool is_among(const char *region, const char *const *regions, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (strcmp(regions[i], region) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool name_goes_to(const struct gtm_steer_conf *steer, const char *region)
+{
+	bool goes = (steer->n_regions == 0 && steer->n_weights == 0) ||
+		    is_among(region, steer->regions, steer->n_regions);
+
+	for (size_t i = 0; !goes && i < steer->n_weights; i++)
+		goes = strcmp(steer->weights[i].region, region) == 0;
+	for (size_t i = 0; !goes && i < steer->n_overrides; i++)
+		goes = is_among(region, steer->overrides[i].regions, steer->overrides[i].n_regions);
+	return goes;
+}
+
+static bool service_goes_to(const struct gtm_conf *gtm, const char *service, const char *region)
+{
+	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
+		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++) {
+			const struct gtm_steer_conf *steer = &gtm->dns.zones[i].steer[k];
+
+			if (strcmp(steer->service, service) == 0 && name_goes_to(steer, region))
+				return true;
+		}
+	}
+	return false;
+}
+
+/* --- the note ------------------------------------------------------------------------------- */
+
+struct asking {
+	const struct gtm_conf *gtm;
+	const struct view *view;
+	struct ask *asks;
+	size_t n;
+	struct arena *arena; /* of their targets */
+};
+
+static int add_target(struct ask *ask, const char *region, const struct choice *choice,
+		      struct arena *arena)
+{
+	struct ask_target *target = ARENA_NEW(arena, struct ask_target);
+
+	if (!target)
+		return err_new(-ENOMEM);
+	target->region = region;
+	for (size_t i = 0; i < ARRAY_LEN(choice->families); i++) {
+		for (size_t k = 0; k < choice->families[i].n; k++)
+			target->addresses[target->n_addresses++] =
+				*choice->families[i].picks[k].addr;
+	}
+	ask->targets[ask->n_targets++] = target;
+	return 0;
+}
+
+static int add_region(const struct asking *asking, const struct gtm_region_conf *region)
+{
+	CLEANUP(free_drop) struct choice *choices = calloc(asking->n, sizeof(*choices));
+	int r = 0;
+
+	if (!choices)
+		return err_new(-ENOMEM);
+	for (size_t k = 0; asking->view && k < asking->view->n_members; k++) {
+		const struct view_member *member = &asking->view->members[k];
+		bool is_here =
+			(member->roles & ROLE_EDGE) && strcmp(member->region, region->name) == 0;
+
+		for (size_t i = 0; is_here && i < asking->n; i++)
+			offer_edge(&choices[i], region, member, asking->asks[i].service);
+	}
+	for (size_t i = 0; r == 0 && i < asking->n; i++) {
+		for (size_t k = 0; k < region->n_static_addresses; k++)
+			offer(&choices[i], SERVES, &region->static_addresses[k], 0);
+		if (choices[i].fitness != NOBODY &&
+		    service_goes_to(asking->gtm, asking->asks[i].service, region->name))
+			r = add_target(&asking->asks[i], region->name, &choices[i], asking->arena);
+	}
+	return err_pass(r);
+}
+
+static void add_ask(const char *service, const struct probe_conf *probe, struct buf *asks)
+{
+	const struct ask ask = {
+		.service = service,
+		.host = probe->host,
+		.path = probe->path,
+		.port = (uint16_t)probe->port,
+		.tls = probe->scheme == PROBE_HTTPS,
+		.verify = probe->verify,
+		.ca_pem = probe->ca_pem,
+		.statuses = probe->statuses,
+		.n_statuses = probe->n_statuses,
+		.interval_ms = (uint32_t)probe->interval_ms,
+		.timeout_ms = (uint32_t)probe->timeout_ms,
+		.n_vantage_points = probe->vantage_points,
+	};
+
+	buf_add(asks, span_of(&ask, sizeof(ask)));
+}
+
+int probe_asks_pack(const struct gtm_conf *gtm, const struct view *view, struct buf *out,
+		    size_t *ret_n_left_out)
+{
+	CLEANUP(arena_fini) struct arena arena;
+	CLEANUP(buf_fini) struct buf asks;
+
+	arena_init(&arena, SCRATCH_BYTES);
+	buf_init(&asks, SCRATCH_BYTES);
+	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
+		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++) {
+			const struct gtm_steer_conf *steer = &gtm->dns.zones[i].steer[k];
+
+			if (steer->probe.set && steer->probe.scheme != PROBE_TCP)
+				add_ask(steer->service, &steer->probe, &asks);
+		}
+	}
+	size_t n = asks.len / sizeof(struct ask);
+	const struct asking asking = { gtm, view, (void *)asks.at, n, &arena };
+	int r = asks.failed ? err_new(-ENOMEM) : 0;
+	for (size_t i = 0; r == 0 && n > 0 && i < gtm->n_regions; i++)
+		r = add_region(&asking, &gtm->regions[i]);
+	if (r < 0)
+		return err_pass(r);
+	while ((r = asks_pack(asking.asks, n, out)) == -EMSGSIZE)
+		n -= 1 + n / 8;
+	if (r == 0)
+		*ret_n_left_out = asking.n - n;
+	return err_pass(r);
+}
+
+/* --- the request for per-address probes ------------------------------------------------------ */
+
+_Static_assert((int)STEER_MAX_REGIONS <= (int)REACH_MAX_REGIONS, "a request has all regions");
+
+static void add_check(const struct gtm_steer_conf *steer, struct reach_request *request)
+{
+	const struct probe_conf *probe = &steer->probe;
+
+	if (probe->set && request->n_checks < REACH_MAX_CHECKS)
+		request->checks[request->n_checks++] = (struct reach_check){
+			.service = steer->service,
+			.port = (uint16_t)probe->port,
+			.is_http = probe->scheme != PROBE_TCP,
+			.interval_ms = (uint32_t)probe->interval_ms,
+			.timeout_ms = (uint32_t)probe->timeout_ms,
+			.n_vantage_points = probe->vantage_points,
+		};
+}
+
+static void add_default_port(struct reach_request *request, uint32_t port)
+{
+	for (size_t i = 0; i < request->n_default_ports; i++) {
+		if (request->default_ports[i] == port)
+			return;
+	}
+	if (request->n_default_ports < MAX_PUBLIC_PORTS)
+		request->default_ports[request->n_default_ports++] = (uint16_t)port;
+}
+
+/* A region in which nothing is probed keeps its place, without addresses. Returns true if the name
+ * has something to probe. */
+static bool add_name(const struct gtm_conf *gtm, const struct gtm_steer_conf *steer,
+		     struct reach_request *request)
+{
+	struct reach_check *check = NULL;
+	bool has_targets = false;
+
+	for (size_t i = 0; !check && i < request->n_checks; i++) {
+		if (strcmp(request->checks[i].service, steer->service) == 0)
+			check = &request->checks[i];
+	}
+	if (gtm->steering.default_probe) {
+		add_default_port(request, steer->https.port ?: 443);
+		add_default_port(request, 80);
+	} else if (!check) {
+		return false;
+	}
+	for (size_t i = 0; i < request->n_regions; i++) {
+		const struct gtm_region_conf *from = &gtm->regions[i];
+		struct reach_region *region = &request->regions[i];
+
+		if (!name_goes_to(steer, from->name))
+			continue;
+		region->prefixes = from->addresses;
+		region->n_prefixes = from->n_addresses;
+		region->static_addresses = from->static_addresses;
+		region->n_static_addresses = from->n_static_addresses;
+		region->has_default_static_probe |= !check;
+		if (check)
+			check->regions |= UINT64_C(1) << i;
+		has_targets |= from->n_static_addresses || gtm->cluster.set;
+	}
+	return has_targets;
+}
+
+int probe_request_pack(const struct gtm_conf *gtm, struct buf *out)
+{
+	struct reach_request request = { .n_regions =
+						 MIN(gtm->n_regions, (size_t)REACH_MAX_REGIONS) };
+	bool has_targets = false;
+
+	for (size_t i = 0; i < request.n_regions; i++)
+		request.regions[i].name = gtm->regions[i].name;
+	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
+		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++)
+			add_check(&gtm->dns.zones[i].steer[k], &request);
+	}
+	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
+		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++)
+			has_targets |= add_name(gtm, &gtm->dns.zones[i].steer[k], &request);
+	}
+	return has_targets ? err_pass(reach_request_pack(&request, out)) : 0;
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * sign_tables: signs what a plan's steer tables answer, where their names are in signed zones.
+ */
+#pragma once
+
+#include "gtm/conf/compiled.h"
+
+struct gtm_seal {
+	const struct gtm_plan *plan;  /* its steering */
+	const struct zone_set *zones; /* as they are now */
+	struct sign_book *book;       /* NULL: none of the names is in a signed zone */
+};
+/* Before anybody else sees the table, on the thread that has the book. Errors: -ENOMEM, -EIO. */
+int gtm_seal(const struct gtm_seal *seal, struct steer_table *table);

@@ -1,0 +1,415 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * steering: see the header.
+ */
+#include "gtm/conf/steering.h"
+
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "gtm/proximity/coordinates.h"
+
+static int make_regions(struct conf *conf, const struct gtm_conf *gtm, struct steer_conf *steer)
+{
+	struct steer_region_conf *regions =
+		conf_alloc(conf, (gtm->n_regions + 1) * sizeof(*regions));
+
+	if (!regions)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < gtm->n_regions; i++) {
+		const struct gtm_region_conf *region = &gtm->regions[i];
+		regions[i] = (struct steer_region_conf){
+			.name = region->name,
+			.name_hash = hash_fixed(span_str(region->name), 0),
+			.addresses = region->addresses,
+			.n_addresses = region->n_addresses,
+			.static_addresses = region->static_addresses,
+			.n_static_addresses = region->n_static_addresses,
+		};
+	}
+	steer->regions = regions;
+	steer->n_regions = gtm->n_regions;
+	return 0;
+}
+
+/* ---- regions by their names ----------------------------------------------------------------- */
+
+static uint8_t region_index(struct conf *conf, const struct gtm_conf *gtm, const char *const *name)
+{
+	for (size_t i = 0; i < gtm->n_regions; i++) {
+		if (gtm->regions[i].name && strcmp(gtm->regions[i].name, *name) == 0)
+			return (uint8_t)i;
+	}
+	conf_fault(conf, name, "no region \"%s\" in `regions`", *name);
+	return 0;
+}
+
+static int index_regions(struct conf *conf, const struct gtm_conf *gtm, const char *const *names,
+			 size_t n, const uint8_t **ret_regions)
+{
+	uint8_t *regions = conf_alloc(conf, n + 1);
+
+	if (!regions)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < n; i++)
+		regions[i] = region_index(conf, gtm, &names[i]);
+	*ret_regions = regions;
+	return 0;
+}
+
+/* Those that are named; else those that have weights; else all. */
+static int set_regions(struct conf *conf, const struct gtm_conf *gtm,
+		       const struct gtm_steer_conf *steer, struct steer_name_conf *name)
+{
+	size_t n = steer->n_weights ? steer->n_weights : gtm->n_regions;
+	uint8_t *regions = conf_alloc(conf, MAX(n, gtm->n_regions) + 1);
+	uint32_t *weights = conf_alloc(conf, (n + 1) * sizeof(*weights));
+
+	if (!regions || !weights)
+		return err_new(-ENOMEM);
+	if (steer->n_regions) {
+		region_set seen = 0;
+
+		name->regions = regions;
+		for (size_t i = 0; i < steer->n_regions; i++) {
+			uint8_t region = region_index(conf, gtm, &steer->regions[i]);
+			if (!(seen &
+			      region_bit(region))) /* or its addresses would be answered twice */
+				regions[name->n_regions++] = region;
+			seen |= region_bit(region);
+		}
+		return 0;
+	}
+	for (size_t i = 0; i < n; i++) {
+		regions[i] = (uint8_t)i;
+		if (steer->n_weights)
+			regions[i] = region_index(conf, gtm, &steer->weights[i].region);
+		weights[i] = steer->n_weights ? steer->weights[i].weight : 1;
+	}
+	name->regions = regions;
+	name->weights = weights;
+	name->n_regions = n;
+	return 0;
+}
+
+/* ---- overrides ------------------------------------------------------------------------------ */
+
+static const struct {
+	const char *code, *countries;
+} continents[] = {
+#define CONTINENT(code, countries) { code, countries },
+#include "gtm/proximity/continents.def"
+#undef CONTINENT
+};
+
+/* Room for all countries that there are; how many were added. */
+static size_t add_continent(struct conf *conf, const char *const *code, country_code *countries)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < ARRAY_LEN(continents); i++) {
+		if (strcmp(continents[i].code, *code) != 0)
+			continue;
+		for (const char *at = continents[i].countries; at[0]; at += at[2] ? 3 : 2)
+			countries[n++] = country_code_of(at);
+		countries[n++] = country_code_of_continent(*code);
+		return n;
+	}
+	conf_fault(conf, code,
+		   "expected a continent code (AF, AN, AS, EU, NA, OC or SA), found \"%s\"", *code);
+	return 0;
+}
+
+static int make_override(struct conf *conf, const struct gtm_conf *gtm,
+			 const struct gtm_override_conf *from, struct steer_override *to)
+{
+	enum { MOST_ON_A_CONTINENT = 64 };
+	size_t room = from->n_countries + from->n_continents * MOST_ON_A_CONTINENT;
+	country_code *countries = conf_alloc(conf, (room + 1) * sizeof(*countries));
+
+	if (!countries)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < from->n_countries; i++) {
+		const char *code = from->countries[i], *problem = country_code_problem(code);
+
+		if (problem)
+			conf_fault(conf, &from->countries[i], "\"%s\" %s%s", code, problem,
+				   strcmp(code, "EU") == 0
+					   ? "; use `continents: [EU]`, or list the countries"
+					   : "");
+		else
+			countries[to->n_countries++] = country_code_of(code);
+	}
+	for (size_t i = 0; i < from->n_continents; i++)
+		to->n_countries +=
+			add_continent(conf, &from->continents[i], countries + to->n_countries);
+	to->countries = countries;
+	to->clients = from->clients;
+	to->n_clients = from->n_clients;
+	to->n_regions = from->n_regions;
+	if (!from->n_clients && !from->n_countries && !from->n_continents)
+		conf_fault(conf, from,
+			   "the override matches no client: add `clients`, `countries` or "
+			   "`continents`");
+	return err_pass(index_regions(conf, gtm, from->regions, from->n_regions, &to->regions));
+}
+
+/* A name is answered only with its own regions. An override without any of them is an error. */
+static void check_override_regions(struct conf *conf, const struct gtm_override_conf *from,
+				   const struct steer_override *override,
+				   const struct steer_name_conf *name)
+{
+	region_set usable = steer_name_regions(name);
+	bool any_is_usable = false;
+
+	for (size_t i = 0; i < override->n_regions; i++)
+		any_is_usable |= (usable & region_bit(override->regions[i])) != 0;
+	for (size_t i = 0; i < override->n_regions; i++) {
+		if (!(usable & region_bit(override->regions[i])))
+			(any_is_usable ? conf_warn : conf_fault)(
+				conf, &from->regions[i],
+				"the override never sends a client to \"%s\", which is not a "
+				"region of %s: "
+				"add it to the name's `%s`",
+				from->regions[i], name->name,
+				name->policy == STEER_WEIGHTED ? "weights" : "regions");
+	}
+}
+
+static int read_countries(const struct geography_conf *geography, struct gtm_steering *steering)
+{
+	const char *why = "there is no `geography.database`";
+	int r = geography->database ? country_map_new(geography, NULL, &steering->countries, &why)
+				    : -ENOENT;
+
+	if (r < 0 && r != -ENOMEM)
+		LOG_WARN("steer.no_countries", kv_str("reason", why),
+			 kv_str("then", "overrides by country match no client"));
+	return r == -ENOMEM ? err_pass(r) : 0;
+}
+
+/* `n_errors`: before the name was read. After an error, region indexes may be placeholders. */
+static int set_overrides(struct conf *conf, const struct gtm_conf *gtm,
+			 const struct gtm_steer_conf *steer, struct gtm_steering *steering,
+			 size_t n_errors, struct steer_name_conf *name)
+{
+	struct steer_override *list = conf_alloc(conf, (steer->n_overrides + 1) * sizeof(*list));
+	struct steer_overrides *overrides;
+	int r = list ? 0 : err_new(-ENOMEM);
+	size_t n_countries = 0;
+
+	if (!steer->n_overrides)
+		return 0;
+	for (size_t i = 0; r == 0 && i < steer->n_overrides; i++) {
+		r = make_override(conf, gtm, &steer->overrides[i], &list[i]);
+		if (r == 0 && conf_n_errors(conf) == n_errors)
+			check_override_regions(conf, &steer->overrides[i], &list[i], name);
+		n_countries += list[i].n_countries;
+	}
+	if (r == 0 && n_countries && !steering->countries)
+		r = read_countries(&gtm->geography, steering);
+	if (r == 0)
+		r = steer_overrides_new(list, steer->n_overrides, steering->countries, &overrides);
+	if (r == 0)
+		name->overrides = overrides;
+	return err_pass(r);
+}
+
+/* ---- names ---------------------------------------------------------------------------------- */
+
+static void set_fallback(const struct gtm_conf *gtm, struct steer_name_conf *name)
+{
+	const struct gtm_fallback_conf *fallback = gtm_fallback_of(gtm, name->name);
+
+	if (fallback) {
+		name->fallback = fallback->addresses;
+		name->n_fallback = fallback->n_addresses;
+	}
+}
+
+/* Names with their lengths before them (RFC 9460 7.1). */
+static int set_https(struct conf *conf, const struct gtm_https_conf *from,
+		     struct steer_name_conf *name)
+{
+	struct steer_https_conf *https = conf_alloc(conf, sizeof(*https) + STEER_MAX_ALPN);
+	size_t len = 0;
+
+	if (!from->set)
+		return 0;
+	if (!https)
+		return err_new(-ENOMEM);
+	uint8_t *alpn = (uint8_t *)(https + 1);
+	for (size_t i = 0; i < from->n_alpn; i++) {
+		struct span word = span_str(from->alpn[i]);
+		if (word.len == 0 || word.len + 1 > STEER_MAX_ALPN - len) {
+			conf_fault(conf, &from->alpn[i],
+				   "the `alpn` list is longer than %d bytes, or has an empty "
+				   "protocol name",
+				   STEER_MAX_ALPN);
+			return 0;
+		}
+		alpn[len] = (uint8_t)word.len;
+		memcpy(alpn + len + 1, word.at, word.len);
+		len += word.len + 1;
+	}
+	https->alpn = span_of(alpn, len);
+	https->port = (uint16_t)from->port;
+	name->https = https;
+	return 0;
+}
+
+static int make_name(struct conf *conf, const struct gtm_conf *gtm,
+		     const struct gtm_steer_conf *steer, struct gtm_steering *steering,
+		     struct steer_name_conf *name)
+{
+	size_t n_errors = conf_n_errors(conf);
+
+	*name = (struct steer_name_conf){
+		.name = steer->name,
+		.service = steer->service,
+		.needs = steer->needs,
+		.n_needs = steer->n_needs,
+		.policy = (enum steer_policy)steer->policy,
+		.ttl_s = (uint32_t)(steer->ttl_ms / MS_PER_S),
+		.failover_ttl_s = (uint32_t)(steer->failover_ttl_ms / MS_PER_S),
+		.n_answers = steer->answers,
+	};
+	name->explores = steer->explore && steer_is_by_distance(name);
+	if (name->policy == STEER_WEIGHTED && (!steer->n_weights || steer->n_regions))
+		conf_fault(conf, &steer->policy,
+			   "`policy: weighted` needs `weights`, and does not take `regions`");
+	if (name->policy != STEER_WEIGHTED && steer->n_weights)
+		conf_fault(
+			conf, &steer->weights,
+			"`weights` needs `policy: weighted`: set that policy, or remove `weights`");
+	set_fallback(gtm, name);
+	int r = set_regions(conf, gtm, steer, name);
+	if (r == 0)
+		r = set_https(conf, &steer->https, name);
+	if (r == 0)
+		r = set_overrides(conf, gtm, steer, steering, n_errors, name);
+	return err_pass(r);
+}
+
+/* In the order of the file: a name's index is what its zone's node says. */
+static int make_names(struct conf *conf, const struct gtm_conf *gtm, struct gtm_steering *steering)
+{
+	size_t n = 0;
+	int r = 0;
+
+	for (size_t i = 0; i < gtm->dns.n_zones; i++)
+		n += gtm->dns.zones[i].n_steer;
+	struct steer_name_conf *names = conf_alloc(conf, (n + 1) * sizeof(*names));
+	uint32_t *zone_of_name = conf_alloc(conf, (n + 1) * sizeof(*zone_of_name));
+	if (!names || !zone_of_name)
+		return err_new(-ENOMEM);
+	steering->conf.names = names;
+	steering->zone_of_name = zone_of_name;
+	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
+		const struct gtm_zone_conf *zone = &gtm->dns.zones[i];
+		for (size_t k = 0; r == 0 && k < zone->n_steer; k++) {
+			zone_of_name[steering->conf.n_names] = (uint32_t)i;
+			r = make_name(conf, gtm, &zone->steer[k], steering,
+				      &names[steering->conf.n_names++]);
+		}
+	}
+	return err_pass(r);
+}
+
+/* ---- distances ------------------------------------------------------------------------------ */
+
+static int load_geography(struct conf *conf, const struct geography_conf *geography,
+			  struct gtm_steering *steering)
+{
+	const char **path = conf_alloc(conf, (geography->n_country_path + 1) * sizeof(*path));
+	const struct geo_conf geo = { geography->database,
+				      geography->n_country_path ? path : NULL };
+	struct ground *ground = &steering->ground;
+
+	if (!path)
+		return err_new(-ENOMEM);
+	if (!geography->database || ground->n_regions == 0)
+		return 0;
+	for (size_t i = 0; i < geography->n_country_path; i++)
+		path[i] = geography->country_path[i];
+	int r = geo_ranking_new(&geo, ground->places, ground->n_regions, &steering->geo);
+	ground->geo = steering->geo;
+	if (r != -ENOMEM && geography->n_country_path && !steering->countries) {
+		const char *why; /* the map shows whether `country_path` finds any country */
+
+		r = country_map_new(geography, NULL, &steering->countries, &why);
+	}
+	return r == -ENOMEM ? err_pass(r) : 0;
+}
+
+static int make_pins(struct conf *conf, const struct gtm_conf *gtm, struct ground *ground)
+{
+	struct near_pin *pins = conf_alloc(conf, (gtm->steering.n_pins + 1) * sizeof(*pins));
+	int r = pins ? 0 : err_new(-ENOMEM);
+
+	for (size_t i = 0; pins && r == 0 && i < gtm->steering.n_pins; i++) {
+		const struct steer_pin_conf *pin = &gtm->steering.pins[i];
+
+		pins[i] = (struct near_pin){ pin->clients, pin->n_clients, NULL, pin->n_regions };
+		r = index_regions(conf, gtm, pin->regions, pin->n_regions, &pins[i].regions);
+	}
+	ground->pins = pins;
+	ground->n_pins = gtm->steering.n_pins;
+	return err_pass(r);
+}
+
+static int make_ground(struct conf *conf, const struct gtm_conf *gtm, struct gtm_steering *steering)
+{
+	struct ground *ground = &steering->ground;
+
+	steering->conf.ground = ground;
+	ground->conf = &gtm->steering.latency;
+	ground->n_regions = gtm->n_regions;
+	for (size_t i = 0; i < gtm->n_regions; i++) {
+		const struct node_location *location = &gtm->regions[i].location;
+
+		ground->names[i] = gtm->regions[i].name;
+		ground->places[i] = (struct geo_place){ location->latitude, location->longitude,
+							location->set };
+	}
+	for (size_t i = 0; i < steering->conf.n_names; i++)
+		ground->ranks_by_latency |= steering->conf.names[i].policy == STEER_LATENCY;
+	int r = make_pins(conf, gtm, ground);
+	if (r == 0)
+		r = load_geography(conf, &gtm->geography, steering);
+	return err_pass(r == 0 ? ground_lay(ground) : r);
+}
+
+/* ---- all of it ------------------------------------------------------------------------------ */
+
+int gtm_steering_read(struct conf *conf, const struct gtm_conf *gtm,
+		      struct gtm_steering *ret_steering)
+{
+	int r = make_regions(conf, gtm, &ret_steering->conf);
+
+	ret_steering->conf.rules = &gtm->steering;
+	if (r == 0)
+		r = make_names(conf, gtm, ret_steering);
+	if (r == 0)
+		r = steer_conf_gather_services(conf, &ret_steering->conf);
+	if (r == 0)
+		r = make_ground(conf, gtm, ret_steering);
+	return err_pass(r);
+}
+
+void gtm_steering_fini(struct gtm_steering *steering)
+{
+	union {
+		const struct steer_overrides *in;
+		struct steer_overrides *out;
+	} overrides; /* tables only read them */
+
+	for (size_t i = 0; i < steering->conf.n_names; i++) {
+		overrides.in = steering->conf.names[i].overrides;
+		steer_overrides_free(overrides.out);
+	}
+	ground_fini(&steering->ground);
+	geo_ranking_free(steering->geo);
+	country_map_unref(steering->countries);
+}

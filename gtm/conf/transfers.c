@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * transfers: see the header.
+ */
+#include "gtm/conf/transfers.h"
+
+#include <stdlib.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+
+enum { MAX_SECRET_TEXT = 1024, MAX_HISTORY_BYTES = 16 << 20 /* of a zone */ };
+
+/* In wire form, into conf's memory; empty if the name is invalid. */
+static int copy_name(struct conf *conf, const char *text, struct span *ret_name)
+{
+	uint8_t *name = conf_alloc(conf, ZONE_MAX_NAME);
+
+	if (!name)
+		return err_new(-ENOMEM);
+	*ret_name = span_of(name, text ? zone_name_from_text(text, name) : 0);
+	return 0;
+}
+
+/* ---- keys ---------------------------------------------------------------------------------- */
+
+/* As openssl writes it: 64 digits a line. */
+static void drop_blanks(struct buf *text)
+{
+	size_t len = 0;
+
+	for (size_t i = 0; i < text->len; i++) {
+		if (text->at[i] > ' ')
+			text->at[len++] = text->at[i];
+	}
+	text->len = len;
+}
+
+static int read_secret(struct conf *conf, const char *const *path, struct span *ret_secret)
+{
+	uint8_t *secret = conf_alloc(conf, MAX_SECRET_TEXT);
+	struct buf text;
+	size_t len = 0;
+
+	if (!secret)
+		return err_new(-ENOMEM);
+	buf_init(&text, MAX_SECRET_TEXT);
+	int r = small_file_check_private(*path);
+	if (r == 0)
+		r = small_file_read(*path, &text);
+	drop_blanks(&text);
+	if (r == -EPERM)
+		conf_fault(conf, path, "%s: " SMALL_FILE_NOT_PRIVATE, *path);
+	else if (r < 0 && r != -ENOMEM)
+		conf_fault(conf, path, "%s cannot be read: %s", *path, err_text(r));
+	else if (r == 0 && (!crypto_from_base64(buf_span(&text), secret, &len) || !len))
+		conf_fault(conf, path, "%s: expected a secret in base64", *path);
+	crypto_wipe(text.at, text.cap);
+	buf_fini(&text);
+	*ret_secret = span_of(secret, len);
+	return r == -ENOMEM ? err_pass(r) : 0;
+}
+
+static int read_keys(struct conf *conf, const struct gtm_dns_conf *dns, struct tsig_keys *ret_keys)
+{
+	struct tsig_key *keys = conf_alloc(conf, (dns->n_keys + 1) * sizeof(*keys));
+
+	if (!keys)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < dns->n_keys; i++) {
+		const struct gtm_key_conf *key = &dns->keys[i];
+		int r = copy_name(conf, key->name, &keys[i].name);
+		if (r == 0 && key->name && !keys[i].name.len)
+			conf_fault(conf, &key->name, "expected a domain name, found \"%s\"",
+				   key->name);
+		if (r == 0 && key->secret)
+			r = read_secret(conf, &key->secret, &keys[i].secret);
+		if (r < 0)
+			return err_pass(r);
+		keys[i].algorithm = &tsig_algorithms[key->algorithm];
+	}
+	*ret_keys = (struct tsig_keys){ keys, dns->n_keys };
+	return 0;
+}
+
+/* ---- who may have what --------------------------------------------------------------------- */
+
+static const struct tsig_key *key_of(struct conf *conf, const struct gtm_dns_conf *dns,
+				     const struct tsig_keys *keys, const char *const *name)
+{
+	for (size_t i = 0; *name && i < dns->n_keys; i++) {
+		if (dns->keys[i].name && strcasecmp(dns->keys[i].name, *name) == 0)
+			return &keys->keys[i];
+	}
+	if (*name)
+		conf_fault(conf, name, "no key \"%s\" in dns.keys", *name);
+	return NULL;
+}
+
+struct others { /* secondaries or primaries of a zone */
+	const struct gtm_secondary_conf *list;
+	size_t n;
+};
+
+static int make_rule(struct conf *conf, const struct gtm_dns_conf *dns, size_t zone,
+		     const struct tsig_keys *keys, const struct others *others,
+		     struct transfer_rule *ret_rule)
+{
+	size_t n = others->n;
+	struct transfer_peer *peers = conf_alloc(conf, n * sizeof(*peers));
+
+	*ret_rule = (struct transfer_rule){
+		.zone_index = zone,
+		.peers = peers,
+		.n_peers = n,
+		.history = conf_alloc(conf, sizeof(*ret_rule->history)),
+		.n_told = conf_alloc(conf, sizeof(*ret_rule->n_told)),
+	};
+	if (!peers || !ret_rule->history || !ret_rule->n_told)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < n; i++) {
+		peers[i].address = others->list[i].address;
+		peers[i].key = key_of(conf, dns, keys, &others->list[i].key);
+	}
+	return err_pass(copy_name(conf, dns->zones[zone].name, &ret_rule->zone));
+}
+
+int gtm_transfers_read(struct conf *conf, const struct gtm_dns_conf *dns,
+		       struct gtm_transfers *ret_transfers)
+{
+	struct transfer_rule *out = conf_alloc(conf, (dns->n_zones + 1) * sizeof(*out));
+	struct transfer_rule *in = conf_alloc(conf, (dns->n_zones + 1) * sizeof(*in));
+	struct tsig_keys *keys = &ret_transfers->keys;
+	size_t n_out = 0, n_in = 0;
+
+	if (!out || !in)
+		return err_new(-ENOMEM);
+	int r = read_keys(conf, dns, keys);
+	for (size_t i = 0; r == 0 && i < dns->n_zones; i++) {
+		const struct gtm_zone_conf *zone = &dns->zones[i];
+		if (zone->n_secondaries)
+			r = make_rule(conf, dns, i, keys,
+				      &(struct others){ zone->secondaries, zone->n_secondaries },
+				      &out[n_out++]);
+		if (r == 0 && zone->n_primaries)
+			r = make_rule(conf, dns, i, keys,
+				      &(struct others){ zone->primaries, zone->n_primaries },
+				      &in[n_in++]);
+	}
+	if (r < 0)
+		return err_pass(r);
+	qsort(out, n_out, sizeof(*out), transfer_rule_compare);
+	qsort(in, n_in, sizeof(*in), transfer_rule_compare);
+	ret_transfers->out = (struct transfer_rules){ out, n_out };
+	ret_transfers->in = (struct transfer_rules){ in, n_in };
+	return 0;
+}
+
+/* ---- what has changed ------------------------------------------------------------------------ */
+
+static void forget_first(struct transfer_history *history)
+{
+	zone_diff_unref(history->diffs[0]);
+	history->n--;
+	memmove(history->diffs, history->diffs + 1, history->n * sizeof(struct zone_diff *));
+}
+
+static void forget_all(struct transfer_history *history)
+{
+	while (history->n)
+		forget_first(history);
+}
+
+void gtm_transfers_fini(struct gtm_transfers *transfers)
+{
+	const struct transfer_rules *rules = &transfers->out;
+
+	for (size_t i = 0; i < rules->n; i++) {
+		if (rules->rules[i].history)
+			forget_all(rules->rules[i].history);
+	}
+}
+
+static size_t bytes_of(const struct transfer_history *history)
+{
+	size_t bytes = 0;
+
+	for (size_t i = 0; i < history->n; i++)
+		bytes += history->diffs[i]->removed.len + history->diffs[i]->added.len;
+	return bytes;
+}
+
+static void remember(struct transfer_history *history, const struct zone *before,
+		     const struct zone *now)
+{
+	uint32_t from = zone_serial(before);
+	struct zone_diff *diff;
+
+	if (history->n && history->diffs[history->n - 1]->to != from)
+		forget_all(history); /* it has gone on since, without a reload */
+	int r = zone_serial_is_newer(zone_serial(now), from)
+			? zone_diff_new(before, now, MAX_HISTORY_BYTES, &diff)
+			: -EINVAL;
+
+	if (r < 0) { /* a gap: what led to it leads nowhere */
+		forget_all(history);
+		return;
+	}
+	if (history->n == TRANSFER_MAX_DIFFS)
+		forget_first(history);
+	history->diffs[history->n++] = diff;
+	while (bytes_of(history) > MAX_HISTORY_BYTES)
+		forget_first(history);
+}
+
+static const struct zone *zone_at(const struct zone_set *zones, struct span name)
+{
+	const struct zone *zone = zone_set_find(zones, name);
+
+	return zone && span_eq(zone_name(zone), name) ? zone : NULL;
+}
+
+/* Does the zone go on where the old one was? Who changes it and not its serial leaves secondaries
+ * of that serial with either: no difference is right for all of them. */
+static bool follows(struct transfer_history *now, const struct transfer_history *before,
+		    const struct zone *old_zone, const struct zone *new_zone)
+{
+	if (zone_serial(old_zone) != zone_serial(new_zone))
+		return !before->is_vague;
+	now->is_vague = before->is_vague || !zone_is_same(old_zone, new_zone);
+	return !now->is_vague;
+}
+
+void gtm_transfers_follow(const struct transfers_of *now, const struct transfers_of *before)
+{
+	for (size_t i = 0; i < now->rules->n; i++) {
+		const struct transfer_rule *rule = &now->rules->rules[i];
+		const struct transfer_rule *old = transfer_rule_find(before->rules, rule->zone);
+		const struct zone *old_zone = zone_at(before->zones, rule->zone);
+		const struct zone *new_zone = zone_at(now->zones, rule->zone);
+		if (!old || !old_zone || !new_zone || zone_is_absent(old_zone) ||
+		    zone_is_absent(new_zone))
+			continue;
+		old_zone = zone_plain(old_zone);
+		new_zone = zone_plain(new_zone);
+		if (!follows(rule->history, old->history, old_zone, new_zone))
+			continue;
+		for (size_t k = 0; k < old->history->n; k++)
+			rule->history->diffs[k] = zone_diff_ref(old->history->diffs[k]);
+		rule->history->n = old->history->n;
+		if (zone_serial(old_zone) != zone_serial(new_zone))
+			remember(rule->history, old_zone, new_zone);
+	}
+}

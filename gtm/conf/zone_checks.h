@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * zone_checks: compares loaded zones with their configuration, and with the zones that they
+ * replace.
+ */
+#pragma once
+
+#include "gtm/conf/compiled.h"
+
+/* Adds errors and warnings to plan->conf. Every zone of the plan must be loaded. */
+void zone_checks_run(const struct gtm_plan *plan, const struct gtm_plan_served *served);

@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * admin_dnssec: see the header.
+ */
+#include "gtm/control/admin_dnssec.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "core/log/log.h"
+#include "gtm/dnssec/key_roles.h"
+#include "gtm/dnssec/resign.h"
+#include "gtm/zone/wire.h"
+
+/* As a zone file has it: tag, algorithm, kind of digest, digest. */
+static json_t *ds_json(const struct dnskey *key, struct span zone)
+{
+	uint8_t rdata[DNSKEY_DS];
+	char digest[2 * DNSKEY_DS + 1];
+
+	if (!key->is_for_parent || dnskey_ds(key, zone, rdata) < 0)
+		return json_null();
+	hex_write(span_of(rdata + 4, DNSKEY_DS - 4), digest);
+	return json_sprintf("%u %u %u %s", wire_get_u16(rdata), rdata[2], rdata[3], digest);
+}
+
+static json_t *time_json(time_t time_s)
+{
+	char text[32];
+	struct tm tm;
+
+	strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&time_s, &tm));
+	return json_string(text);
+}
+
+/* What happens to the key next, and when; NULL: nothing that is known. */
+static const char *next_step(const struct dnskeys *keys, const struct dnskey *key, int64_t now_s,
+			     uint32_t spread_s, int64_t *ret_at_s)
+{
+	const struct key_times *times = &key->times;
+	const struct {
+		const char *step;
+		int64_t at_s;
+	} steps[] = {
+		{ "published", times->publish_s },
+		{ "signs",
+		  MAX(times->activate_s, key_roles_waits_until_s(keys, key, now_s, spread_s)) },
+		{ "ds", times->sync_publish_s },
+		{ "retired", times->inactive_s },
+		{ "removed", times->delete_s },
+	};
+	const char *next = NULL;
+
+	for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+		if (steps[i].at_s <= now_s || (next && steps[i].at_s >= *ret_at_s))
+			continue;
+		next = steps[i].step;
+		*ret_at_s = steps[i].at_s;
+	}
+	return next;
+}
+
+static json_t *key_json(const struct dnskeys *keys, const struct dnskey *key, struct span zone,
+			int64_t now_s, uint32_t spread_s)
+{
+	int64_t next_at_s = 0;
+	const char *next = next_step(keys, key, now_s, spread_s, &next_at_s);
+
+	return json_pack("{s:i, s:s, s:b, s:s, s:o, s:s?, s:o}", "tag", key->tag, "algorithm",
+			 key->algorithm == DNSKEY_ED25519 ? "ED25519" : "ECDSAP256SHA256",
+			 "published", key->is_published, "signs", dnskey_work(key), "ds",
+			 ds_json(key, zone), "next", next, "next_at",
+			 next ? time_json(next_at_s) : json_null());
+}
+
+static const char *denial_of(const struct zone_signer *signer)
+{
+	if (signer->online != SIGN_AHEAD)
+		return signer->online == SIGN_MINIMAL ? "minimal" : "compact";
+	return signer->denial_type == DNS_TYPE_NSEC3 ? "nsec3" : "nsec";
+}
+
+static json_t *zone_json(const struct gtm_zone_conf *conf, const struct zone *zone, int64_t now_s)
+{
+	const struct gtm_signing *signing = gtm_signing_of(zone);
+	const struct dnskeys *keys = &signing->keys.keys;
+	uint32_t spread_s = gtm_keys_policy(&conf->dnssec).key_spread_s;
+	const struct dnskey *awaited =
+		conf->dnssec.policy == GTM_POLICY_FILES ? NULL : key_policy_awaits_ds(keys, now_s);
+	json_t *list = json_array();
+	char name[1024];
+
+	for (size_t i = 0; i < keys->n; i++)
+		json_array_append_new(
+			list, key_json(keys, &keys->keys[i], zone_name(zone), now_s, spread_s));
+	return json_pack("{s:s, s:s, s:o, s:o, s:o}", "name",
+			 zone_name_to_text(zone_name(zone), name, sizeof(name)), "denial",
+			 denial_of(&signing->signer), "signed_until",
+			 time_json(zone_signed_until(zone, now_s)), "awaits_ds_of",
+			 awaited ? json_integer(awaited->tag) : json_null(), "keys", list);
+}
+
+static void on_dnssec(struct admin_request *request, void *arg)
+{
+	const struct gtm_plan *plan = control_plan(arg);
+	json_t *zones = json_array();
+
+	for (size_t i = 0; i < plan->gtm->dns.n_zones; i++) {
+		const struct zone *zone = zone_set_at(plan->zones, i);
+		if (gtm_signing_of(zone))
+			json_array_append_new(
+				zones, zone_json(&plan->gtm->dns.zones[i], zone, time(NULL)));
+	}
+	CLEANUP(json_drop) json_t *root = json_pack("{s:o}", "signed_zones", zones);
+	admin_say(request, TAKE(root));
+}
+
+static const struct gtm_zone_conf *find_zone(const struct gtm_plan *plan, const char *name)
+{
+	uint8_t wire[ZONE_MAX_NAME];
+	size_t len = name ? zone_name_from_text(name, wire) : 0;
+	const struct zone *zone = len ? zone_set_find(plan->zones, span_of(wire, len)) : NULL;
+
+	if (!zone || !span_eq(zone_name(zone), span_of(wire, len)) || !gtm_signing_of(zone))
+		return NULL;
+	return &plan->gtm->dns.zones[zone_index(zone)];
+}
+
+/* Each look at the folder locks it for a moment, our own too. Steering waits meanwhile: not for
+ * long. */
+static int note_ds(const struct gtm_zone_conf *zone, uint16_t tag)
+{
+	enum { MAX_PAUSES = 50, PAUSE_NS = 10 * 1000 * 1000 };
+	int r = gtm_keys_saw_ds(zone, tag, time(NULL));
+
+	for (unsigned i = 0; r == -EWOULDBLOCK && i < MAX_PAUSES; i++) {
+		nanosleep(&(struct timespec){ .tv_nsec = PAUSE_NS }, NULL);
+		r = gtm_keys_saw_ds(zone, tag, time(NULL));
+	}
+	return r;
+}
+
+static void fail_to_record(struct admin_request *request, const char *directory, int r)
+{
+	char text[512];
+
+	snprintf(text, sizeof(text), "cannot record the DS in %.300s: %s", directory, err_text(r));
+	admin_fail(request, 503, text);
+}
+
+static void on_ds_seen(struct admin_request *request, void *arg)
+{
+	const struct gtm_zone_conf *zone =
+		find_zone(control_plan(arg), admin_query(request, "zone"));
+	uint64_t tag;
+
+	if (!span_to_u64(span_str(admin_query(request, "key")), UINT16_MAX, &tag)) {
+		admin_fail(
+			request, 400,
+			"key: expected a key tag from 0 to 65535; `meridianctl dnssec` lists them");
+		return;
+	}
+	if (!zone) {
+		admin_fail(request, 404,
+			   "this GTM signs no zone of that name; `meridianctl dnssec` lists the "
+			   "signed zones");
+		return;
+	}
+	int r = note_ds(zone, (uint16_t)tag);
+	if (r == GTM_DS_NO_KEY)
+		admin_fail(request, 404,
+			   "the zone has no KSK or CSK with that key tag; `meridianctl dnssec` "
+			   "lists its keys");
+	else if (r == GTM_DS_NO_POLICY)
+		admin_fail(request, 409,
+			   "the zone has `policy: files`, so no rollover waits for a DS record");
+	else if (r == -EWOULDBLOCK)
+		admin_fail(request, 503,
+			   "the key directory is locked by a GTM that is updating it; try again");
+	else if (r < 0)
+		fail_to_record(request, zone->dnssec.keys, r);
+	else
+		LOG_INFO("dnssec.ds_seen", kv_str("zone", zone->name), kv_uint("key", tag));
+}
+
+int dnssec_page(struct admin *admin, struct control *control)
+{
+	int r = admin_page(admin, "/dnssec", ADMIN_GET, on_dnssec, control,
+			   "the signed zones, with their keys and DS records");
+
+	if (r == 0)
+		r = admin_page(admin, "/dnssec/ds-seen", ADMIN_POST, on_ds_seen, control,
+			       "?zone=NAME&key=TAG: confirms that the parent zone publishes the DS "
+			       "record of that key");
+	return err_pass(r);
+}

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * gauges: what is decided of each service in each region, and how the zones are, for a
+ * monitor that asks.
+ */
+#include "gtm/control/control_priv.h"
+
+enum { UP, DRAINED, EDGES, EDGES_UP, ADMITTED, LOAD, SHED, ZONE_UP, SERIAL, EXPIRY, VALIDITY };
+/* clang-format off */
+static const struct metric_def defs[] = {
+	[UP]       = { "meridian_gtm_site_up",             METRIC_GAUGE, "Is 1 while the region receives clients of the service, and 0 while it is down or drained. A site is one service in one region." },
+	[DRAINED]  = { "meridian_gtm_site_drained",        METRIC_GAUGE, "Is 1 while an operator has drained the service in the region, or all its edges there are draining, otherwise 0." },
+	[EDGES]    = { "meridian_gtm_site_edges",          METRIC_GAUGE, "Reports the number of live edges in the region that have the service configured." },
+	[EDGES_UP] = { "meridian_gtm_site_edges_up",       METRIC_GAUGE, "Reports the number of edges in the region on which the service is healthy." },
+	[ADMITTED] = { "meridian_gtm_site_admitted_ratio", METRIC_GAUGE, "Reports the share of the region's own clients that DNS still sends to it for the service, from 0 to 1. Own clients are those for which it is the nearest region." },
+	[LOAD]     = { "meridian_gtm_site_load_ratio",     METRIC_GAUGE, "Reports utilization (load divided by capacity) of the service in the region, or of the whole region if that is higher. It is absent if no capacity is configured." },
+	[SHED]     = { "meridian_gtm_site_error_shed_ratio", METRIC_GAUGE, "Reports the share of the region's clients that error steering has moved away because requests fail there, from 0 to 1." },
+	[ZONE_UP]  = { "meridian_gtm_zone_up",             METRIC_GAUGE, "Is 0 if a secondary zone has not been transferred from its primaries or has expired, otherwise 1." },
+	[SERIAL]   = { "meridian_gtm_zone_serial",         METRIC_GAUGE, "Reports the zone's SOA serial number." },
+	[EXPIRY]   = { "meridian_gtm_zone_signature_expiry_timestamp_seconds", METRIC_GAUGE, "Reports the Unix time at which the earliest DNSSEC signature that this GTM made for the zone expires." },
+	[VALIDITY] = { "meridian_gtm_zone_signature_validity_seconds",         METRIC_GAUGE, "Reports the validity period of a new DNSSEC signature, in seconds. Signatures are renewed after half of that period." },
+};
+/* clang-format on */
+
+static void say_site(struct metric_sheet *sheet, const struct standing *standing,
+		     const char *const *labels)
+{
+	metric_say(sheet, &defs[UP], labels, standing->is_up);
+	metric_say(sheet, &defs[DRAINED], labels,
+		   standing->is_out || standing->finding == FINDING_RESTING);
+	metric_say(sheet, &defs[EDGES], labels, standing->n_live);
+	metric_say(sheet, &defs[EDGES_UP], labels, standing->n_works);
+	metric_say(sheet, &defs[ADMITTED], labels, standing->admits.own_permille / 1000.0);
+	metric_say(sheet, &defs[SHED], labels, standing->errors.shed_permille / 1000.0);
+	if (standing->has_capacity)
+		metric_say(sheet, &defs[LOAD], labels, standing->full_pct / 100.0);
+}
+
+/* A region that has never had the service is not down. */
+static void say_service(struct metric_sheet *sheet, const struct course *course, size_t service)
+{
+	const struct steer_conf *conf = course->conf;
+	const struct standing *standings = course_standings(course, service);
+
+	for (size_t i = 0; i < conf->n_regions; i++) {
+		if ((conf->services[service].regions & region_bit(i)) &&
+		    standings[i].finding != FINDING_UNKNOWN)
+			say_site(sheet, &standings[i],
+				 METRIC_LABELS("service", conf->services[service].name, "region",
+					       conf->regions[i].name));
+	}
+}
+
+static void say_zone(struct metric_sheet *sheet, const struct control *control, size_t i)
+{
+	const struct gtm_plan *plan = control->plan;
+	const struct zone *zone = zone_set_at(plan->zones, i);
+	const struct gtm_signing *signing = gtm_signing_of(zone);
+	int64_t until_s = refresher_signed_until(control->refresher, i);
+	char name[ZONE_MAX_NAME * 4];
+	const char *const *labels =
+		METRIC_LABELS("zone", zone_name_to_text(zone_name(zone), name, sizeof(name)));
+
+	metric_say(sheet, &defs[ZONE_UP], labels, !zone_is_absent(zone));
+	if (!zone_is_absent(zone))
+		metric_say(sheet, &defs[SERIAL], labels, zone_serial(zone));
+	if (!signing || until_s == INT64_MAX)
+		return;
+	int64_t validity_s = signing->signer.validity_s;
+	if (plan->book && plan->gtm->dns.zones[i].n_steer) /* some end an eighth earlier */
+		until_s = MIN(until_s, sign_book_began_s(plan->book) + validity_s - validity_s / 8);
+	metric_say(sheet, &defs[EXPIRY], labels, (double)until_s);
+	metric_say(sheet, &defs[VALIDITY], labels, (double)validity_s);
+}
+
+static void on_asked(struct metric_sheet *sheet, void *arg)
+{
+	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	const struct course *course = pilot_course(control->pilot);
+
+	for (size_t i = 0; i < course->conf->n_services; i++)
+		say_service(sheet, course, i);
+	for (size_t i = 0; i < zone_set_n_zones(control->plan->zones); i++)
+		say_zone(sheet, control, i);
+}
+
+void control_gauges_start(struct control *control)
+{
+	control->gauges = (struct metric_source){ .fn = on_asked, .arg = control };
+	metric_source_add(&control->gauges);
+}

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * steering: drives the pilot: views, digests and time go in; tables for the workers and notes
+ * for the cluster come out.
+ */
+#include "gtm/control/control_priv.h"
+
+struct pilot *control_pilot(const struct control *control)
+{
+	return control->pilot;
+}
+
+struct moment control_moment(const struct control *control)
+{
+	return (struct moment){ loop_now(control->loop), wall_read_us() / 1000 };
+}
+
+static void count(struct control *control)
+{
+	const struct course *course = pilot_course(control->pilot);
+	const struct survey_counts survey = survey_counts(pilot_survey(control->pilot));
+	int64_t n_down = 0, n_spilled = 0;
+
+	for (size_t i = 0; i < course->conf->n_services * course->conf->n_regions; i++) {
+		const struct standing *standing = &course->standings[i];
+		region_set steered = course->conf->services[i / course->conf->n_regions].regions;
+
+		n_down += (steered & region_bit(i % course->conf->n_regions)) &&
+			  standing->finding != FINDING_UNKNOWN && !standing->is_up;
+		n_spilled += standing->why_fewer != NULL;
+	}
+	metric_set(control->metrics, METRIC_CUT_OFF, course->is_cut_off);
+	metric_set(control->metrics, METRIC_SITES_DOWN, n_down);
+	metric_set(control->metrics, METRIC_SITES_SPILLED, n_spilled);
+	metric_set(control->metrics, METRIC_NETWORKS, (int64_t)survey.n_networks);
+	metric_set(control->metrics, METRIC_TRIALS, (int64_t)survey.n_trials);
+}
+
+static void say_notes(struct control *control)
+{
+	for (size_t i = 0; control->cluster && i < ARRAY_LEN(pilot_notes); i++) {
+		int r = cluster_report_note(control->cluster, pilot_notes[i],
+					    pilot_note(control->pilot, pilot_notes[i]));
+
+		if (r < 0)
+			LOG_WARN("cluster.report", kv_err(r));
+	}
+}
+
+void control_steer(struct control *control)
+{
+	int r = pilot_step(control->pilot, control->view, control_moment(control));
+
+	if (r == PILOT_NEW_COURSE || control->lacks_table) {
+		r = control_renew_world(control);
+		control->lacks_table = r < 0;
+	}
+	if (r < 0)
+		LOG_ERROR("steer.table", kv_err(r),
+			  kv_str("then", "the previous table stays in use"));
+	say_notes(control);
+	count(control);
+	control_keep_logbook(control);
+}
+
+static void on_steer(void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	loop_timer_set(&control->steer_timer, mono_add_ms(loop_now(control->loop), MS_PER_S));
+	control_steer(control);
+	control_review_drills(control);
+	control_log_warnings(control);
+}
+
+/* Of views that have come while a large table was made, the last one counts. */
+void control_on_view(struct view *view, void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	view_unref(control->view);
+	control->view = view;
+	control_review_probes(control);
+	control_review_challenges(control);
+	loop_defer_soon(control->loop, &control->steer_task);
+}
+
+void control_on_digest(const char *region, const struct member_id *from,
+		       const struct digest_row *rows, size_t n, void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	metric_add(control->metrics, METRIC_ROWS_DROPPED,
+		   pilot_hear(control->pilot, region, from, rows, n, loop_now(control->loop)));
+}
+
+static void begin(struct control *control)
+{
+	control->steer_task = (struct loop_task){ .fn = on_steer, .arg = control };
+	loop_timer_init(&control->steer_timer, control->loop, on_steer, control);
+	loop_timer_set(&control->steer_timer, mono_add_ms(loop_now(control->loop), MS_PER_S));
+	control_read_logbook(control);
+}
+
+int control_renew_pilot(struct control *control)
+{
+	struct pilot *before = control->pilot;
+	int r = pilot_new(&control->plan->steering.conf, before, control_moment(control),
+			  &control->pilot);
+
+	if (r < 0)
+		return err_pass(r);
+	if (!before)
+		begin(control);
+	r = pilot_step(control->pilot, control->view, control_moment(control));
+	if (r >= 0)
+		r = control_renew_world(control);
+	pilot_free(r < 0 ? control->pilot : before);
+	if (r < 0)
+		control->pilot = before;
+	return err_pass(r);
+}

@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * dnskey: see the header. ldns reads both files.
+ */
+#include "gtm/dnssec/dnskey.h"
+
+#include <dirent.h>
+#include <ldns/ldns.h>
+#include <sys/stat.h>
+
+#include "core/base/crypto.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "core/state/format_version.h"
+#include "gtm/zone/wire.h"
+#include "gtm/zone/zone.h"
+
+enum { FLAG_ZONE = 256, HEAD = 4, MAX_FILE_BYTES = 16384 };
+
+struct reader {
+	const char *folder;
+	struct span zone;
+	struct buf *errors;
+	struct dnskeys *keys;
+};
+
+__attribute__((format(printf, 3, 4))) static int wrong(struct reader *reader, const char *file,
+						       const char *fmt, ...)
+{
+	char text[256];
+	va_list args;
+
+	va_start(args, fmt);
+	// NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it was started the line before
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	buf_printf(reader->errors, "%s/%s: %s\n", reader->folder, file, text);
+	return err_new(-EINVAL);
+}
+
+/* ---- the public half ----------------------------------------------------------------------- */
+
+/* Comments and empty lines may stand before it. */
+static ldns_rr *read_record(FILE *file)
+{
+	ldns_status status = LDNS_STATUS_SYNTAX_EMPTY;
+	ldns_rr *rr = NULL;
+
+	while (status == LDNS_STATUS_SYNTAX_EMPTY && !feof(file))
+		status = ldns_rr_new_frm_fp(&rr, file, NULL, NULL, NULL);
+	return status == LDNS_STATUS_OK ? rr : NULL;
+}
+
+static int take_public(struct reader *reader, const char *name, const ldns_rr *rr,
+		       struct dnskey *key)
+{
+	const ldns_rdf *owner = ldns_rr_owner(rr);
+	size_t len = 0;
+
+	if (ldns_rr_get_type(rr) != LDNS_RR_TYPE_DNSKEY ||
+	    !span_ieq(span_of(ldns_rdf_data(owner), ldns_rdf_size(owner)), reader->zone))
+		return wrong(reader, name, "expected a DNSKEY of the zone");
+	for (size_t i = 0; i < ldns_rr_rd_count(rr); i++)
+		len += ldns_rdf_size(ldns_rr_rdf(rr, i));
+	key->algorithm = *ldns_rdf_data(ldns_rr_rdf(rr, 2));
+	if (len != HEAD + (key->algorithm == DNSKEY_ED25519 ? 32u : 64u) ||
+	    (key->algorithm != DNSKEY_ECDSA_P256 && key->algorithm != DNSKEY_ED25519))
+		return wrong(reader, name,
+			     "expected ECDSAP256SHA256 (13) or ED25519 (15), found algorithm %u",
+			     key->algorithm);
+	for (size_t i = 0; i < ldns_rr_rd_count(rr); i++) {
+		const ldns_rdf *rdf = ldns_rr_rdf(rr, i);
+		memcpy(key->rdata + key->rdata_len, ldns_rdf_data(rdf), ldns_rdf_size(rdf));
+		key->rdata_len = (uint8_t)(key->rdata_len + ldns_rdf_size(rdf));
+	}
+	key->flags = wire_get_u16(key->rdata);
+	key->tag = dnskey_tag(span_of(key->rdata, key->rdata_len));
+	if (!(key->flags & FLAG_ZONE))
+		return wrong(reader, name,
+			     "the DNSKEY does not have the zone key flag; its flags should be 256 "
+			     "or 257");
+	return 0;
+}
+
+/* BIND's own field, v1.3 today: only the major number makes a format incompatible. */
+static uint64_t file_version(struct span start)
+{
+	return format_number_in_line(start, "Private-key-format: v");
+}
+
+const struct format dnskey_format = { file_version, FORMAT_PEEK_BYTES };
+
+static int read_public(struct reader *reader, const char *name, const char *path,
+		       struct dnskey *key)
+{
+	struct stat written;
+	int r = format_check(&dnskey_format, path);
+
+	if (r < 0)
+		return wrong(reader, name, "cannot be read: %s", err_text(r));
+	FILE *file = fopen(path, "re");
+	if (!file)
+		return wrong(reader, name, "cannot be read: %s", err_text(-errno));
+	ldns_rr *rr = read_record(file);
+	if (fstat(fileno(file), &written) == 0)
+		key->published_s = written.st_mtime;
+	fclose(file);
+	if (!rr)
+		return wrong(reader, name, "expected a DNSKEY");
+	r = take_public(reader, name, rr, key);
+	ldns_rr_free(rr);
+	return err_pass(r);
+}
+
+/* ---- the private half ---------------------------------------------------------------------- */
+
+/* Does it belong to the public one? */
+static bool is_pair(const struct dnskey *key, ldns_key *secret)
+{
+	bool same = false;
+
+	ldns_key_set_flags(secret, key->flags);
+	ldns_rr *rr = ldns_key2rr(secret);
+	if (rr) {
+		const ldns_rdf *bytes = ldns_rr_rdf(rr, 3);
+		same = bytes && span_eq(span_of(ldns_rdf_data(bytes), ldns_rdf_size(bytes)),
+					span_of(key->rdata + HEAD, key->rdata_len - HEAD));
+	}
+	ldns_rr_free(rr);
+	return same;
+}
+
+static int take_private(struct reader *reader, const char *name, const struct buf *text,
+			struct dnskey *key)
+{
+	FILE *file = text->len ? fmemopen(text->at, text->len, "r") : NULL;
+	ldns_status status = file ? ldns_key_new_frm_fp(&key->secret, file) : LDNS_STATUS_ERR;
+
+	if (file)
+		fclose(file);
+	if (status != LDNS_STATUS_OK)
+		return wrong(reader, name, "%s", ldns_get_errorstr_by_id(status));
+	if (!is_pair(key, key->secret))
+		return wrong(reader, name,
+			     "the private key does not match the .key file of the same name");
+	if (key_times_read(buf_span(text), &key->times) < 0)
+		return wrong(reader, name, "expected times like 20270131120000");
+	return 0;
+}
+
+static int read_private(struct reader *reader, const char *name, const char *path,
+			struct dnskey *key)
+{
+	struct buf text;
+
+	buf_init(&text, MAX_FILE_BYTES);
+	int r = format_read(&dnskey_format, path, &text);
+	if (r == -ENOENT)
+		r = 0;
+	else if (r < 0)
+		r = wrong(reader, name, "cannot be read: %s", err_text(r));
+	else if (small_file_check_private(path) < 0)
+		r = wrong(reader, name, SMALL_FILE_NOT_PRIVATE);
+	else
+		r = take_private(reader, name, &text, key);
+	if (text.at)
+		explicit_bzero(text.at, text.len);
+	buf_fini(&text);
+	return err_pass(r);
+}
+
+/* ---- a folder ------------------------------------------------------------------------------ */
+
+static int read_pair(struct reader *reader, const char *name, struct dnskey *key)
+{
+	char path[SMALL_FILE_PATH_MAX], private_name[512];
+
+	snprintf(private_name, sizeof(private_name), "%.*s.private", (int)(strlen(name) - 4), name);
+	if (small_file_path(reader->folder, name, path) < 0)
+		return wrong(reader, name, "the path is too long");
+	int r = read_public(reader, name, path, key);
+	if (r < 0)
+		return err_pass(r);
+	if (small_file_path(reader->folder, private_name, path) < 0)
+		return wrong(reader, name, "the path is too long");
+	r = read_private(reader, private_name, path, key);
+	if (key->times.publish_s)
+		key->published_s = key->times.publish_s;
+	return err_pass(r);
+}
+
+const char *dnskey_file_prefix(struct span zone, char text[DNSKEY_PREFIX_MAX])
+{
+	char name[ZONE_MAX_NAME + 1], *end = stpcpy(text, "K");
+
+	for (const char *at = zone_name_to_text(zone, name, sizeof(name)); *at; at++)
+		end = *at == '/' ? stpcpy(end, "%2F") : mempcpy(end, at, 1);
+	memcpy(end, "+", 2);
+	return text;
+}
+
+/* After a fault others are looked at, too. */
+static int read_all(struct reader *reader, DIR *folder)
+{
+	char prefix[DNSKEY_PREFIX_MAX];
+	struct dnskeys *keys = reader->keys;
+	int r = 0;
+
+	dnskey_file_prefix(reader->zone, prefix);
+	for (struct dirent *entry = readdir(folder); entry; entry = readdir(folder)) {
+		struct span name = span_str(entry->d_name);
+		if (!span_ieq(span_first(name, strlen(prefix)), span_str(prefix)) ||
+		    !span_ends(name, SPAN_LIT(".key")))
+			continue;
+		if (keys->n == DNSKEYS_MAX)
+			return wrong(reader, entry->d_name, "there are more than %d keys",
+				     DNSKEYS_MAX);
+		int one = read_pair(reader, entry->d_name, &keys->keys[keys->n++]);
+		r = one < 0 ? one : r;
+	}
+	return err_pass(r);
+}
+
+static int by_tag(const void *left, const void *right)
+{
+	const struct dnskey *a = left, *b = right;
+
+	return (a->tag > b->tag) - (a->tag < b->tag);
+}
+
+int dnskeys_read(const char *folder, struct span zone, struct buf *errors, struct dnskeys *ret_keys)
+{
+	struct reader reader = { folder, zone, errors, ret_keys };
+	DIR *dir = opendir(folder);
+
+	*ret_keys = (struct dnskeys){ 0 };
+	if (!dir) {
+		buf_printf(errors, "%s: cannot be read: %s\n", folder, err_text(-errno));
+		return err_new(-EINVAL);
+	}
+	ret_keys->keys = calloc(DNSKEYS_MAX, sizeof(*ret_keys->keys));
+	if (!ret_keys->keys) {
+		closedir(dir);
+		return err_new(-ENOMEM);
+	}
+	int r = read_all(&reader, dir);
+	closedir(dir);
+	if (r == 0)
+		qsort(ret_keys->keys, ret_keys->n, sizeof(*ret_keys->keys), by_tag);
+	if (r < 0)
+		dnskeys_free(ret_keys);
+	return err_pass(r);
+}
+
+void dnskey_drop(struct dnskey *key)
+{
+	if (key->secret)
+		ldns_key_deep_free(TAKE(key->secret));
+}
+
+void dnskeys_free(struct dnskeys *keys)
+{
+	for (size_t i = 0; keys->keys && i < keys->n; i++)
+		dnskey_drop(&keys->keys[i]);
+	free(keys->keys);
+	*keys = (struct dnskeys){ 0 };
+}
+
+const struct dnskey *dnskeys_find(const struct dnskeys *keys, const struct dnskey *key)
+{
+	for (size_t i = 0; i < keys->n; i++) {
+		if (span_eq(span_of(keys->keys[i].rdata, keys->keys[i].rdata_len),
+			    span_of(key->rdata, key->rdata_len)))
+			return &keys->keys[i];
+	}
+	return NULL;
+}
+
+const char *dnskey_work(const struct dnskey *key)
+{
+	if (key->signs_keys && key->signs_data)
+		return "keys and data";
+	return key->signs_keys ? "keys" : key->signs_data ? "data" : "nothing";
+}
+
+uint16_t dnskey_tag(struct span rdata)
+{
+	return ldns_calc_keytag_raw(rdata.at, rdata.len);
+}
+
+int dnskey_ds(const struct dnskey *key, struct span zone, uint8_t ret_rdata[DNSKEY_DS])
+{
+	enum { DIGEST_SHA256 = 2 };
+	uint8_t bytes[ZONE_MAX_NAME + DNSKEY_MAX_RDATA];
+
+	memcpy(bytes, zone.at, zone.len);
+	memcpy(bytes + zone.len, key->rdata, key->rdata_len);
+	wire_put_u16(ret_rdata, key->tag);
+	ret_rdata[2] = key->algorithm;
+	ret_rdata[3] = DIGEST_SHA256;
+	return err_pass(crypto_sha256(span_of(bytes, zone.len + key->rdata_len), ret_rdata + HEAD));
+}
+
+/* ---- signing ------------------------------------------------------------------------------- */
+
+int dnskey_sign(const struct dnskey *key, struct span bytes,
+		uint8_t ret_signature[DNSKEY_SIGNATURE])
+{
+	ldns_buffer input;
+
+	ldns_buffer_new_frm_data(&input, bytes.at, bytes.len);
+	if (!ldns_buffer_status_ok(&input))
+		return err_new(-ENOMEM);
+	ldns_buffer_set_position(&input, bytes.len); /* it signs what stands before */
+	ldns_rdf *signature = ldns_sign_public_buffer(&input, key->secret);
+	free(ldns_buffer_begin(&input));
+	if (!signature || ldns_rdf_size(signature) != DNSKEY_SIGNATURE) {
+		ldns_rdf_deep_free(signature);
+		return err_new(-EIO);
+	}
+	memcpy(ret_signature, ldns_rdf_data(signature), DNSKEY_SIGNATURE);
+	ldns_rdf_deep_free(signature);
+	return 0;
+}

@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * key_rollover: see the header.
+ */
+#include "gtm/dnssec/key_rollover.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "gtm/dnssec/key_files.h"
+
+enum { FLAG_ZONE = 256 };
+
+/* ---- keys by their work -------------------------------------------------------------------- */
+
+static bool is_of(const struct dnskey *key, uint16_t sep)
+{
+	return key->secret && !(key->flags & DNSKEY_REVOKED) && (key->flags & DNSKEY_SEP) == sep &&
+	       key->change != DNSKEY_REMOVED;
+}
+
+static int64_t began_s(const struct dnskey *key)
+{
+	return key->times.activate_s ? key->times.activate_s : key->published_s;
+}
+
+static bool is_newer(const struct dnskey *a, const struct dnskey *b)
+{
+	return began_s(a) != began_s(b) ? began_s(a) > began_s(b) : a->tag > b->tag;
+}
+
+static struct dnskey *find_newest(const struct dnskeys *keys, uint16_t sep)
+{
+	struct dnskey *newest = NULL;
+
+	for (size_t i = 0; i < keys->n; i++) {
+		if (is_of(&keys->keys[i], sep) && (!newest || is_newer(&keys->keys[i], newest)))
+			newest = &keys->keys[i];
+	}
+	return newest;
+}
+
+/* Has each older one an end? */
+static bool is_settled(const struct dnskeys *keys, const struct dnskey *newest)
+{
+	for (size_t i = 0; i < keys->n; i++) {
+		const struct dnskey *key = &keys->keys[i];
+		if (key != newest && is_of(key, newest->flags & DNSKEY_SEP) &&
+		    !key->times.inactive_s)
+			return false;
+	}
+	return true;
+}
+
+static void retime(struct dnskey *key, int64_t *time_s, int64_t value_s)
+{
+	if (*time_s == value_s)
+		return;
+	*time_s = value_s;
+	if (key->change == DNSKEY_SAVED)
+		key->change = DNSKEY_RETIMED;
+}
+
+/* ---- successors ---------------------------------------------------------------------------- */
+
+/* INT64_MAX: never. */
+static int64_t ends_s(const struct key_policy *policy, const struct dnskey *key)
+{
+	int64_t life_s = key->flags & DNSKEY_SEP ? policy->ksk_lifetime_s : policy->zsk_lifetime_s;
+
+	if (key->times.inactive_s)
+		return key->times.inactive_s;
+	return life_s ? began_s(key) + life_s : INT64_MAX;
+}
+
+/* When a successor has to be published, so that it can sign when this one ends. */
+static int64_t followed_at_s(const struct key_policy *policy, const struct dnskey *key)
+{
+	return key->algorithm == policy->algorithm ? ends_s(policy, key) - policy->key_spread_s : 0;
+}
+
+static int add(const struct key_policy *policy, struct span zone, uint16_t sep,
+	       const struct key_times *times, struct dnskeys *keys)
+{
+	struct dnskey key;
+
+	if (keys->n == DNSKEYS_MAX)
+		return err_new(-ENOSPC);
+	int r = dnskey_make(policy->algorithm, FLAG_ZONE | sep, zone, &key);
+	if (r < 0)
+		return err_pass(r);
+	key.times = *times;
+	key.published_s = times->publish_s;
+	keys->keys[keys->n++] = key;
+	return 0;
+}
+
+/* The parent hears of a key when all can follow its DS: then everybody has seen its signatures. */
+static int add_successor(const struct key_policy *policy, struct span zone, uint16_t sep,
+			 const struct dnskey *last, struct dnskeys *keys, int64_t now_s)
+{
+	struct key_times times = { .publish_s = now_s, .activate_s = now_s };
+
+	/* One of a new algorithm signs as soon as it is seen (RFC 4035 2.2). */
+	if (last && last->algorithm == policy->algorithm)
+		times.activate_s = MAX(now_s + policy->key_spread_s, ends_s(policy, last));
+	if (sep)
+		times.sync_publish_s = times.activate_s + policy->zone_spread_s;
+	return err_pass(add(policy, zone, sep, &times, keys));
+}
+
+/* ---- ends ---------------------------------------------------------------------------------- */
+
+/* Somebody may have set a later end. An earlier one only said that a successor is wanted. */
+static void end(const struct key_policy *policy, struct dnskey *key, int64_t inactive_s)
+{
+	struct key_times *times = &key->times;
+
+	retime(key, &times->inactive_s, MAX(times->inactive_s, inactive_s));
+	retime(key, &times->delete_s,
+	       MAX(times->delete_s, times->inactive_s + policy->zone_spread_s));
+}
+
+/* When the first of those that are newer signs (ZSK), or has its DS at the parent; 0: none has. */
+static int64_t followed_s(const struct dnskeys *keys, const struct dnskey *key)
+{
+	uint16_t sep = key->flags & DNSKEY_SEP;
+	int64_t first_s = 0;
+
+	for (size_t i = 0; i < keys->n; i++) {
+		const struct dnskey *newer = &keys->keys[i];
+		int64_t at_s = sep ? newer->times.ds_publish_s : newer->times.activate_s;
+		if (at_s && is_of(newer, sep) && is_newer(newer, key))
+			first_s = first_s ? MIN(first_s, at_s) : at_s;
+	}
+	return first_s;
+}
+
+static void end_older(const struct key_policy *policy, const struct dnskeys *keys,
+		      const struct dnskey *newest, struct dnskey *key)
+{
+	struct key_times *times = &key->times;
+	int64_t at_s = followed_s(keys, key);
+
+	if (!(key->flags & DNSKEY_SEP)) {
+		end(policy, key, at_s);
+		return;
+	}
+	if (!times->sync_delete_s)
+		retime(key, &times->sync_delete_s, newest->times.sync_publish_s);
+	if (at_s) {
+		end(policy, key, at_s + policy->ds_spread_s);
+	} else { /* the parent leads to it still */
+		retime(key, &times->inactive_s, 0);
+		retime(key, &times->delete_s, 0);
+	}
+}
+
+static void clear_away(const struct key_policy *policy, struct dnskey *key, int64_t now_s)
+{
+	if (key->times.delete_s && key->times.delete_s + policy->zone_spread_s <= now_s)
+		key->change = DNSKEY_REMOVED;
+}
+
+static int apply_to(const struct key_policy *policy, struct span zone, uint16_t sep,
+		    struct dnskeys *keys, int64_t now_s)
+{
+	struct dnskey *newest = find_newest(keys, sep);
+
+	if (!newest || (is_settled(keys, newest) && followed_at_s(policy, newest) <= now_s)) {
+		int r = add_successor(policy, zone, sep, newest, keys, now_s);
+		if (r < 0)
+			return err_pass(r);
+		newest = find_newest(keys, sep);
+	}
+	for (size_t i = 0; i < keys->n; i++) {
+		struct dnskey *key = &keys->keys[i];
+		if (key == newest || !is_of(key, sep))
+			continue;
+		end_older(policy, keys, newest, key);
+		clear_away(policy, key, now_s);
+	}
+	return 0;
+}
+
+/* Keys for data have the algorithm of the key that signs them, which changes no faster than the
+ * parent's DS: servers of one folder that disagree on it would else answer each other's key with a
+ * new one. */
+static struct key_policy with_present_algorithm(const struct key_policy *policy,
+						const struct dnskeys *keys)
+{
+	const struct dnskey *newest = find_newest(keys, DNSKEY_SEP);
+	struct key_policy present = *policy;
+
+	if (newest)
+		present.algorithm = newest->algorithm;
+	return present;
+}
+
+/* One key does all from now on. A young one has its time first: a server of the same folder that
+ * has the other policy still makes a new one for each that ends. */
+static void end_data_keys(const struct key_policy *policy, struct dnskeys *keys, int64_t now_s)
+{
+	for (size_t i = 0; i < keys->n; i++) {
+		struct dnskey *key = &keys->keys[i];
+		if (!is_of(key, 0))
+			continue;
+		if (!key->times.inactive_s)
+			end(policy, key,
+			    MAX(now_s, began_s(key) + policy->zone_spread_s) +
+				    policy->key_spread_s);
+		clear_away(policy, key, now_s);
+	}
+}
+
+int key_policy_apply(const struct key_policy *policy, struct span zone, struct dnskeys *keys,
+		     int64_t now_s)
+{
+	int r = apply_to(policy, zone, DNSKEY_SEP, keys, now_s);
+	const struct key_policy for_data = with_present_algorithm(policy, keys);
+
+	if (r == 0 && policy->is_split)
+		r = apply_to(&for_data, zone, 0, keys, now_s);
+	else if (r == 0)
+		end_data_keys(policy, keys, now_s);
+	return err_pass(r);
+}
+
+int64_t key_policy_next_s(const struct key_policy *policy, const struct dnskeys *keys)
+{
+	const struct dnskey *newest[] = { find_newest(keys, DNSKEY_SEP),
+					  policy->is_split ? find_newest(keys, 0) : NULL };
+	const struct key_policy policies[] = { *policy, with_present_algorithm(policy, keys) };
+	int64_t next_s = INT64_MAX;
+
+	for (size_t i = 0; i < ARRAY_LEN(newest); i++) {
+		if (newest[i] && is_settled(keys, newest[i]))
+			next_s = MIN(next_s, followed_at_s(&policies[i], newest[i]));
+	}
+	for (size_t i = 0; i < keys->n; i++) {
+		int64_t delete_s = keys->keys[i].times.delete_s;
+		if (delete_s && keys->keys[i].secret)
+			next_s = MIN(next_s, delete_s + policy->zone_spread_s);
+	}
+	return next_s;
+}
+
+const struct dnskey *key_policy_awaits_ds(const struct dnskeys *keys, int64_t now_s)
+{
+	const struct dnskey *newest = find_newest(keys, DNSKEY_SEP);
+
+	if (!newest || newest->times.ds_publish_s || newest->times.sync_publish_s > now_s ||
+	    is_settled(keys, newest))
+		return NULL;
+	return newest;
+}

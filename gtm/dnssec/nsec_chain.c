@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * nsec_chain: the chain of NSEC or NSEC3: each name that is ours says which types it has and which
+ * name is next (RFC 4035 2.3, 5155 7.1). NSEC3 has no salt, no more iterations and no opt-out (RFC
+ * 9276). Where what is between names is denied when somebody asks (online_denial.h), a name says no
+ * more than what it has: next to it is the next name that could be.
+ */
+#include "gtm/dnssec/canonical.h"
+#include "gtm/dnssec/name_neighbours.h"
+#include "gtm/dnssec/sign_priv.h"
+
+enum { MAX_MAPS = CANON_MAX_TYPES * 34, N_MORE_TYPES = 5 };
+
+struct denier {
+	struct span key, types; /* of the name; the maps */
+	uint8_t hash[NSEC3_HASH];
+};
+
+struct chain {
+	struct signing *signing;
+	struct denier *deniers; /* owned */
+	size_t n, cap;
+	struct arena maps;
+	struct span last; /* the key before: to see what is missing on the way to the next */
+	bool is_hashed, is_online;
+};
+
+/* ---- which names, and what they have ------------------------------------------------------- */
+
+/* At a cut only what the parent says is ours. */
+static size_t read_types(const struct chain *chain, const struct name_walk *name,
+			 uint16_t types[CANON_MAX_TYPES])
+{
+	struct zone_steered steered = { 0 };
+	size_t n = 0;
+	bool is_signed = !name->is_cut || !chain->is_hashed;
+
+	for (size_t i = 0; i < name->n_run; i++) {
+		uint16_t type = name->run[i].type;
+		if (n == CANON_MAX_TYPES - N_MORE_TYPES) {
+			zone_fault(chain->signing->faults, &name->run[i],
+				   "the name has too many types to be signed");
+			break;
+		}
+		if (type == ZONE_STEERED)
+			memcpy(&steered, name->run[i].rdata, sizeof(steered));
+		else if ((!name->is_cut || type == DNS_TYPE_NS || type == DNS_TYPE_DS) &&
+			 (n == 0 || types[n - 1] != type))
+			types[n++] = type;
+		is_signed |= type == DNS_TYPE_DS;
+	}
+	if (steered.has_a)
+		types[n++] = DNS_TYPE_A;
+	if (steered.has_aaaa)
+		types[n++] = DNS_TYPE_AAAA;
+	if (steered.has_https)
+		types[n++] = DNS_TYPE_HTTPS;
+	if (is_signed)
+		types[n++] = DNS_TYPE_RRSIG;
+	if (!chain->is_hashed)
+		types[n++] = DNS_TYPE_NSEC;
+	return n;
+}
+
+static int make_room(struct chain *chain)
+{
+	size_t cap = chain->cap ? chain->cap * 2 : 64;
+
+	if (chain->n < chain->cap)
+		return 0;
+	struct denier *deniers = reallocarray(chain->deniers, cap, sizeof(*deniers));
+	if (!deniers)
+		return err_new(-ENOMEM);
+	chain->deniers = deniers;
+	chain->cap = cap;
+	return 0;
+}
+
+static int add_denier(struct chain *chain, struct span key, uint16_t *types, size_t n_types)
+{
+	static const struct nsec3_params plain;
+	uint8_t maps[MAX_MAPS], name[ZONE_MAX_NAME];
+	struct denier denier = { .key = key };
+	int r = make_room(chain);
+
+	denier.types =
+		arena_copy(&chain->maps, span_of(maps, canon_type_maps(types, n_types, maps)));
+	if (r == 0 && !denier.types.at)
+		r = err_new(-ENOMEM);
+	if (r == 0 && chain->is_hashed)
+		r = nsec3_hash(&plain, span_of(name, sign_name_of(chain->signing, key, name)),
+			       denier.hash);
+	if (r < 0)
+		return err_pass(r);
+	chain->deniers[chain->n++] = denier;
+	return 0;
+}
+
+/* Empty non-terminals have an NSEC3, and an NSEC where no other speaks of them (RFC 5155 7.1). */
+static int add_parents(struct chain *chain, struct span key)
+{
+	uint16_t types[] = { DNS_TYPE_RRSIG, DNS_TYPE_NSEC };
+	bool are_there = chain->is_hashed || chain->is_online;
+	int r = 0;
+
+	for (size_t len = 1; r == 0 && are_there && len < key.len; len++) {
+		if (key.at[len - 1] == 0 && !span_starts(chain->last, span_first(key, len)))
+			r = add_denier(chain, span_first(key, len), types,
+				       chain->is_online ? ARRAY_LEN(types) : 0);
+	}
+	return err_pass(r);
+}
+
+static int collect(struct chain *chain, const struct zone_item *items, size_t n_items)
+{
+	struct name_walk name = name_walk(items, n_items);
+	uint16_t types[CANON_MAX_TYPES];
+	int r = 0;
+
+	while (r == 0 && name_walk_next(&name)) {
+		struct span key = zone_item_key(name.run);
+		r = add_parents(chain, key);
+		if (r == 0)
+			r = add_denier(chain, key, types, read_types(chain, &name, types));
+		chain->last = key;
+	}
+	return err_pass(r);
+}
+
+/* ---- the records --------------------------------------------------------------------------- */
+
+static int by_hash(const void *left, const void *right)
+{
+	const struct denier *a = left, *b = right;
+
+	return memcmp(a->hash, b->hash, NSEC3_HASH);
+}
+
+/* Whether it is there or not. */
+static size_t next_name_of(const struct signing *signing, struct span key,
+			   uint8_t next[ZONE_MAX_NAME])
+{
+	struct span apex = zone_builder_apex(signing->builder);
+	uint8_t labels[ZONE_MAX_NAME];
+	size_t len = near_next(span_of(labels, zone_key_read(key, labels)), apex.len, next);
+
+	memcpy(next + len, apex.at, apex.len);
+	return len + apex.len;
+}
+
+static int add_nsec(const struct chain *chain, const struct denier *denier,
+		    const struct denier *next)
+{
+	const struct signing *signing = chain->signing;
+	uint8_t name[ZONE_MAX_NAME], rdata[ZONE_MAX_NAME + MAX_MAPS];
+	size_t len = chain->is_online ? next_name_of(signing, denier->key, rdata)
+				      : sign_name_of(signing, next->key, rdata);
+
+	memcpy(rdata + len, denier->types.at, denier->types.len);
+	const struct zone_record record = {
+		.name = span_of(name, sign_name_of(signing, denier->key, name)),
+		.type = DNS_TYPE_NSEC,
+		.ttl_s = signing->denial_ttl_s,
+		.rdata = span_of(rdata, len + denier->types.len),
+	};
+	return err_pass(zone_builder_add(signing->builder, &record));
+}
+
+static int add_nsec3(const struct chain *chain, const struct denier *denier,
+		     const struct denier *next)
+{
+	static const uint8_t head[] = { 1, 0, 0, 0, 0, NSEC3_HASH };
+	const struct signing *signing = chain->signing;
+	struct span apex = zone_builder_apex(signing->builder);
+	uint8_t name[NSEC3_LABEL + ZONE_MAX_NAME];
+	uint8_t rdata[sizeof(head) + NSEC3_HASH + MAX_MAPS];
+
+	nsec3_label(denier->hash, name);
+	memcpy(name + NSEC3_LABEL, apex.at, apex.len);
+	memcpy(rdata, head, sizeof(head));
+	memcpy(rdata + sizeof(head), next->hash, NSEC3_HASH);
+	if (denier->types.len)
+		memcpy(rdata + sizeof(head) + NSEC3_HASH, denier->types.at, denier->types.len);
+	const struct zone_record record = {
+		.name = span_of(name, NSEC3_LABEL + apex.len),
+		.type = DNS_TYPE_NSEC3,
+		.ttl_s = signing->denial_ttl_s,
+		.rdata = span_of(rdata, sizeof(head) + NSEC3_HASH + denier->types.len),
+	};
+	return err_pass(zone_builder_add(signing->builder, &record));
+}
+
+static int add_params(struct signing *signing)
+{
+	const struct zone_record record = {
+		.name = zone_builder_apex(signing->builder),
+		.type = DNS_TYPE_NSEC3PARAM,
+		.rdata = SPAN_LIT("\1\0\0\0\0"),
+	};
+
+	return err_pass(zone_builder_add(signing->builder, &record));
+}
+
+static int link_chain(struct chain *chain)
+{
+	int r = 0;
+
+	if (chain->is_hashed)
+		qsort(chain->deniers, chain->n, sizeof(*chain->deniers), by_hash);
+	for (size_t i = 0; r == 0 && i < chain->n; i++) {
+		const struct denier *next = &chain->deniers[(i + 1) % chain->n];
+		r = chain->is_hashed ? add_nsec3(chain, &chain->deniers[i], next)
+				     : add_nsec(chain, &chain->deniers[i], next);
+	}
+	return err_pass(r);
+}
+
+int sign_add_chain(struct signing *signing)
+{
+	struct chain chain = { .signing = signing,
+			       .is_hashed = signing->signer->denial_type == DNS_TYPE_NSEC3,
+			       .is_online = signing->signer->online != SIGN_AHEAD };
+	size_t n_items;
+
+	if (chain.is_hashed &&
+	    NSEC3_LABEL + zone_builder_apex(signing->builder).len > ZONE_MAX_NAME) {
+		zone_fault(signing->faults, NULL, "the zone's name is too long for NSEC3");
+		return 0;
+	}
+	int r = chain.is_hashed ? add_params(signing) : 0;
+	arena_init(&chain.maps, SIZE_MAX);
+	const struct zone_item *items = zone_builder_sort(signing->builder, &n_items);
+	if (r == 0)
+		r = collect(&chain, items, n_items);
+	if (r == 0)
+		r = link_chain(&chain);
+	arena_fini(&chain.maps);
+	free(chain.deniers);
+	return err_pass(r);
+}

@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * online_denial: see the header. Places lie in a table; a denial has its own among the few that
+ * follow on its hash, and takes that of the one among them which was used longest ago. So none goes
+ * that an answer under way has asked for: it asks for fewer than there are.
+ */
+#include "gtm/dnssec/online_denial.h"
+
+#include "core/base/error.h"
+#include "core/base/gcra.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "gtm/dnssec/canonical.h"
+#include "gtm/dnssec/name_neighbours.h"
+#include "gtm/zone/wire.h"
+
+enum {
+	N_PLACES = 1024,
+	NODE_BYTES = 2048,
+	MAX_TYPES = 256, /* bytes of type maps */
+	BURST_PART = 10, /* of a second's worth may come at once */
+};
+
+struct place {
+	uint64_t hash; /* 0: free */
+	uint64_t used; /* counts what was asked for */
+	int64_t made_s;
+};
+
+struct online {
+	uint32_t kind;
+	struct online_conf conf;
+	struct limit_rate rate;
+	int64_t full_at_ns[ONLINE_N_WAYS];
+	uint64_t n_asked;
+	struct place places[N_PLACES];
+	uint8_t *nodes; /* owned; NODE_BYTES for each place */
+	struct buf scratch;
+};
+
+#define ONLINE_KIND OBJ_KIND('o', 'n', 'l', 'n')
+
+/* ---- the table ------------------------------------------------------------------------------ */
+
+int online_new(const struct online_conf *conf, struct online **ret_online)
+{
+	struct online *online = OBJ_NEW(struct online, ONLINE_KIND);
+
+	if (!online)
+		return err_new(-ENOMEM);
+	online->conf = *conf;
+	online->rate.interval_ns = (int64_t)(1e9 / conf->rate_per_s);
+	online->rate.burst = (uint32_t)(conf->rate_per_s / BURST_PART);
+	online->nodes = calloc(N_PLACES, NODE_BYTES);
+	buf_init(&online->scratch, SIZE_MAX);
+	if (!online->nodes) {
+		online_free(online);
+		return err_new(-ENOMEM);
+	}
+	*ret_online = online;
+	return 0;
+}
+
+void online_free(struct online *online)
+{
+	if (!online)
+		return;
+	free(online->nodes);
+	buf_fini(&online->scratch);
+	OBJ_FREE(online);
+}
+
+enum sign_online online_style(const struct online *online, const struct zone *zone)
+{
+	const struct zone_signer *signer = online ? online->conf.signer_of(zone) : NULL;
+
+	return signer ? signer->online : SIGN_AHEAD;
+}
+
+/* Its own place, or the one that it may have. */
+static struct place *find_place(struct online *online, uint64_t hash)
+{
+	struct place *oldest = NULL;
+
+	for (size_t i = 0; i < ONLINE_KEPT; i++) {
+		struct place *place = &online->places[(hash + i) % N_PLACES];
+		if (place->hash == hash)
+			return place;
+		if (!oldest || place->used < oldest->used)
+			oldest = place;
+	}
+	return oldest;
+}
+
+/* ---- making one ----------------------------------------------------------------------------- */
+
+struct denial {
+	const struct zone_signer *signer;
+	const struct zone *zone;
+	uint8_t owner[ZONE_MAX_NAME], rdata[ZONE_MAX_NAME + MAX_TYPES];
+	size_t owner_len, rdata_len; /* the owner without the zone's name */
+	uint32_t ttl_s;
+};
+
+static size_t add_zone(const struct denial *denial, uint8_t *name, size_t len)
+{
+	struct span zone = zone_name(denial->zone);
+
+	memcpy(name + len, zone.at, zone.len);
+	return len + zone.len;
+}
+
+static struct rr_image *put_set(struct rr_image *image, uint16_t type)
+{
+	*image = (struct rr_image){ .type = type };
+	return image;
+}
+
+static void add_record(struct rr_image *image, uint32_t ttl_s, struct span rdata)
+{
+	uint8_t *at = image->bytes + image->len;
+
+	wire_put_head(at, image->type, ttl_s, rdata.len);
+	memcpy(at + IMAGE_RECORD_HEAD, rdata.at, rdata.len);
+	image->len = (uint16_t)(image->len + IMAGE_RECORD_HEAD + rdata.len);
+	image->n_records++;
+}
+
+/* By each key that is due, as far as there is room behind `signatures`: one is enough for who
+ * validates (RFC 6840 5.11), and there is room for three of the longest names. */
+static int sign(struct online *online, const struct denial *denial, int64_t wall_s,
+		struct rr_image *signatures, const uint8_t *end)
+{
+	struct zone_signer signer = *denial->signer;
+	const struct span rdata = span_of(denial->rdata, denial->rdata_len);
+	uint8_t name[ZONE_MAX_NAME], made[RRSIG_MAX];
+	struct rrset set = {
+		.type = DNS_TYPE_NSEC, .ttl_s = denial->ttl_s, .rdata = &rdata, .n = 1
+	};
+	size_t len;
+	int r = 0;
+
+	signer.now_s = wall_s;
+	memcpy(name, denial->owner, denial->owner_len);
+	set.name = span_of(name, add_zone(denial, name, denial->owner_len));
+	for (size_t i = 0; r == 0 && i < signer.keys->n; i++) {
+		const struct dnskey *key = &signer.keys->keys[i];
+		const uint8_t *at = signatures->bytes + signatures->len;
+		if (!rrsig_is_due(key, DNS_TYPE_NSEC) || end - at < IMAGE_RECORD_HEAD + RRSIG_MAX)
+			continue;
+		struct rrsig_by by =
+			zone_signer_by(&signer, key, zone_name(denial->zone), set.name);
+		r = rrsig_make(&by, &set, &online->scratch, made, &len);
+		if (r == 0)
+			add_record(signatures, denial->ttl_s, span_of(made, len));
+	}
+	return err_pass(r);
+}
+
+static int write_node(struct online *online, const struct denial *denial, int64_t wall_s,
+		      struct zone_node *node)
+{
+	const uint8_t *end = (uint8_t *)node + NODE_BYTES;
+
+	*node = (struct zone_node){ .name_len = (uint8_t)denial->owner_len,
+				    .n_sets = 2,
+				    .steer = ZONE_NO_STEER };
+	memcpy(node->name, denial->owner, denial->owner_len);
+	uint8_t *at = (uint8_t *)node + image_align(sizeof(*node) + node->name_len);
+	struct rr_image *nsec = put_set((struct rr_image *)(void *)at, DNS_TYPE_NSEC);
+	add_record(nsec, denial->ttl_s, span_of(denial->rdata, denial->rdata_len));
+	at = nsec->bytes + image_align(nsec->len);
+	return err_pass(sign(online, denial, wall_s,
+			     put_set((struct rr_image *)(void *)at, DNS_TYPE_RRSIG), end));
+}
+
+/* ---- what it says --------------------------------------------------------------------------- */
+
+/* Of a name that is there for this record alone. */
+static void add_types(struct denial *denial, bool is_name)
+{
+	uint16_t types[] = { DNS_TYPE_RRSIG, DNS_TYPE_NSEC, DNS_TYPE_NXNAME };
+
+	denial->rdata_len +=
+		canon_type_maps(types, is_name ? 3 : 2, denial->rdata + denial->rdata_len);
+}
+
+/* The maps of a name that is there, out of its own record. */
+static struct span types_of(const struct zone_node *node)
+{
+	const struct rr_image *nsec = zone_node_set(node, DNS_TYPE_NSEC);
+	struct span rdata =
+		span_of(nsec->bytes + IMAGE_RECORD_HEAD, (size_t)nsec->len - IMAGE_RECORD_HEAD);
+
+	return span_from(rdata, wire_name_len(rdata));
+}
+
+/* From the name that is really before it, with all that it has. */
+static bool say_last(struct denial *denial, const struct zone_node *last)
+{
+	struct span types = types_of(last);
+
+	if (types.len > MAX_TYPES)
+		return false;
+	denial->owner_len = last->name_len;
+	memcpy(denial->owner, last->name, last->name_len);
+	memcpy(denial->rdata + denial->rdata_len, types.at, types.len);
+	denial->rdata_len += types.len;
+	return true;
+}
+
+/* Nobody has the owner, and nobody is between it and `last`. */
+static bool owner_follows(const struct denial *denial, const struct zone_node *last)
+{
+	struct span owner = span_of(denial->owner, denial->owner_len);
+	bool is_there;
+
+	return owner.len && zone_denier(denial->zone, owner, &is_there) == last && !is_there;
+}
+
+/* False: there is none to be made up. A real one tells the asker a name: it shall be one that he
+ * knew. */
+static bool make_owner(struct denial *denial, struct span labels, const struct zone_node *last)
+{
+	size_t apex_len = zone_name(denial->zone).len;
+
+	denial->owner_len = near_before(labels, apex_len, denial->owner);
+	if (owner_follows(denial, last))
+		return true;
+	denial->owner_len = near_below_stem(labels, apex_len, denial->owner);
+	if (!owner_follows(denial, last))
+		return false;
+	/* A stem with nothing below it may be a cut or a DNAME. */
+	struct span stem = wire_parent(span_of(denial->owner, denial->owner_len));
+	return last->name_len > stem.len && span_ends(span_of(last->name, last->name_len), stem);
+}
+
+/* From a name that nobody has to one behind all that could be below. Names of all bytes can be
+ * asked for: where there is none before it, or somebody has it, the zone itself says who is last.
+ */
+static bool say_gap(struct denial *denial, struct span labels)
+{
+	size_t apex_len = zone_name(denial->zone).len;
+	bool is_there;
+	const struct zone_node *last = zone_denier(denial->zone, labels, &is_there);
+
+	denial->rdata_len =
+		add_zone(denial, denial->rdata, near_behind(labels, apex_len, denial->rdata));
+	if (!make_owner(denial, labels, last))
+		return say_last(denial, last);
+	add_types(denial, false);
+	return true;
+}
+
+static bool say_name(struct denial *denial, struct span labels)
+{
+	size_t apex_len = zone_name(denial->zone).len;
+
+	memcpy(denial->owner, labels.at, labels.len);
+	denial->owner_len = labels.len;
+	denial->rdata_len =
+		add_zone(denial, denial->rdata, near_next(labels, apex_len, denial->rdata));
+	add_types(denial, true);
+	return true;
+}
+
+/* ---- asking --------------------------------------------------------------------------------- */
+
+typedef bool (*say_fn)(struct denial *denial, struct span labels);
+
+/* Whoever has other keys began later. */
+static uint64_t hash_of(const struct denial *denial, struct span labels, say_fn say)
+{
+	struct {
+		uint64_t zone;
+		int64_t began_s;
+		uint8_t labels[ZONE_MAX_NAME];
+	} key = { zone_index(denial->zone) << 1 | (say == say_name), denial->signer->now_s, { 0 } };
+
+	memcpy(key.labels, labels.at, labels.len);
+	return hash_keyed(span_of(&key, offsetof(typeof(key), labels) + labels.len)) | 1;
+}
+
+static const struct zone_node *ask_for(struct online *online, const struct online_ask *ask,
+				       say_fn say, bool *ret_is_new)
+{
+	struct denial denial = { .signer = online->conf.signer_of(ask->zone),
+				 .zone = ask->zone,
+				 .ttl_s = image_ttl_s(zone_node_images(zone_denial(ask->zone))) };
+	uint64_t hash = hash_of(&denial, ask->labels, say);
+	struct place *place = find_place(online, hash);
+	uint8_t *bytes = online->nodes + (size_t)(place - online->places) * NODE_BYTES;
+	struct zone_node *node = (struct zone_node *)(void *)bytes;
+	int64_t age_s = ask->wall_s - place->made_s;
+
+	*ret_is_new = false;
+	if (place->hash == hash && age_s >= 0 && age_s < denial.signer->validity_s / 4) {
+		place->used = ++online->n_asked;
+		return node;
+	}
+	if (!limit_rate_take(&online->rate, ask->now, &online->full_at_ns[ask->way]).passes ||
+	    !say(&denial, ask->labels))
+		return NULL;
+	place->hash = 0;
+	if (write_node(online, &denial, ask->wall_s, node) < 0)
+		return NULL;
+	*place = (struct place){ hash, ++online->n_asked, ask->wall_s };
+	*ret_is_new = true;
+	return node;
+}
+
+const struct zone_node *online_gap(struct online *online, const struct online_ask *ask,
+				   bool *ret_is_new)
+{
+	return ask_for(online, ask, say_gap, ret_is_new);
+}
+
+const struct zone_node *online_name(struct online *online, const struct online_ask *ask,
+				    bool *ret_is_new)
+{
+	return ask_for(online, ask, say_name, ret_is_new);
+}
+
+bool online_gap_claims(const struct zone *zone, struct span labels, struct span other)
+{
+	size_t apex_len = zone_name(zone).len;
+	uint8_t owner[ZONE_MAX_NAME], name[ZONE_MAX_NAME];
+	struct span before = span_of(owner, near_before(labels, apex_len, owner));
+
+	if (span_eq(other, labels))
+		return false;
+	return span_eq(other, before) ||
+	       span_eq(other, span_of(name, near_behind(labels, apex_len, name))) ||
+	       span_eq(before, span_of(name, near_before(other, apex_len, name)));
+}

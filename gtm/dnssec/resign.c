@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * resign: see the header. A new signature is as long as the old one, so the zone's memory is copied
+ * whole and written over where it has to be.
+ */
+#include "gtm/dnssec/resign.h"
+
+#include "gtm/dnssec/canonical.h"
+#include "gtm/dnssec/signature_walk.h"
+#include "gtm/zone/rrset_wire_read.h"
+#include "gtm/zone/zone_build.h"
+
+enum { YEAR_2026_S = 1767225600, SERIAL_FROM_END = 20 };
+
+/* ---- a set's data -------------------------------------------------------------------------- */
+
+struct span *resign_read_set(struct span zone, const struct rr_image *set,
+			     struct crew_scratch *scratch, size_t *ret_n)
+{
+	struct arena *arena = &scratch->arena;
+	uint8_t *packet = arena_take_bytes(arena, IMAGE_QUESTION_AT + zone.len + set->len);
+	uint8_t *out = arena_take_bytes(arena, set->len + (size_t)set->n_names * ZONE_MAX_NAME);
+	struct span *rdata = arena_take(arena, set->n_records * sizeof(*rdata));
+	struct image_reader reader;
+	size_t len;
+
+	if (!packet || !out || !rdata)
+		return NULL;
+	image_read_begin(&reader, zone, set, packet);
+	for (size_t i = 0; image_read_next(&reader, out, &len); i++) {
+		rdata[i] = canon_rdata(set->type, span_of(out, len), arena);
+		if (!rdata[i].at)
+			return NULL;
+		out += len;
+	}
+	*ret_n = canon_sort(rdata, set->n_records);
+	return rdata;
+}
+
+/* ---- one signature ------------------------------------------------------------------------- */
+
+const struct dnskey *resign_key(const struct dnskeys *keys, const uint8_t *rrsig)
+{
+	for (size_t i = 0; i < keys->n; i++) {
+		const struct dnskey *key = &keys->keys[i];
+		if (key->secret && key->algorithm == rrsig[RRSIG_ALGORITHM_AT] &&
+		    key->tag == wire_get_u16(rrsig + RRSIG_TAG_AT))
+			return key;
+	}
+	return NULL;
+}
+
+int resign_set(const struct zone_signer *signer, struct span zone, struct span name,
+	       const struct rr_image *set, uint8_t *rrsig, struct crew_scratch *scratch)
+{
+	const struct dnskey *key = resign_key(signer->keys, rrsig);
+	struct rrset rrset = { .name = name,
+			       .type = set->type,
+			       .ttl_s = wire_get_u32(rrsig + RRSIG_TTL_AT) };
+	uint8_t made[RRSIG_MAX];
+	size_t len;
+
+	MUST(key); /* it has made the old one */
+	rrset.rdata = resign_read_set(zone, set, scratch, &rrset.n);
+	if (!rrset.rdata)
+		return err_new(-ENOMEM);
+	struct rrsig_by by = zone_signer_by(signer, key, zone, name);
+	int r = rrsig_make(&by, &rrset, &scratch->bytes, made, &len);
+	if (r == 0)
+		memcpy(rrsig, made, len);
+	return err_pass(r);
+}
+
+/* ---- all of a zone ------------------------------------------------------------------------- */
+
+static int64_t good_until_s(const uint8_t *rrsig, int64_t now_s)
+{
+	return rrsig_good_until_s(wire_get_u32(rrsig + RRSIG_BEGINS_AT),
+				  wire_get_u32(rrsig + RRSIG_ENDS_AT), now_s);
+}
+
+static const uint8_t *find_by(const struct rr_image *signatures, const struct dnskey *key)
+{
+	for (size_t at = 0; signatures && at < signatures->len;) {
+		struct span rrsig = image_record_data(signatures->bytes + at);
+		if (rrsig.at[RRSIG_ALGORITHM_AT] == key->algorithm &&
+		    wire_get_u16(rrsig.at + RRSIG_TAG_AT) == key->tag)
+			return rrsig.at;
+		at += IMAGE_RECORD_HEAD + rrsig.len;
+	}
+	return NULL;
+}
+
+const uint8_t *resign_find(const struct zone_signer *signer, const struct dnskey *key,
+			   const struct rrset *set, int64_t until_s, struct crew_scratch *scratch)
+{
+	const struct zone *old = signer->old;
+	struct span zone = zone_name(old), labels = span_first(set->name, set->name.len - zone.len);
+	const struct zone_node *node = zone_signed_node(old, labels);
+	const struct rr_image *image = node ? zone_node_set(node, set->type) : NULL;
+	const uint8_t *rrsig = image ? find_by(zone_node_signatures(node, image), key) : NULL;
+	size_t n;
+
+	if (!rrsig || wire_get_u32(rrsig + RRSIG_TTL_AT) != set->ttl_s ||
+	    good_until_s(rrsig, signer->now_s) < until_s)
+		return NULL;
+	const struct span *rdata = resign_read_set(zone, image, scratch, &n);
+	if (!rdata || n != set->n)
+		return NULL;
+	for (size_t i = 0; i < n; i++) {
+		if (!span_eq(rdata[i], set->rdata[i]))
+			return NULL;
+	}
+	return rrsig;
+}
+
+static int64_t signed_until(const struct zone *zone, int64_t now_s)
+{
+	struct signature_walk walk = signature_walk(zone);
+	int64_t until_s = INT64_MAX;
+
+	while (signature_walk_next(&walk))
+		until_s = MIN(until_s, good_until_s(walk.rrsig, now_s));
+	return until_s;
+}
+
+int64_t zone_signed_until(const struct zone *zone, int64_t now_s)
+{
+	const struct zone *plain = zone_plain(zone);
+	int64_t until_s = signed_until(zone, now_s);
+
+	return plain == zone ? until_s : MIN(until_s, signed_until(plain, now_s));
+}
+
+struct again {
+	const struct zone_node *node;
+	const struct rr_image *set;
+	size_t rrsig_at; /* in the zone's memory */
+};
+
+struct resigning {
+	struct zone *zone;
+	const struct zone_signer *signer;
+	struct buf list; /* of struct again */
+};
+
+static int sign_again(void *arg, size_t i, struct crew_scratch *scratch)
+{
+	struct resigning *resigning = arg;
+	const struct again *again = (const struct again *)(const void *)resigning->list.at + i;
+	const struct zone *zone = resigning->zone;
+	uint8_t name[ZONE_MAX_NAME];
+
+	return err_pass(resign_set(resigning->signer, zone_name(zone),
+				   zone_node_name(zone, again->node, name), again->set,
+				   zone->nodes + again->rrsig_at, scratch));
+}
+
+/* In both of its SOA records: the second is the one of denials. */
+static void set_serial(struct zone *zone, uint32_t serial)
+{
+	const struct zone_node *nodes[] = { zone_first(zone), zone_denial(zone) };
+
+	for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
+		const struct rr_image *soa = zone_node_set(nodes[i], DNS_TYPE_SOA);
+		size_t end = (size_t)(soa->bytes + soa->len - zone->nodes);
+		wire_put_u32(zone->nodes + end - SERIAL_FROM_END, serial);
+	}
+	zone->serial = serial;
+}
+
+/* Keys may change in the second in which the zone was signed. */
+static uint32_t next_serial(const struct zone *zone, const struct zone_signer *signer)
+{
+	uint32_t serial = signer->first_serial + (uint32_t)(signer->now_s - YEAR_2026_S);
+
+	return serial == zone->serial ? serial + 1 : serial;
+}
+
+static int resign(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
+		  struct zone **ret_zone)
+{
+	struct resigning resigning = { .signer = signer };
+	int r = zone_copy(zone, &resigning.zone);
+
+	if (r < 0)
+		return err_pass(r);
+	if (signer->numbers)
+		set_serial(resigning.zone, next_serial(zone, signer));
+	buf_init(&resigning.list, SIZE_MAX);
+	struct signature_walk walk = signature_walk(resigning.zone);
+	while (signature_walk_next(&walk)) {
+		struct again again = { walk.node, walk.set,
+				       (size_t)(walk.rrsig - resigning.zone->nodes) };
+		if (good_until_s(walk.rrsig, signer->now_s) < until_s ||
+		    (signer->numbers && walk.set->type == DNS_TYPE_SOA))
+			buf_add(&resigning.list, span_of(&again, sizeof(again)));
+	}
+	r = resigning.list.failed ? err_new(-ENOMEM)
+				  : crew_run(resigning.list.len / sizeof(struct again), sign_again,
+					     &resigning, signer->stop);
+	buf_fini(&resigning.list);
+	if (r < 0)
+		zone_free(resigning.zone);
+	else
+		*ret_zone = resigning.zone;
+	return err_pass(r);
+}
+
+int zone_resign(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
+		struct zone **ret_zone)
+{
+	const struct zone *plain = zone_plain(zone);
+	struct zone *fresh, *fresh_plain;
+	int r = resign(zone, signer, until_s, &fresh);
+
+	if (r == 0 && plain != zone) {
+		r = resign(plain, signer, until_s, &fresh_plain);
+		if (r < 0)
+			zone_free(fresh);
+		else
+			zone_give_plain(fresh, fresh_plain);
+	}
+	if (r == 0)
+		*ret_zone = fresh;
+	return err_pass(r);
+}

@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rrsig: see the header.
+ */
+#include "gtm/dnssec/rrsig.h"
+
+#include "core/base/crypto.h"
+#include "core/base/error.h"
+#include "gtm/zone/wire.h"
+#include "gtm/zone/zone.h"
+
+bool rrsig_is_due(const struct dnskey *key, uint16_t type)
+{
+	bool is_key = type == DNS_TYPE_DNSKEY || type == DNS_TYPE_CDS || type == DNS_TYPE_CDNSKEY;
+
+	return is_key ? key->signs_keys : key->signs_data;
+}
+
+/* Without the root and a wildcard's "*" (RFC 4034 3.1.3). */
+static uint8_t count_labels(struct span name)
+{
+	uint8_t n = 0;
+
+	if (span_starts(name, SPAN_LIT("\1*")))
+		name = wire_parent(name);
+	for (; name.len > 1; name = wire_parent(name))
+		n++;
+	return n;
+}
+
+size_t rrsig_head(const struct rrsig_by *by, const struct rrset *set, uint8_t head[RRSIG_MAX])
+{
+	wire_put_u16(head, set->type);
+	head[2] = by->key->algorithm;
+	head[3] = count_labels(set->name);
+	wire_put_u32(head + 4, set->ttl_s);
+	wire_put_u32(head + RRSIG_ENDS_AT, by->ends_s);
+	wire_put_u32(head + RRSIG_BEGINS_AT, by->begins_s);
+	wire_put_u16(head + 16, by->key->tag);
+	memcpy(head + RRSIG_HEAD, by->zone.at, by->zone.len);
+	return RRSIG_HEAD + by->zone.len;
+}
+
+/* RFC 4034 3.1.8.1 */
+static void add_record(struct buf *out, const struct rrset *set, struct span rdata)
+{
+	uint8_t head[10];
+
+	wire_put_u16(head, set->type);
+	wire_put_u16(head + 2, 1);
+	wire_put_u32(head + 4, set->ttl_s);
+	wire_put_u16(head + 8, (uint32_t)rdata.len);
+	buf_add(out, set->name);
+	buf_add(out, span_of(head, sizeof(head)));
+	buf_add(out, rdata);
+}
+
+int rrsig_make(const struct rrsig_by *by, const struct rrset *set, struct buf *scratch,
+	       uint8_t ret_rdata[RRSIG_MAX], size_t *ret_len)
+{
+	size_t len = rrsig_head(by, set, ret_rdata);
+
+	buf_empty(scratch);
+	buf_add(scratch, span_of(ret_rdata, len));
+	for (size_t i = 0; i < set->n; i++)
+		add_record(scratch, set, set->rdata[i]);
+	if (scratch->failed)
+		return err_new(-ENOMEM);
+	*ret_len = len + DNSKEY_SIGNATURE;
+	return err_pass(dnskey_sign(by->key, buf_span(scratch), ret_rdata + len));
+}
+
+/* RFC 4034 3.1.5: times are counted modulo 2^32. */
+int64_t rrsig_good_until_s(uint32_t begins_s, uint32_t ends_s, int64_t now_s)
+{
+	if ((int32_t)((uint32_t)now_s - begins_s) < 0)
+		return 0;
+	return now_s + (int32_t)(ends_s - (uint32_t)now_s);
+}
+
+struct rrsig_made rrsig_read(const uint8_t *rdata, struct span zone)
+{
+	struct rrsig_made made = { .begins_s = wire_get_u32(rdata + RRSIG_BEGINS_AT),
+				   .ends_s = wire_get_u32(rdata + RRSIG_ENDS_AT) };
+
+	memcpy(made.signature, rdata + RRSIG_HEAD + zone.len, DNSKEY_SIGNATURE);
+	return made;
+}
+
+int rrsig_id(const struct dnskey *key, struct span zone, const struct rrset *set,
+	     struct buf *scratch, uint8_t ret_id[RRSIG_ID])
+{
+	const struct rrsig_by by = { .key = key, .zone = zone };
+	uint8_t head[RRSIG_MAX], hash[CRYPTO_HASH_BYTES];
+	size_t len = rrsig_head(&by, set, head);
+
+	buf_empty(scratch);
+	buf_add(scratch, span_of(key->rdata, key->rdata_len));
+	buf_add(scratch, span_of(head, len));
+	for (size_t i = 0; i < set->n; i++)
+		add_record(scratch, set, set->rdata[i]);
+	int r = scratch->failed ? err_new(-ENOMEM) : crypto_sha256(buf_span(scratch), hash);
+	if (r == 0)
+		memcpy(ret_id, hash, RRSIG_ID);
+	return err_pass(r);
+}

@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * sig_store: see the header. The file is a line that says what it is, entries of one size in the
+ * order of their hashes, and a hash of all that.
+ */
+#include "gtm/dnssec/sig_store.h"
+
+#include <stdlib.h>
+
+#include "core/base/crypto.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "core/log/log.h"
+#include "core/state/format_version.h"
+#include "gtm/dnssec/resign.h"
+#include "gtm/dnssec/signature_walk.h"
+#include "gtm/zone/wire.h"
+
+#define FIRST_LINE SPAN_LIT("meridian signatures 1\n")
+
+enum {
+	BEGINS_AT = RRSIG_ID,
+	ENDS_AT = BEGINS_AT + 4,
+	SIGNATURE_AT = ENDS_AT + 4,
+	ENTRY = SIGNATURE_AT + DNSKEY_SIGNATURE,
+	FILE_MODE = 0640,
+	NAME_BYTES = 255,
+};
+
+struct ledger {
+	uint32_t kind;
+	struct buf bytes; /* owned; the file's */
+	const uint8_t *entries;
+	size_t n;
+};
+
+#define LEDGER_KIND OBJ_KIND('l', 'd', 'g', 'r')
+
+static int by_id(const void *a, const void *b)
+{
+	return memcmp(a, b, RRSIG_ID);
+}
+
+/* ---- reading ------------------------------------------------------------------------------- */
+
+static bool is_whole(struct span file)
+{
+	size_t head_len = FIRST_LINE.len;
+	uint8_t hash[CRYPTO_HASH_BYTES];
+
+	if (file.len < head_len + sizeof(hash) || !span_starts(file, FIRST_LINE) ||
+	    (file.len - head_len - sizeof(hash)) % ENTRY != 0)
+		return false;
+	struct span summed = span_first(file, file.len - sizeof(hash));
+	return crypto_sha256(summed, hash) == 0 &&
+	       memcmp(hash, file.at + summed.len, sizeof(hash)) == 0;
+}
+
+int ledger_open(struct buf *bytes, struct ledger **ret_ledger)
+{
+	if (!is_whole(buf_span(bytes)))
+		return err_new(-EBADMSG);
+	struct ledger *ledger = OBJ_NEW(struct ledger, LEDGER_KIND);
+	if (!ledger)
+		return err_new(-ENOMEM);
+	ledger->bytes = *bytes;
+	buf_init(bytes, 0);
+	ledger->entries = ledger->bytes.at + FIRST_LINE.len;
+	ledger->n = (ledger->bytes.len - FIRST_LINE.len - CRYPTO_HASH_BYTES) / ENTRY;
+	*ret_ledger = ledger;
+	return 0;
+}
+
+void ledger_free(struct ledger *ledger)
+{
+	if (!ledger)
+		return;
+	buf_fini(&ledger->bytes);
+	OBJ_FREE(ledger);
+}
+
+bool ledger_find(const struct ledger *ledger, const struct ledger_wish *wish, struct buf *scratch,
+		 struct rrsig_made *ret_made)
+{
+	uint8_t id[RRSIG_ID];
+
+	if (rrsig_id(wish->key, wish->zone, wish->set, scratch, id) < 0)
+		return false;
+	const uint8_t *entry = bsearch(id, ledger->entries, ledger->n, ENTRY, by_id);
+	if (!entry)
+		return false;
+	uint32_t begins_s = wire_get_u32(entry + BEGINS_AT);
+	uint32_t ends_s = wire_get_u32(entry + ENDS_AT);
+	if (rrsig_good_until_s(begins_s, ends_s, wish->now_s) < wish->until_s)
+		return false;
+	*ret_made = (struct rrsig_made){ .begins_s = begins_s, .ends_s = ends_s };
+	memcpy(ret_made->signature, entry + SIGNATURE_AT, DNSKEY_SIGNATURE);
+	return true;
+}
+
+/* ---- writing ------------------------------------------------------------------------------- */
+
+struct writer {
+	const struct zone *zone;
+	const struct dnskeys *keys;
+	struct buf *out;
+	struct crew_scratch scratch;
+};
+
+static int add_entry(struct writer *writer, const struct signature_walk *walk)
+{
+	const struct dnskey *key = resign_key(writer->keys, walk->rrsig);
+	struct span apex = zone_name(writer->zone);
+	uint8_t name[ZONE_MAX_NAME], entry[ENTRY];
+	struct rrset set = { .name = zone_node_name(walk->zone, walk->node, name),
+			     .type = walk->set->type,
+			     .ttl_s = wire_get_u32(walk->rrsig + RRSIG_TTL_AT) };
+
+	if (!key) /* another has made it */
+		return 0;
+	arena_empty(&writer->scratch.arena);
+	set.rdata = resign_read_set(apex, walk->set, &writer->scratch, &set.n);
+	int r = set.rdata ? rrsig_id(key, apex, &set, &writer->scratch.bytes, entry)
+			  : err_new(-ENOMEM);
+	if (r < 0)
+		return err_pass(r);
+	struct rrsig_made made = rrsig_read(walk->rrsig, apex);
+	wire_put_u32(entry + BEGINS_AT, made.begins_s);
+	wire_put_u32(entry + ENDS_AT, made.ends_s);
+	memcpy(entry + SIGNATURE_AT, made.signature, DNSKEY_SIGNATURE);
+	buf_add(writer->out, span_of(entry, sizeof(entry)));
+	return 0;
+}
+
+int ledger_write(const struct zone *zone, const struct dnskeys *keys, struct buf *out)
+{
+	struct signature_walk walk = signature_walk(zone);
+	struct writer writer = { .zone = zone, .keys = keys, .out = out };
+	uint8_t hash[CRYPTO_HASH_BYTES];
+	int r = 0;
+
+	arena_init(&writer.scratch.arena, SIZE_MAX);
+	buf_init(&writer.scratch.bytes, SIZE_MAX);
+	buf_add(out, FIRST_LINE);
+	while (r == 0 && signature_walk_next(&walk))
+		r = add_entry(&writer, &walk);
+	arena_fini(&writer.scratch.arena);
+	buf_fini(&writer.scratch.bytes);
+	if (r == 0 && out->failed)
+		r = err_new(-ENOMEM);
+	if (r < 0)
+		return err_pass(r);
+	qsort(out->at + FIRST_LINE.len, (out->len - FIRST_LINE.len) / ENTRY, ENTRY, by_id);
+	r = crypto_sha256(buf_span(out), hash);
+	buf_add(out, span_of(hash, sizeof(hash)));
+	return r == 0 && out->failed ? err_new(-ENOMEM) : err_pass(r);
+}
+
+/* ---- files --------------------------------------------------------------------------------- */
+
+static uint64_t file_version(struct span start)
+{
+	return format_number_after(start, "meridian signatures ");
+}
+
+static const struct format ledger_format = { file_version, FORMAT_PEEK_BYTES };
+
+static int path_of(const char *folder, struct span zone, char *ret_path)
+{
+	char text[ZONE_MAX_NAME * 4];
+	struct buf name;
+
+	buf_init(&name, NAME_BYTES);
+	buf_add_str(&name, "signatures-");
+	buf_add_percent(&name, span_str(zone_name_to_text(zone, text, sizeof(text))));
+	const char *file = buf_text(&name);
+	int r = file ? small_file_path(folder, file, ret_path) : err_new(-ENAMETOOLONG);
+	buf_fini(&name);
+	return err_pass(r);
+}
+
+struct ledger *ledger_recall(const char *folder, struct span zone)
+{
+	struct ledger *ledger = NULL;
+	char path[SMALL_FILE_PATH_MAX];
+	struct buf bytes;
+
+	buf_init(&bytes, SIZE_MAX);
+	int r = path_of(folder, zone, path);
+	if (r == 0)
+		r = small_file_check_plain(path);
+	if (r == 0)
+		r = format_read(&ledger_format, path, &bytes);
+	if (r == 0)
+		r = ledger_open(&bytes, &ledger);
+	buf_fini(&bytes);
+	if (r < 0 && r != -ENOENT && r != -ENAMETOOLONG)
+		LOG_WARN("dnssec.recall", kv_str("file", path), kv_err(r),
+			 kv_str("then", "the zone is signed again"));
+	return ledger;
+}
+
+void ledger_keep(const char *folder, const struct zone *zone, const struct dnskeys *keys)
+{
+	char path[SMALL_FILE_PATH_MAX] = "";
+	struct buf bytes;
+
+	buf_init(&bytes, SIZE_MAX);
+	int r = path_of(folder, zone_name(zone), path);
+	if (r == 0)
+		r = ledger_write(zone, keys, &bytes);
+	if (r == 0)
+		r = format_write_soon(&ledger_format, path, buf_span(&bytes), FILE_MODE);
+	buf_fini(&bytes);
+	if (r < 0)
+		LOG_WARN("dnssec.keep", kv_str("file", path), kv_err(r),
+			 kv_str("then", "the next start signs the zone again"));
+}

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * admin_plan: /drill/plan, a drill's dry run, and what its pre-checks need
+ * (docs/internals/drills.md).
+ */
+#pragma once
+
+#include "core/admin/admin.h"
+#include "gtm/policy/planner.h"
+
+/* `view` may be NULL. */
+void plan_page_answer(struct admin_request *request, struct pilot *pilot, struct view *view,
+		      struct moment moment);

@@ -1,0 +1,613 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * address_probes: an update lists the targets, counts the votes on each, sums them up by address,
+ * port and family, and then judges each target.
+ */
+#include "gtm/policy/address_probes.h"
+
+#include <math.h>
+
+#include "core/base/cursor.h"
+#include "core/base/error.h"
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+
+enum {
+	/* Weak evidence must last this long, so that the other vantage points can report. */
+	CONFIRM_MS = 1500,
+	/* A removal this shortly before an edge fell silent was part of the same outage. */
+	SAME_OUTAGE_MS = 30000,
+	NO_EVIDENCE_MS = 5 * 60 * 1000, /* an address returns when nobody reports on it */
+	FORGET_MS = 24 * 3600 * 1000,
+	MAX_IDLE_ENTRIES = 65536, /* remembered, but not among the present targets */
+	SCRATCH_BYTES = 256 * 1024 * 1024,
+};
+#define MAX_PENALTY 8.0
+enum { SAVED_HAS_WORKED = 0x80, SAVED_IS_OUT = 0x40, SAVED_OUTCOME = 0x0f };
+
+struct votes {
+	uint16_t n_ok;
+	uint16_t n_failed;    /* from vantage points whose failure counts in any case */
+	uint16_t n_confirmed; /* of these */
+	uint16_t n_new;       /* failures from vantage points that have never reached the target */
+	bool is_new_confirmed;
+	uint64_t ok_regions, confirmed_regions; /* where the voters are: bits, by a hash */
+	enum reach_outcome outcome;             /* of a failure */
+};
+
+/* What several targets have in common: an IP address, or a probe's port or family. */
+struct group {
+	UT_hash_handle hh;
+	uint64_t key;
+	bool any_ok, is_address;
+	uint64_t regions; /* with targets that are expected to work */
+	enum address_state state;
+};
+
+/* A target in the present update. */
+struct candidate {
+	struct candidate *next;
+	struct entry *entry;
+	struct reach_target target;
+	const char *region;
+	struct votes votes;
+	struct group *address, *port, *family;
+};
+
+/* What is remembered of a target. */
+struct entry {
+	UT_hash_handle hh;
+	uint64_t key;
+	struct candidate *candidate; /* NULL outside an update */
+	bool has_worked;             /* and no vantage point was blocked at the time */
+	bool is_out, is_warned;
+	uint16_t n_failing, n_voters; /* at its last failure */
+	enum reach_outcome outcome;
+	double penalty; /* 1 for each removal, as it was at removed_at */
+	mono_t listed_at, failing_since, failed_at, removed_at;
+};
+
+struct reachability {
+	struct entry *entries;
+	struct reachability_summary summary;
+	uint64_t stamp; /* of summary.unreachable */
+	bool is_capped; /* REACH_MAX_CHECK_TARGETS has been logged */
+};
+
+struct update {
+	struct reachability *reachability;
+	const struct reach_request *request;
+	const struct view *view;
+	const struct verdict_conf *conf;
+	mono_t now;
+	struct arena arena;
+	struct candidate *candidates, **last;
+	size_t n_candidates;
+	struct group *groups;
+	const struct view_member *voter;
+	uint64_t voter_region;
+	struct buf failing; /* of struct unreachable_address */
+	uint64_t stamp;     /* of these */
+	mono_t update_at;
+	bool is_out_of_memory;
+};
+
+static struct entry *entry_find(const struct reachability *reachability, uint64_t key)
+{
+	struct entry *entry;
+
+	TABLE_FIND(reachability->entries, span_of(&key, sizeof(key)), entry);
+	return entry;
+}
+
+/* NULL: out of memory. */
+static struct entry *entry_for(struct reachability *reachability, uint64_t key)
+{
+	struct entry *entry = entry_find(reachability, key);
+
+	if (entry)
+		return entry;
+	entry = calloc(1, sizeof(*entry));
+	if (!entry)
+		return NULL;
+	entry->key = key;
+	entry->failing_since = MONO_NEVER;
+	if (TABLE_ADD(reachability->entries, span_of(&entry->key, sizeof(key)), entry))
+		return entry;
+	free(entry);
+	return NULL;
+}
+
+static void entry_free(struct reachability *reachability, struct entry *entry)
+{
+	reachability->summary.memory_revision += entry->has_worked;
+	/* The analyzer believes that a table which is not empty may have no first item. */
+	TABLE_DELETE(reachability->entries,
+		     entry); /* NOLINT(clang-analyzer-core.NullDereference) */
+	free(entry);
+}
+
+/* ---- targets and votes ---------------------------------------------------------------------- */
+
+static const char *service_of(const struct candidate *candidate)
+{
+	return candidate->target.check ? candidate->target.check->service : NULL;
+}
+
+static void on_target(const struct reach_target *target, void *arg)
+{
+	struct update *update = arg;
+	struct entry *entry = entry_for(update->reachability, target->key);
+
+	if (entry && !entry->candidate) {
+		entry->candidate = ARENA_NEW(&update->arena, struct candidate);
+		if (entry->candidate) {
+			*update->last = entry->candidate;
+			update->last = &entry->candidate->next;
+			update->n_candidates++;
+		}
+	}
+	if (!entry || !entry->candidate) {
+		update->is_out_of_memory = true;
+		return;
+	}
+	if (entry->candidate->target.is_probed) /* another edge has the same address */
+		return;
+	entry->listed_at = update->now;
+	entry->candidate->entry = entry;
+	entry->candidate->target = *target;
+	entry->candidate->target.is_probed &= !target->edge || !update->view->is_deaf;
+	entry->candidate->region = update->request->regions[target->region].name;
+}
+
+static void on_result(const struct reach_result *result, void *arg)
+{
+	struct update *update = arg;
+	const struct entry *entry = entry_find(update->reachability, result->key);
+	struct candidate *candidate = entry ? entry->candidate : NULL;
+
+	if (!candidate || !candidate->target.is_probed ||
+	    ((update->voter->roles & ROLE_EDGE) &&
+	     strcmp(update->voter->region, candidate->region) == 0))
+		return;
+	struct votes *votes = &candidate->votes;
+	if (result->outcome == REACH_OK) {
+		votes->n_ok++;
+		votes->ok_regions |= update->voter_region;
+		return;
+	}
+	votes->outcome = MAX(votes->outcome, result->outcome);
+	if (!result->has_worked && !candidate->target.check) {
+		votes->n_new++;
+		votes->is_new_confirmed |= result->is_confirmed;
+		return;
+	}
+	votes->n_failed++;
+	votes->n_confirmed += result->is_confirmed;
+	votes->confirmed_regions |= result->is_confirmed ? update->voter_region : 0;
+}
+
+static void count_votes(struct update *update)
+{
+	const struct view *view = update->view;
+	CLEANUP(arena_fini) struct arena arena;
+
+	arena_init(&arena, REACH_ARENA_BYTES);
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+		bool is_heard = member_id_equal(&member->id, &view->self) ||
+				(member_is_known_live(member) && !view->is_deaf);
+		struct reach_note note;
+
+		arena_empty(&arena);
+		if (!is_heard || !reach_note_read(member->notes[NOTE_REACH], &arena, &note))
+			continue;
+		update->voter = member;
+		update->voter_region = UINT64_C(1) << hash_fixed(span_str(member->region), 0) % 64;
+		reach_results_each(note.results, on_result, update);
+	}
+}
+
+/* ---- groups --------------------------------------------------------------------------------- */
+
+/* NULL: out of memory. */
+static struct group *group_new(struct update *update, uint64_t key)
+{
+	struct group *group = ARENA_NEW(&update->arena, struct group);
+
+	if (!group)
+		return NULL;
+	group->key = key;
+	return TABLE_ADD(update->groups, span_of(&group->key, sizeof(key)), group) ? group : NULL;
+}
+
+/* NULL: out of memory. */
+static struct group *join(struct update *update, const struct candidate *candidate, uint64_t key)
+{
+	struct group *group;
+
+	TABLE_FIND(update->groups, span_of(&key, sizeof(key)), group);
+	group = group ?: group_new(update, key);
+	if (!group)
+		return NULL;
+	group->any_ok |= candidate->votes.n_ok > 0;
+	if (candidate->target.check || candidate->entry->has_worked || candidate->votes.n_failed)
+		group->regions |= UINT64_C(1) << candidate->target.region;
+	return group;
+}
+
+static bool join_groups(struct update *update, struct candidate *candidate)
+{
+	const struct addr *addr = &candidate->target.addr;
+	struct span service = span_str(service_of(candidate) ?: "");
+
+	candidate->address = join(update, candidate, hash_keyed(addr_ip(addr)));
+	candidate->port = join(update, candidate, hash_fixed(service, addr_port(addr)));
+	candidate->family = join(update, candidate, hash_fixed(service, addr_ip(addr).len << 16));
+	if (candidate->address)
+		candidate->address->is_address = true;
+	return candidate->address && candidate->port && candidate->family;
+}
+
+static bool fails_in_many_regions(const struct group *group)
+{
+	return !group->any_ok && __builtin_popcountll(group->regions) > 1;
+}
+
+/* A probe that passes nowhere tells no address from another. It is more likely misconfigured, or
+ * its port has been closed on purpose, or the vantage points have lost that address family. */
+static bool fails_everywhere(const struct candidate *candidate)
+{
+	if (fails_in_many_regions(candidate->family))
+		return true;
+	if (candidate->target.check)
+		return !candidate->port->any_ok;
+	return fails_in_many_regions(candidate->port) && candidate->address->any_ok;
+}
+
+/* ---- one target ----------------------------------------------------------------------------- */
+
+enum evidence { EVIDENCE_NONE, EVIDENCE_WORKS, EVIDENCE_WEAK_FAILURE, EVIDENCE_FAILURE };
+
+static enum evidence weigh(const struct update *update, const struct candidate *candidate)
+{
+	const struct votes *votes = &candidate->votes;
+
+	if (votes->n_ok) {
+		int n_regions = __builtin_popcountll(votes->ok_regions | votes->confirmed_regions);
+		bool is_outvoted =
+			votes->n_confirmed > votes->n_ok &&
+			__builtin_popcountll(votes->confirmed_regions) >= MIN(2, n_regions);
+
+		return is_outvoted ? EVIDENCE_FAILURE : EVIDENCE_WORKS;
+	}
+	bool has_worked = candidate->entry->has_worked;
+	unsigned n_failed = votes->n_failed + (has_worked ? votes->n_new : 0U);
+	if (votes->n_confirmed || (has_worked && votes->is_new_confirmed))
+		return n_failed > 1 || update->view->n_members == 1 ? EVIDENCE_FAILURE
+								    : EVIDENCE_WEAK_FAILURE;
+	/* A reply from the target shows that the vantage point's network works. */
+	bool has_replied = votes->outcome == REACH_REFUSED || votes->outcome == REACH_BAD_STATUS;
+	return n_failed >= (has_replied ? 1U : 2U) ? EVIDENCE_WEAK_FAILURE : EVIDENCE_NONE;
+}
+
+/* True if `at` has come; otherwise an update is scheduled for then. */
+static bool has_come(struct update *update, mono_t at)
+{
+	if (!mono_before(update->now, at))
+		return true;
+	update->update_at = mono_min(update->update_at, at);
+	return false;
+}
+
+static struct unreachable_address describe(const struct candidate *candidate,
+					   enum unreachable_state state)
+{
+	const struct entry *entry = candidate->entry;
+
+	return (struct unreachable_address){
+		.addr = candidate->target.addr,
+		.region = candidate->region,
+		.edge = candidate->target.edge ? candidate->target.edge->name : NULL,
+		.service = service_of(candidate),
+		.state = state,
+		.outcome = entry->outcome,
+		.n_failing = entry->n_failing,
+		.n_vantage_points = entry->n_voters,
+	};
+}
+
+#define KV_CANDIDATE(candidate)                                                                    \
+	kv_addr("address", &(candidate)->target.addr), kv_str("region", (candidate)->region)
+
+static void take_out(const struct update *update, const struct candidate *candidate)
+{
+	const struct unreachable_address address = describe(candidate, UNREACHABLE_REMOVED);
+	struct entry *entry = candidate->entry;
+	double half_life_ms = (double)update->conf->flap_half_life_ms;
+	double age_ms = (double)mono_diff_ms(update->now, entry->removed_at);
+	double left = half_life_ms > 0 ? entry->penalty * exp2(-age_ms / half_life_ms) : 0;
+	char text[UNREACHABLE_TEXT_MAX];
+
+	entry->is_out = true;
+	update->reachability->summary.memory_revision++;
+	entry->penalty = fmin(left + 1, MAX_PENALTY);
+	entry->removed_at = update->now;
+	LOG_WARN("steer.address_down", KV_CANDIDATE(candidate),
+		 kv_str("msg", unreachable_text(&address, text)));
+}
+
+static void bring_back(const struct update *update, const struct candidate *candidate,
+		       const char *reason)
+{
+	update->reachability->summary.memory_revision += candidate->entry->is_out;
+	if (candidate->entry->is_out)
+		LOG_INFO("steer.address_up", KV_CANDIDATE(candidate), kv_str("reason", reason));
+	candidate->entry->is_out = false;
+}
+
+static void follow(struct update *update, const struct candidate *candidate, enum evidence evidence)
+{
+	const struct view_member *edge = candidate->target.edge;
+	struct entry *entry = candidate->entry;
+	double wait_ms = (double)update->conf->return_after_ms * fmax(0, entry->penalty - 1);
+
+	if (evidence < EVIDENCE_WEAK_FAILURE) {
+		entry->failing_since = MONO_NEVER;
+		if (!entry->is_out)
+			return;
+		bool works = evidence == EVIDENCE_WORKS;
+		if (has_come(update, mono_add_ms(entry->failed_at,
+						 works ? (int64_t)wait_ms : NO_EVIDENCE_MS)))
+			bring_back(update, candidate,
+				   works ? "it passes its probe"
+					 : "no vantage point reports a failure any more");
+		return;
+	}
+	entry->failing_since = mono_min(entry->failing_since, update->now);
+	/* A suspect edge is for gossip to judge: this GTM may be the one that is cut off. */
+	if (entry->is_out || (edge && edge->state == MEMBER_SUSPECT))
+		return;
+	if (evidence == EVIDENCE_FAILURE ||
+	    has_come(update, mono_add_ms(entry->failing_since, CONFIRM_MS)))
+		take_out(update, candidate);
+}
+
+/* A target that is not probed keeps its state. But if its edge has fallen silent, the failed probes
+ * may have been the start of a partition, and a GTM that fails static must answer as before it. */
+static void hold(const struct update *update, const struct candidate *candidate)
+{
+	const struct view_member *edge = candidate->target.edge;
+	struct entry *entry = candidate->entry;
+
+	entry->failing_since = MONO_NEVER;
+	if (entry->is_out && (edge->state == MEMBER_DEAD || update->view->is_deaf) &&
+	    mono_diff_ms(update->now, entry->removed_at) < SAME_OUTAGE_MS) {
+		entry->penalty--;
+		bring_back(update, candidate,
+			   "its edge has stopped responding, so gossip decides its health");
+	}
+}
+
+static void list(struct update *update, const struct candidate *candidate,
+		 enum unreachable_state state)
+{
+	const struct unreachable_address address = describe(candidate, state);
+	const uint64_t numbers[] = { candidate->entry->key, state, address.outcome,
+				     address.n_failing, address.n_vantage_points };
+	char text[UNREACHABLE_TEXT_MAX];
+
+	buf_add(&update->failing, span_of(&address, sizeof(address)));
+	update->stamp += hash_fixed(span_of(numbers, sizeof(numbers)),
+				    hash_fixed(span_str(address.edge ?: address.region), 0));
+	if (state < UNREACHABLE_NEVER_WORKED || candidate->entry->is_warned)
+		return;
+	candidate->entry->is_warned = true;
+	LOG_WARN("steer.address_unverified", KV_CANDIDATE(candidate),
+		 kv_str("msg", unreachable_text(&address, text)));
+}
+
+static void remember(struct update *update, const struct candidate *candidate)
+{
+	const struct votes *votes = &candidate->votes;
+	struct entry *entry = candidate->entry;
+
+	/* If a firewall admits only some vantage points, a newcomer's failure proves nothing. */
+	if (votes->n_ok && !candidate->target.check && entry->has_worked != !votes->n_new) {
+		entry->has_worked = !votes->n_new;
+		update->reachability->summary.memory_revision++;
+	}
+	entry->is_warned &= !votes->n_ok;
+	if (votes->n_failed + votes->n_new > votes->n_ok) {
+		entry->outcome = votes->outcome;
+		entry->n_failing = (uint16_t)(votes->n_failed + votes->n_new);
+		entry->n_voters = (uint16_t)(entry->n_failing + votes->n_ok);
+	}
+}
+
+static enum address_state judge(struct update *update, const struct candidate *candidate)
+{
+	const struct votes *votes = &candidate->votes;
+	struct entry *entry = candidate->entry;
+
+	remember(update, candidate);
+	enum evidence evidence = weigh(update, candidate);
+	/* Also in the update that first sees the failure's end. */
+	if (evidence >= EVIDENCE_WEAK_FAILURE || entry->failing_since.ns != MONO_NEVER.ns)
+		entry->failed_at = update->now;
+	if (evidence >= EVIDENCE_WEAK_FAILURE && fails_everywhere(candidate)) {
+		entry->failing_since = MONO_NEVER;
+		bring_back(update, candidate, "the probe fails everywhere");
+		list(update, candidate, UNREACHABLE_EVERYWHERE);
+		return ADDRESS_UNVERIFIED;
+	}
+	follow(update, candidate, evidence);
+	if (entry->is_out) {
+		list(update, candidate,
+		     evidence == EVIDENCE_WORKS ? UNREACHABLE_DAMPED : UNREACHABLE_REMOVED);
+		return ADDRESS_UNREACHABLE;
+	}
+	if (votes->n_ok)
+		return ADDRESS_REACHABLE;
+	if (votes->n_new && !votes->n_failed && !entry->has_worked &&
+	    candidate->target.is_first_port && !candidate->address->any_ok)
+		list(update, candidate, UNREACHABLE_NEVER_WORKED);
+	return votes->n_new || votes->n_failed ? ADDRESS_UNVERIFIED : ADDRESS_UNKNOWN;
+}
+
+/* ---- an update ------------------------------------------------------------------------------ */
+
+static void judge_all(struct update *update)
+{
+	for (const struct candidate *at = update->candidates; at; at = at->next) {
+		if (at->target.is_probed) {
+			enum address_state state = judge(update, at);
+
+			at->address->state = MAX(at->address->state, state);
+			continue;
+		}
+		hold(update, at);
+		if (at->entry->is_out)
+			list(update, at, UNREACHABLE_REMOVED);
+	}
+}
+
+static int sum_up(struct update *update)
+{
+	struct reachability *reachability = update->reachability;
+	struct reachability_summary *summary = &reachability->summary;
+	size_t n = update->failing.len / sizeof(struct unreachable_address);
+	struct unreachable *unreachable = NULL;
+	struct group *group, *next;
+
+	memset(summary->n_addresses, 0, sizeof(summary->n_addresses));
+	TABLE_FOREACH (update->groups, group, next)
+		summary->n_addresses[group->state] += group->is_address;
+	summary->update_at = update->update_at;
+	for (size_t i = 0; n > 0 && i < update->request->n_checks; i++)
+		update->stamp += hash_fixed(span_str(update->request->checks[i].service), 0);
+	if (update->failing.failed)
+		return err_new(-ENOMEM);
+	if (update->stamp == reachability->stamp)
+		return 0;
+	int r = n ? unreachable_new((void *)update->failing.at, n, update->request, &unreachable)
+		  : 0;
+	if (r < 0)
+		return err_pass(r);
+	unreachable_unref(summary->unreachable);
+	summary->unreachable = unreachable;
+	reachability->stamp = update->stamp;
+	return 0;
+}
+
+static void forget_old(const struct update *update)
+{
+	struct reachability *reachability = update->reachability;
+	struct entry *entry, *next;
+
+	TABLE_FOREACH (reachability->entries, entry, next) {
+		bool is_full = TABLE_COUNT(reachability->entries) >
+			       update->n_candidates + MAX_IDLE_ENTRIES;
+
+		if (!TAKE(entry->candidate) &&
+		    (is_full || mono_diff_ms(update->now, entry->listed_at) > FORGET_MS))
+			entry_free(reachability, entry);
+	}
+}
+
+int reachability_update(struct reachability *reachability, const struct reach_request *request,
+			const struct view *view, const struct verdict_conf *conf, mono_t now)
+{
+	struct update update = { reachability, request, view, conf, now, .update_at = MONO_NEVER };
+
+	update.last = &update.candidates;
+	arena_init(&update.arena, SCRATCH_BYTES);
+	buf_init(&update.failing, SCRATCH_BYTES);
+	if (!reach_targets_each(request, view, 0, on_target, &update) && !reachability->is_capped) {
+		reachability->is_capped = true;
+		LOG_WARN("probe.too_many", kv_uint("limit", REACH_MAX_CHECK_TARGETS),
+			 kv_str("msg",
+				"services with a `probe` have more addresses than the limit; "
+				"the rest get only the default probe"));
+	}
+	count_votes(&update);
+	for (struct candidate *at = update.candidates; at; at = at->next)
+		update.is_out_of_memory |= at->target.is_probed && !join_groups(&update, at);
+
+	int r = update.is_out_of_memory ? err_new(-ENOMEM) : 0;
+	if (r == 0) {
+		judge_all(&update);
+		r = sum_up(&update);
+	}
+	forget_old(&update);
+	TABLE_CLEAR(update.groups);
+	buf_fini(&update.failing);
+	arena_fini(&update.arena);
+	return err_pass(r);
+}
+
+/* ---- life ----------------------------------------------------------------------------------- */
+
+int reachability_new(struct reachability **ret_reachability)
+{
+	struct reachability *reachability = calloc(1, sizeof(*reachability));
+
+	if (!reachability)
+		return err_new(-ENOMEM);
+	reachability->summary.update_at = MONO_NEVER;
+	*ret_reachability = reachability;
+	return 0;
+}
+
+void reachability_free(struct reachability *reachability)
+{
+	struct entry *entry, *next;
+
+	if (!reachability)
+		return;
+	TABLE_FOREACH (reachability->entries, entry, next)
+		entry_free(reachability, entry);
+	unreachable_unref(reachability->summary.unreachable);
+	free(reachability);
+}
+
+const struct reachability_summary *reachability_summary(const struct reachability *reachability)
+{
+	return &reachability->summary;
+}
+
+/* Each key as 8 bytes, big-endian, and a byte of SAVED_ bits. */
+void reachability_save(const struct reachability *reachability, struct buf *out)
+{
+	struct entry *entry, *next;
+
+	TABLE_FOREACH (reachability->entries, entry, next) {
+		if (!entry->has_worked && !entry->is_out)
+			continue;
+		for (int shift = 56; shift >= 0; shift -= 8)
+			buf_add_byte(out, (uint8_t)(entry->key >> shift));
+		buf_add_byte(out, (uint8_t)((entry->has_worked ? SAVED_HAS_WORKED : 0) |
+					    (entry->is_out ? SAVED_IS_OUT | entry->outcome : 0)));
+	}
+}
+
+void reachability_load(struct reachability *reachability, struct span bytes, mono_t now)
+{
+	struct cursor cursor = cursor_over(bytes);
+
+	for (;;) {
+		uint64_t key = cursor_u64(&cursor);
+		uint8_t bits = cursor_u8(&cursor);
+		struct entry *entry = cursor.failed ? NULL : entry_for(reachability, key);
+
+		if (!entry)
+			return;
+		entry->has_worked = bits & SAVED_HAS_WORKED;
+		entry->is_out = (bits & SAVED_IS_OUT) && (bits & SAVED_OUTCOME) < N_REACH_OUTCOMES;
+		entry->outcome =
+			entry->is_out ? (enum reach_outcome)(bits & SAVED_OUTCOME) : REACH_OK;
+		entry->listed_at = entry->failed_at = now;
+		entry->removed_at = mono_add_ms(now, -SAME_OUTAGE_MS);
+	}
+}

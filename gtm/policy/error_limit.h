@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * error_limit: the share of its clients that a region with failing requests keeps. The share falls
+ * at once and returns in steps; docs/guides/dns/error-steering.md has the rules. Pure; one thread
+ * at a time.
+ */
+#pragma once
+
+#include "gtm/policy/error_rate.h"
+
+/* The TTL of answers with a region on trial, which limits what a failed trial costs a client. */
+enum { ERROR_TRIAL_TTL_S = 1 };
+
+/* The measurement behind a decision, for the operator. */
+struct error_evidence {
+	uint32_t requests, failures; /* sampled in one window; 0: unknown */
+	uint32_t n_networks;         /* with failures; at least this many */
+	int32_t others_permille;     /* the other regions' error rate; -1: they are idle */
+};
+
+/* One service in one region. Begins as zeros. */
+struct error_limit {
+	uint16_t shed_permille; /* of its clients that are moved away; 0: it is not limited */
+	bool is_returning;      /* the last change was a step back towards all clients */
+	bool is_on_trial;       /* all were moved, and too few requests have succeeded since */
+	struct error_evidence evidence;
+
+	double usual_rps; /* with all its clients */
+	double ratio;     /* of failures at the last cut */
+	uint16_t cut_from_permille, cut_to_permille;
+	uint16_t
+		careful_permille; /* steps are small up to this share: it may be overloaded there */
+	mono_t cut_at, step_at;
+	bool is_settling;     /* resolvers still follow the last cut */
+	double settled_ratio; /* of failures with the share that the cut left */
+	struct error_mean since_step;
+	struct error_mean raw_since_step; /* with the worst network */
+	double step_cost;                 /* the requests that the last step made fail */
+	bool step_failed;
+	unsigned n_weak_failures; /* cuts in a row on too few networks for an alarm */
+};
+
+struct error_limit_input {
+	const struct errors_conf *conf;
+	struct error_rate *rate;
+	const struct error_baseline *baseline;
+	bool is_over_capacity; /* by enough to explain its failures; capacity steering relieves it
+				*/
+	uint32_t ttl_s;
+	mono_t now;
+	int64_t elapsed_ms;
+};
+void error_limit_update(struct error_limit *limit, const struct error_limit_input *input);
+/* Continues from the share that another GTM, or this one before its restart, had reached. */
+void error_limit_adopt(struct error_limit *limit, const struct errors_conf *conf,
+		       uint16_t shed_permille, mono_t now);
+struct error_evidence error_evidence_of(const struct error_rate *rate,
+					const struct error_baseline *baseline);
+/* Until the region has all its clients again, if no more requests fail. `limit` NULL: from the
+ * moment when all were moved, with the longest wait. */
+int64_t error_limit_return_ms(const struct error_limit *limit, const struct errors_conf *conf,
+			      uint32_t ttl_s, mono_t now);

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * recovery_time: runs a copy of the region's verdict forward in time, so that the prediction
+ * follows the same rules as steering.
+ */
+#include "gtm/policy/recovery_time.h"
+
+#include "gtm/policy/planner_priv.h"
+
+/* Steps grow with the time that has passed: a result is at most 1 s or 1% too long. */
+enum { MIN_STEP_MS = 1000, STEP_DIVISOR = 100, MAX_STEPS = 1000 };
+
+const char *recovery_state(const struct recovery *recovery)
+{
+	if (recovery->errors_ms)
+		return "returning after failed requests";
+	if (recovery->wait_ms)
+		return "waiting to return";
+	return recovery->slow_start_ms ? "in slow start" : "damped after flapping";
+}
+
+struct recovery recovery_of_verdict(struct verdict verdict, const struct verdict_conf *conf,
+				    bool fails_now, mono_t now)
+{
+	struct recovery recovery = { 0 };
+
+	if (fails_now) {
+		verdict_follow(&verdict, conf, FINDING_FAILS, false, now);
+		verdict_follow(&verdict, conf, FINDING_WORKS, false, now);
+	}
+	for (int i = 0; i < MAX_STEPS && verdict.permille < ALL_PERMILLE; i++) {
+		int64_t step_ms = MAX(recovery_total_ms(&recovery) / STEP_DIVISOR, MIN_STEP_MS);
+
+		if (!verdict.is_up) {
+			recovery.wait_ms += step_ms;
+		} else if (mono_diff_ms(verdict.starts_until, now) > 0) {
+			step_ms = mono_diff_ms(verdict.starts_until, now);
+			recovery.slow_start_ms += step_ms;
+		} else {
+			recovery.damping_ms += step_ms;
+		}
+		now = mono_add_ms(now, step_ms);
+		verdict_follow(&verdict, conf, FINDING_WORKS, false, now);
+	}
+	return recovery;
+}
+
+struct recovery recovery_left(const struct pilot *pilot, size_t service, size_t region, mono_t now)
+{
+	const struct pilot_site *site = &pilot->services[service].sites[region];
+
+	if (!finding_works(site->verdict.finding) || site->ordered.is_forced_up ||
+	    !site->ordered.permille)
+		return (struct recovery){ 0 };
+	const struct steer_rules *rules = pilot->conf->rules;
+	struct recovery recovery = recovery_of_verdict(site->verdict, &rules->health, false, now);
+	if (site->errors.shed_permille) {
+		const uint32_t ttl_s = pilot->services[service].conf->lead->ttl_s;
+		const int64_t left_ms =
+			error_limit_return_ms(&site->errors, &rules->errors, ttl_s, now);
+
+		recovery.errors_ms = MAX(left_ms, MIN_STEP_MS);
+	}
+	return recovery;
+}
+
+struct recovery recovery_after_failure(const struct pilot *pilot, size_t service, size_t region,
+				       mono_t now)
+{
+	return recovery_of_verdict(pilot->services[service].sites[region].verdict,
+				   &pilot->conf->rules->health, true, now);
+}

@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * spillover: the gates. Closing one sends clients on, which may fill the next region; so it goes
+ * round until nobody is too full, before anything is answered. That is why no room is promised
+ * twice.
+ */
+#include "gtm/policy/spillover.h"
+
+#include <math.h>
+
+#include "core/base/obj.h"
+
+enum { MAX_ROUNDS = 24, MOST_REGRETS = 5, REGRET_HOLDS = 4, LEAST_STEP = 5 };
+#define SLACK      0.01 /* of a capacity: not worth moving anybody for */
+#define CAUTION    0.1
+#define MOST_LEVEL 0.97
+
+struct sketch { /* gates as they might be */
+	const struct room *room;
+	const struct flow *flow;
+	const struct room_whole *wholes;
+	uint16_t closed[STEER_MAX_REGIONS];
+	struct admits admits[STEER_MAX_REGIONS];
+	double demand_rps[STEER_MAX_REGIONS], loads_rps[STEER_MAX_REGIONS];
+	double low, target, high; /* levels: shares of a capacity */
+};
+
+static void try_gate(struct sketch *sketch, size_t region, int closed)
+{
+	const struct room_site site = { .ceiling_permille =
+						sketch->room->sites[region].ceiling_permille,
+					.closed = (uint16_t)closed };
+
+	sketch->closed[region] = site.closed;
+	sketch->admits[region] = room_admits(&site);
+	flow_loads(sketch->flow, sketch->admits, sketch->demand_rps, sketch->loads_rps);
+	for (size_t i = 0; i < sketch->room->n_sites; i++)
+		sketch->loads_rps[i] =
+			fmax(0, sketch->loads_rps[i] + sketch->room->sites[i].unmodelled_rps);
+}
+
+/* The widest gate between the two with which no more than that comes. */
+static void fit_gate(struct sketch *sketch, size_t region, int widest, int narrowest,
+		     double most_rps)
+{
+	while (widest < narrowest) {
+		int middle = (widest + narrowest) / 2;
+
+		try_gate(sketch, region, middle);
+		if (sketch->loads_rps[region] <= most_rps)
+			narrowest = middle;
+		else
+			widest = middle + 1;
+	}
+	try_gate(sketch, region, narrowest);
+}
+
+/* What the service may have in a region that is so full. Free room is for who asks first; what is
+ * too much is taken from all, by their sizes. */
+static double allowed_rps(const struct sketch *sketch, size_t region, double level)
+{
+	const struct room_site *site = &sketch->room->sites[region];
+	const struct room_whole *whole = &sketch->wholes[region];
+	double free_rps = level * whole->capacity_rps - whole->expected_rps;
+
+	if (free_rps < 0 && whole->movable_rps > site->expected_rps)
+		free_rps *= site->expected_rps / whole->movable_rps;
+	return fmax(0, fmin(level * site->usage.capacity_rps, site->expected_rps + free_rps));
+}
+
+/* ---- how full is full ----------------------------------------------------------------------- */
+
+static bool fits_at(const struct sketch *sketch, double level)
+{
+	double free_rps = 0;
+
+	for (size_t i = 0; i < sketch->room->n_sites; i++) {
+		const struct room_site *site = &sketch->room->sites[i];
+		double its_rps = allowed_rps(sketch, i, level) - site->expected_rps;
+
+		if (site->ceiling_permille)
+			free_rps +=
+				site->ceiling_permille < ALL_PERMILLE ? fmin(0, its_rps) : its_rps;
+	}
+	return free_rps >= 0;
+}
+
+/* Where all together are fuller than the target, each is to be as full as the others. But none is
+ * overfilled for another's sake: a flood at one region would sink all. */
+static void find_levels(struct sketch *sketch, const struct room_conf *conf)
+{
+	double level = conf->target_pct / 100.0;
+
+	while (level < MOST_LEVEL && !fits_at(sketch, level - SLACK))
+		level *= 1 + SLACK;
+	sketch->target = level;
+	sketch->low = level * conf->low_pct / conf->target_pct;
+	sketch->high = level * conf->high_pct / conf->target_pct;
+	sketch->high = fmin(sketch->high, fmax(conf->high_pct / 100.0, (level + 1) / 2));
+}
+
+/* ---- closing and opening -------------------------------------------------------------------- */
+
+static bool is_steered(const struct room_site *site)
+{
+	return site->is_measured && site->ceiling_permille;
+}
+
+static bool is_over(const struct sketch *sketch, size_t region, double level)
+{
+	return is_steered(&sketch->room->sites[region]) &&
+	       sketch->loads_rps[region] > allowed_rps(sketch, region, level);
+}
+
+/* A large move may come out larger, as networks are not all of one size; and too little is mended
+ * sooner than too much. So it aims above the target, and so does one that mends it. */
+static double aim_of(const struct sketch *sketch, size_t region)
+{
+	const struct room_site *site = &sketch->room->sites[region];
+	double too_much =
+		site->expected_rps / fmax(1, allowed_rps(sketch, region, sketch->high)) - 1;
+	double band = sketch->high - sketch->target;
+
+	return sketch->target + fmax(site->closed > GATE_TO_GUESTS ? band / 2 : 0,
+				     fmin(CAUTION * too_much, band - SLACK));
+}
+
+/* No further than it helps: whom nobody else admits comes all the same. */
+static bool close_gate(struct sketch *sketch, size_t region)
+{
+	int closed = sketch->closed[region];
+	double load_rps = sketch->loads_rps[region];
+
+	try_gate(sketch, region, GATE_SHUT);
+	fit_gate(sketch, region, closed, GATE_SHUT,
+		 fmax(allowed_rps(sketch, region, aim_of(sketch, region)),
+		      sketch->loads_rps[region] + SLACK * load_rps));
+	return sketch->closed[region] != closed;
+}
+
+static void close_gates(struct sketch *sketch, mono_t now)
+{
+	bool has_moved = true;
+
+	for (size_t round = 0; has_moved && round < MAX_ROUNDS; round++) {
+		has_moved = false;
+		for (size_t i = 0; i < sketch->room->n_sites; i++) {
+			/* Who is given more now is filled to the target, not to the brim. */
+			bool is_moving =
+				sketch->closed[i] != sketch->room->sites[i].closed ||
+				sketch->loads_rps[i] >
+					sketch->room->sites[i].expected_rps * (1 + 3 * SLACK);
+
+			if (!is_moving && mono_before(now, sketch->room->sites[i].others_until))
+				continue;
+			if (is_over(sketch, i,
+				    is_moving ? fmin(aim_of(sketch, i) + SLACK, sketch->high)
+					      : sketch->high))
+				has_moved |= close_gate(sketch, i);
+		}
+	}
+}
+
+/* Is somebody too full, whom those who admit guests cannot relieve? */
+static bool is_pressing(const struct sketch *sketch)
+{
+	double over_rps = 0, free_rps = 0;
+
+	for (size_t i = 0; i < sketch->room->n_sites; i++) {
+		double its_rps = allowed_rps(sketch, i, sketch->target) - sketch->loads_rps[i];
+
+		if (is_over(sketch, i, sketch->high))
+			over_rps -= its_rps;
+		else if (sketch->admits[i].guests_permille == ALL_PERMILLE)
+			free_rps += fmax(0, its_rps);
+	}
+	return over_rps > free_rps;
+}
+
+/* Then all who have room open wide, and closing finds how far that was right. */
+static void open_wide(struct sketch *sketch)
+{
+	region_set roomy = 0;
+
+	for (size_t i = 0; i < sketch->room->n_sites; i++) {
+		if (is_steered(&sketch->room->sites[i]) &&
+		    !is_over(sketch, i, sketch->target - 2 * SLACK))
+			roomy |= region_bit(i);
+	}
+	for (size_t i = 0; i < sketch->room->n_sites; i++) {
+		if (roomy & region_bit(i))
+			try_gate(sketch, i, 0);
+	}
+}
+
+/* Half of the way to just above `low`: who comes back may be a large resolver, and bring several
+ * times what was meant. */
+static double wanted_rps(const struct sketch *sketch, size_t region, double step)
+{
+	double load_rps = sketch->loads_rps[region];
+	double end_rps = allowed_rps(sketch, region, fmin(sketch->low + SLACK, sketch->target));
+
+	return fmin((load_rps + end_rps) / 2,
+		    load_rps + step * sketch->room->sites[region].usage.capacity_rps);
+}
+
+/* A step is small in load and in width: the model knows least of those who are not here. But there
+ * is one, or what it believes of them would never be put right. */
+static void open_gates(struct sketch *sketch, const struct room_conf *conf, mono_t now)
+{
+	for (size_t i = 0; i < sketch->room->n_sites; i++) {
+		const struct room_site *site = &sketch->room->sites[i];
+		double step = conf->step_pct / 100.0;
+
+		if (!site->closed || !is_steered(site) || sketch->closed[i] != site->closed ||
+		    mono_before(now, site->opens_at) || is_over(sketch, i, sketch->low))
+			continue;
+		fit_gate(sketch, i, MAX(0, site->closed - (int)(step * GATE_SHUT)),
+			 MAX(0, site->closed - LEAST_STEP), wanted_rps(sketch, i, step));
+	}
+}
+
+void room_move_gate(struct room_site *site, const struct room_conf *conf, uint16_t closed,
+		    mono_t now)
+{
+	if (closed < site->closed) {
+		site->opened_at = now;
+		site->opens_at = mono_add_ms(now, conf->period_ms);
+	} else if (closed > site->closed) {
+		if (mono_before(MONO_ZERO, site->opened_at)) {
+			bool regrets =
+				mono_diff_ms(now, site->opened_at) < REGRET_HOLDS * conf->hold_ms;
+			site->n_regrets =
+				regrets ? (uint8_t)MIN(site->n_regrets + 1, MOST_REGRETS) : 0;
+		}
+		site->opened_at = MONO_ZERO;
+		site->opens_at = mono_add_ms(now, conf->hold_ms << site->n_regrets);
+	}
+	site->closed = closed;
+}
+
+void room_settle(struct room *room, const struct room_conf *conf, const struct flow *flow,
+		 struct room_whole *wholes, mono_t now)
+{
+	struct sketch sketch = { .room = room, .flow = flow, .wholes = wholes };
+	bool has_moved = false;
+
+	for (size_t i = 0; i < room->n_sites; i++) {
+		sketch.closed[i] = room->sites[i].closed;
+		sketch.admits[i] = room_admits(&room->sites[i]);
+		sketch.demand_rps[i] = room->sites[i].demand_rps;
+		sketch.loads_rps[i] = room->sites[i].expected_rps;
+	}
+	find_levels(&sketch, conf);
+	if (is_pressing(&sketch))
+		open_wide(&sketch);
+	close_gates(&sketch, now);
+	open_gates(&sketch, conf, now);
+	for (size_t i = 0; i < room->n_sites; i++) {
+		struct room_site *site = &room->sites[i];
+
+		has_moved |= sketch.closed[i] != site->closed;
+		room_move_gate(site, conf, sketch.closed[i], now);
+		wholes[i].expected_rps += sketch.loads_rps[i] - site->expected_rps;
+		wholes[i].movable_rps -= site->expected_rps;
+		site->expected_rps = sketch.loads_rps[i];
+	}
+	room->round += has_moved;
+}

@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * steer_conf: the tables of the section `steering`, and the services behind the names.
+ */
+#include "gtm/policy/steer_conf.h"
+
+#include <stdlib.h>
+
+#include "cluster/latency/rtt_digest.h"
+#include "core/base/error.h"
+
+/* clang-format off */
+#define S    INT64_C(1000)
+#define HOUR (3600 * S)
+#define PERCENT(type_, name_, min_, initial_, help_) \
+	{ .name = #name_, .type = CONF_TYPE_COUNT, CONF_AT(type_, name_##_pct), .suffix = "%", .has_range = true, .min = (min_), .max = 100, .initial = (initial_), .help = (help_) }
+
+static const struct conf_key health_keys[] = {
+	PERCENT      (struct verdict_conf, min_share, 1, "30", "A region is down for a service when less than this percentage of its live edges are healthy and reachable. Edges are weighted by capacity."),
+	CONF_DURATION(struct verdict_conf, "return_after", return_after_ms, 0, HOUR, "30s", "How long a recovered region must stay healthy before it gets clients again (failback). The wait is skipped while most regions of a name are down."),
+	CONF_DURATION(struct verdict_conf, "slow_start", slow_start_ms, 0, HOUR, "90s", "How long a region takes to regain all its clients after `failback_delay`. It gets 10%, 25% and 50% of them, each for a third of this time. 0s returns all at once."),
+	CONF_DURATION(struct verdict_conf, "flap_half_life", flap_half_life_ms, 0, 24 * HOUR, "5m", "The half-life of the flap penalty, which rises by 1 with each failure of a region or address and lengthens `failback_delay`. 0s turns flap damping off."),
+	CONF_END
+};
+static const struct conf_section health_section = {
+	.name = "steering.health", .struct_size = sizeof(struct verdict_conf), .keys = health_keys,
+	.aliases = CONF_ALIASES({ "return_after", "failback_delay" }),
+	.help = "The health threshold for failover, and the timing of failback. See docs/guides/dns/failover.md.",
+};
+
+static const struct conf_key room_keys[] = {
+	CONF_DURATION(struct room_conf, "period", period_ms, S, 600 * S, "10s", "The time between evaluations of load and measured latency. A change of health takes effect at once, without waiting for it."),
+	PERCENT      (struct room_conf, high,   1, "88", "Spillover starts when a region's projected utilization exceeds this percentage of its capacity."),
+	PERCENT      (struct room_conf, target, 1, "82", "The utilization, in percent, that spillover aims for. It must lie between `low` and `high`."),
+	PERCENT      (struct room_conf, low,    1, "72", "A region takes clients back when its utilization is below this percentage of its capacity."),
+	PERCENT      (struct room_conf, step,   1, "5",  "The most load that a region takes back in one `period`, as a percentage of its capacity."),
+	CONF_DURATION(struct room_conf, "hold", hold_ms, 0, HOUR, "1m", "How long a region waits after spilling clients over before it takes any back. The wait doubles, up to 32 times this value, whenever returning clients overload it again."),
+	CONF_REAL    (struct room_conf, lag, CONF_OPTIONAL, 0, 100, "1", "How long clients take to follow a changed DNS answer, as a multiple of the TTL. Raise it if clients keep their connections open much longer than the TTL."),
+	CONF_END
+};
+static const struct conf_section room_section = {
+	.name = "steering.spillover", .struct_size = sizeof(struct room_conf), .keys = room_keys,
+	.help = "Spillover (overflow) moves clients from a region near its capacity to their next-best region. It needs capacity limits on the edges, such as `node.capacity`. See docs/guides/dns/capacity.md.",
+};
+
+static const struct conf_key errors_keys[] = {
+	{ .name = "threshold", .type = CONF_TYPE_COUNT, CONF_AT(struct errors_conf, threshold_pct), .suffix = "%", .has_range = true, .min = 1, .max = 99, .initial = "5",
+	  .help = "Clients are moved away when more than this percentage of a region's requests fail, and other regions have a much lower error rate." },
+	PERCENT      (struct errors_conf, max_capacity, 0, "50", "The largest percentage of a service's capacity that steering by error rate may remove. 0 turns steering by error rate off."),
+	CONF_DURATION(struct errors_conf, "hold", hold_ms, S, HOUR, "1m", "How long the GTM waits after moving clients away before it returns the first ones. After a failed return, the wait is up to five times as long."),
+	CONF_DURATION(struct errors_conf, "step", step_ms, S, HOUR, "10s", "The shortest wait between two steps in which clients return to a region. A long TTL lengthens the steps."),
+	CONF_END
+};
+static const struct conf_section errors_section = {
+	.name = "steering.errors", .struct_size = sizeof(struct errors_conf), .keys = errors_keys,
+	.help = "Steering by error rate moves clients away from a region with 5xx responses, timeouts or stalled requests. See docs/guides/dns/error-steering.md.",
+};
+
+static const struct conf_key latency_keys[] = {
+	CONF_COUNT   (struct near_conf, min_samples, 1, DIGEST_MOST_SAMPLES, "8", "The GTM uses a client network's round-trip time to a region only after this many samples. Edges round their sample counts down to a power of two."),
+	PERCENT      (struct near_conf, margin, 0, "10", "A region overtakes another in a network's ranking only if its round-trip time is lower by this percentage, after allowing for measurement error."),
+	CONF_DURATION(struct near_conf, "min_margin", margin_ms, 0, 10 * S, "2ms", "A region overtakes another only if its round-trip time is also lower by at least this amount."),
+	CONF_DURATION(struct near_conf, "hold", hold_ms, 0, 24 * HOUR, "5m", "How long a region must remain faster before it overtakes another in a network's ranking."),
+	CONF_DURATION(struct near_conf, "max_age", max_age_ms, S, 2160 * HOUR, "3d", "How long the GTM keeps a latency measurement after its last sample. Use at least 2h, because edges resend unchanged measurements only once an hour."),
+	CONF_DURATION(struct near_conf, "trial", trial_ms, S, HOUR, "1m", "How long the GTM sends a client network to another region to measure its latency there (an exploration). Make it longer than the TTL."),
+	{ .name = "trial_share", .type = CONF_TYPE_REAL, CONF_AT(struct near_conf, trial_pct), .suffix = "%", .has_range = true, .min = 0, .max = 10, .initial = "1",
+	  .help = "The largest percentage of a day for which a client network is sent to other regions to measure its latency (exploration). 0 turns exploration off." },
+	CONF_COUNT   (struct near_conf, max_networks, 2, 100000000, "1000000", "The most client networks whose measurements the GTM keeps, at about 250 bytes of memory each. Measurements of further networks are dropped."),
+	CONF_END
+};
+static const struct conf_section latency_section = {
+	.name = "steering.latency", .struct_size = sizeof(struct near_conf), .keys = latency_keys,
+	.aliases = CONF_ALIASES({ "trial", "exploration_time" }, { "trial_share", "exploration_share" }),
+	.help = "Latency-based routing: when measured round-trip times override geography, and how other regions are explored. See docs/guides/dns/steering.md.",
+};
+
+static const struct conf_key pin_keys[] = {
+	CONF_LIST_OF(struct steer_pin_conf, clients, n_clients, CONF_TYPE_PREFIX, CONF_REQUIRED, "The client networks to pin. They are matched against the EDNS Client Subnet of the query, or else the resolver's address."),
+	CONF_LIST_OF(struct steer_pin_conf, regions, n_regions, CONF_TYPE_STRING, CONF_REQUIRED, "The regions for these clients, in order of preference. The first one that is up is used, whatever its utilization. If none is up, the policy decides."),
+	CONF_END
+};
+static const struct conf_section pin_section = {
+	.name = "steering.pins[]", .struct_size = sizeof(struct steer_pin_conf), .keys = pin_keys,
+	.help = "Pins client networks to regions, for all names with the policy `nearest` or `latency`. The first matching pin applies. A name's `overrides` take precedence.",
+};
+
+static const struct conf_key rules_keys[] = {
+	CONF_BOOL   (struct steer_rules, default_probe, "true", "Probes every address by TCP from other regions. An address that has worked and then fails is left out of DNS answers. See docs/guides/dns/probes.md."),
+	CONF_SECTION(struct steer_rules, health,  &health_section,  CONF_OPTIONAL, "The settings for failover, failback and flap damping."),
+	CONF_SECTION(struct steer_rules, room,    &room_section,    CONF_OPTIONAL, "The utilization thresholds for moving clients out of a region that nears its capacity."),
+	CONF_SECTION(struct steer_rules, errors,  &errors_section,  CONF_OPTIONAL, "The settings for moving clients out of a region with a high error rate."),
+	CONF_SECTION(struct steer_rules, latency, &latency_section, CONF_OPTIONAL, "The settings for latency-based routing and for latency exploration."),
+	CONF_LIST   (struct steer_rules, pins, n_pins, &pin_section, CONF_OPTIONAL, "Client networks that are sent to fixed regions, regardless of latency and geography."),
+	CONF_END
+};
+const struct conf_section steer_rules_section = {
+	.name = "steering", .struct_size = sizeof(struct steer_rules), .keys = rules_keys,
+	.aliases = CONF_ALIASES({ "room", "spillover" }),
+	.help = "The rules for choosing a region (GSLB), for all steered names. Use the same settings on every GTM.",
+};
+/* clang-format on */
+
+void steer_rules_check(struct conf *conf, const struct steer_rules *rules)
+{
+	const struct room_conf *room = &rules->room;
+
+	if (room->low_pct > room->target_pct || room->target_pct > room->high_pct)
+		conf_fault(conf, &room->target_pct,
+			   "`low` (%u), `target` (%u) and `high` (%u) must be in ascending order",
+			   room->low_pct, room->target_pct, room->high_pct);
+	if (rules->n_pins > UINT16_MAX)
+		conf_fault(conf, &rules->pins,
+			   "more than %d pins: list several networks in the `clients` of one pin",
+			   UINT16_MAX);
+}
+
+static int compare_service(const void *name, const void *service)
+{
+	return strcmp(name, ((const struct steer_service_conf *)service)->name);
+}
+
+size_t steer_conf_service(const struct steer_conf *conf, const char *name)
+{
+	const struct steer_service_conf *found =
+		bsearch(name, conf->services, conf->n_services, sizeof(*found), compare_service);
+
+	return found ? (size_t)(found - conf->services) : conf->n_services;
+}
+
+/* In its place by name, if it is not there yet. */
+static struct steer_service_conf *add_service(struct steer_conf *steer,
+					      struct steer_service_conf *services, const char *name)
+{
+	size_t at = steer_conf_service(steer, name);
+
+	if (at < steer->n_services)
+		return &services[at];
+	for (steer->n_services++; at > 0 && strcmp(services[at - 1].name, name) > 0; at--)
+		services[at] = services[at - 1];
+	services[at] = (struct steer_service_conf){ .name = name };
+	return &services[at];
+}
+
+/* The one whose clients gates can send to more regions. `first` may be NULL. */
+static const struct steer_name_conf *wider(const struct steer_name_conf *first,
+					   const struct steer_name_conf *next)
+{
+	if (!first)
+		return next;
+	if ((first->policy == STEER_ALL) != (next->policy == STEER_ALL))
+		return first->policy == STEER_ALL ? next : first;
+	return next->n_regions > first->n_regions ? next : first;
+}
+
+int steer_conf_gather_services(struct conf *conf, struct steer_conf *steer)
+{
+	size_t most = steer->n_names + 1;
+
+	for (size_t i = 0; i < steer->n_names; i++)
+		most += steer->names[i].n_needs;
+	struct steer_service_conf *services = conf_alloc(conf, most * sizeof(*services));
+	if (!services)
+		return err_new(-ENOMEM);
+	steer->services = services;
+	steer->n_services = 0;
+	for (const struct steer_name_conf *name = steer->names;
+	     name < steer->names + steer->n_names; name++) {
+		struct steer_service_conf *service = add_service(steer, services, name->service);
+
+		service->lead = wider(service->lead, name);
+		for (size_t i = 0; i < name->n_regions; i++) {
+			uint8_t region = name->regions[i];
+
+			service->regions |= region_bit(region);
+			service->leads[region] = wider(service->leads[region], name);
+		}
+		for (size_t i = 0; i < name->n_needs; i++)
+			(void)add_service(steer, services, name->needs[i]);
+	}
+	return 0;
+}

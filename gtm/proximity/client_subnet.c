@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * client_subnet: see the header. IPv4 is kept as IPv4 mapped into IPv6, so that one key serves
+ * both.
+ */
+#include "gtm/proximity/client_subnet.h"
+
+#include "core/base/obj.h"
+
+static const uint8_t v4_mapped[12] = { [10] = 0xff, [11] = 0xff };
+
+static void set_key(struct client_net *net, struct span ip)
+{
+	net->is_v4 = ip.len == 4;
+	if (net->is_v4) {
+		memcpy(net->key, v4_mapped, sizeof(v4_mapped));
+		memcpy(net->key + 12, ip.at, 4);
+	} else if (ip.len == 16) {
+		memcpy(net->key, ip.at, 16);
+	}
+	net->bits = 128;
+}
+
+struct client_net client_net_of_addr(const struct addr *addr)
+{
+	struct client_net net = { 0 };
+
+	set_key(&net, addr_ip(addr));
+	return net;
+}
+
+struct client_net client_net_resolver(const struct client_net *client)
+{
+	struct client_net net = { 0 };
+
+	set_key(&net, span_of(client->resolver, client->resolver_len));
+	return net;
+}
+
+/* From the IANA special-purpose address registries. */
+static uint8_t reserved_bits(struct span ip)
+{
+	static const struct block {
+		uint32_t start; /* the first 32 bits */
+		uint8_t bits;
+	} v4[] = {
+		{ 0x00000000, 8 },  /* this network */
+		{ 0x0a000000, 8 },  /* 10.0.0.0, private */
+		{ 0x64400000, 10 }, /* 100.64.0.0, carrier-grade NAT */
+		{ 0x7f000000, 8 },  /* loopback */
+		{ 0xa9fe0000, 16 }, /* link-local */
+		{ 0xac100000, 12 }, /* 172.16.0.0, private */
+		{ 0xc0000000, 24 }, /* 192.0.0.0, protocol assignments */
+		{ 0xc0000200, 24 }, /* 192.0.2.0, documentation */
+		{ 0xc0a80000, 16 }, /* 192.168.0.0, private */
+		{ 0xc6120000, 15 }, /* 198.18.0.0, benchmarking */
+		{ 0xc6336400, 24 }, /* 198.51.100.0, documentation */
+		{ 0xcb007100, 24 }, /* 203.0.113.0, documentation */
+		{ 0xe0000000, 3 },  /* multicast and reserved */
+		{ 0 },
+	}, v6[] = {
+		{ 0x00000000, 3 }, /* these three: all but the global unicast 2000::/3 */
+		{ 0x40000000, 2 },
+		{ 0x80000000, 1 },
+		{ 0x20010db8, 32 }, /* documentation */
+		{ 0x3fff0000, 20 }, /* documentation */
+		{ 0 },
+	};
+	const struct block *block = ip.len == 4 ? v4 : v6;
+	uint32_t start;
+
+	memcpy(&start, ip.at, sizeof(start));
+	while (block->bits && (ntohl(start) ^ block->start) >> (32 - block->bits))
+		block++;
+	return block->bits;
+}
+
+bool client_ip_is_reserved(struct span ip)
+{
+	return reserved_bits(ip) != 0;
+}
+
+struct client_net client_net_of_ecs(uint16_t family, uint8_t source_bits, struct span bytes,
+				    const struct addr *resolver)
+{
+	struct client_net net = { 0 };
+
+	if (source_bits == 0) {
+		net = client_net_of_addr(resolver);
+		net.from_ecs = true;
+		return net;
+	}
+	if (family == 1) {
+		memcpy(net.key, v4_mapped, sizeof(v4_mapped));
+		memcpy(net.key + 12, bytes.at, MIN(bytes.len, 4));
+		net.is_v4 = true;
+		net.bits = (uint8_t)(96 + source_bits);
+	} else {
+		memcpy(net.key, bytes.at, MIN(bytes.len, 16));
+		net.bits = source_bits;
+	}
+	net.from_ecs = true;
+	net.source_bits = source_bits;
+	uint8_t bits = reserved_bits(client_net_ip(&net));
+	struct span ip = bits && resolver ? addr_ip(resolver) : SPAN_NONE;
+	if (ip.len) {
+		net.reserved_bits = bits;
+		net.resolver_len = (uint8_t)ip.len;
+		memcpy(net.resolver, ip.at, ip.len);
+	}
+	return net;
+}

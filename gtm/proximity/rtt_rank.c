@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rtt_rank: see the header. Two speeds tie distance to time: that of light in fibre, which nothing
+ * beats, and that of the usual path, which has detours.
+ */
+#include "gtm/proximity/rtt_rank.h"
+
+#include <math.h>
+
+#include "core/base/clock.h"
+
+#define LIGHT_MS_PER_KM 0.010 /* there and back */
+#define USUAL_MS_PER_KM 0.015
+#define WORST_MS_PER_KM 0.020
+
+enum {
+	ACCESS_MS = 35, /* a slow last mile adds so much, and says nothing of the place */
+	PLACE_KM = 500, /* a place is no sharper than that */
+	UNKNOWN_MS = 60000,
+	MOST_MEASURED = 3, /* regions that are tried, where geography is believed */
+	MOST_SEARCHED = 7, /* and where it is not */
+	RETRIES = 12,      /* of the nearest, in the life of a measurement */
+};
+
+static bool is_measured(const struct evidence *evidence, size_t region)
+{
+	return evidence->measured & region_bit(region);
+}
+
+void evidence_weigh(const struct ground *ground, struct evidence *evidence)
+{
+	size_t best = (size_t)__builtin_ctzll(evidence->measured), home = best;
+	bool outruns_light = false;
+
+	for (size_t i = 0; i < ground->n_regions; i++) {
+		if (!is_measured(evidence, i))
+			continue;
+		best = evidence->of[i].rtt_ms < evidence->of[best].rtt_ms ? i : best;
+		home = place_is_nearer(evidence->km[i], evidence->km[home]) ? i : home;
+		outruns_light |=
+			evidence->of[i].rtt_ms < (evidence->km[i] - PLACE_KM) * LIGHT_MS_PER_KM;
+	}
+	evidence->best = (uint8_t)best;
+	evidence->home = (uint8_t)home;
+	if (outruns_light || evidence->km[best] < 0)
+		evidence->credit = CREDIT_NONE;
+	else if (evidence->of[home].rtt_ms > evidence->km[home] * WORST_MS_PER_KM + ACCESS_MS)
+		evidence->credit = CREDIT_DOUBTED;
+	else
+		evidence->credit = CREDIT_GOOD;
+}
+
+/* ---- the order ------------------------------------------------------------------------------ */
+
+/* Of a region that was not measured: by how much farther it is than the best that was; without a
+ * place, as if the way led through that one. */
+static double guess_ms(const struct ground *ground, const struct evidence *evidence, size_t region,
+		       bool has_place)
+{
+	double km = has_place ? evidence->km[region] : ground->km[evidence->best][region];
+
+	if (km < 0)
+		return UNKNOWN_MS;
+	return evidence->of[evidence->best].rtt_ms +
+	       (km - (has_place ? evidence->km[evidence->best] : 0)) * USUAL_MS_PER_KM;
+}
+
+static double margin_ms(const struct near_conf *conf, double rtt_ms)
+{
+	return fmax((double)conf->margin_ms, rtt_ms * conf->margin_pct / 100);
+}
+
+static void move_up(uint8_t *order, size_t from, size_t to)
+{
+	uint8_t region = order[from];
+
+	memmove(order + to + 1, order + to, from - to);
+	order[to] = region;
+}
+
+void evidence_rank(const struct ground *ground, const struct evidence *evidence, enum near_way way,
+		   uint8_t *order)
+{
+	enum credit credit = way == NEAR_BY_ALL ? evidence->credit : CREDIT_NONE;
+	double at_worst_ms[NEAR_MAX_REGIONS] = { 0 }, to_beat_ms[NEAR_MAX_REGIONS] = { 0 };
+	size_t first = 0;
+
+	for (size_t i = 0; i < ground->n_regions; i++) {
+		bool measured = is_measured(evidence, i);
+		double ms = measured ? evidence->of[i].rtt_ms
+				     : guess_ms(ground, evidence, i, credit == CREDIT_GOOD);
+		double error_ms = measured ? evidence->of[i].error_ms : 0;
+
+		at_worst_ms[i] = ms + error_ms;
+		to_beat_ms[i] = ms - error_ms - margin_ms(ground->conf, ms);
+	}
+	/* No guess takes the first place, and none takes it from geography. */
+	bool is_open = is_measured(evidence, order[0]) || credit == CREDIT_NONE;
+	while (is_open && (at_worst_ms[evidence->best] < to_beat_ms[order[first]] ||
+			   (first && !is_measured(evidence, order[first]))))
+		first++;
+	move_up(order, first, 0);
+	for (size_t i = 2; i < ground->n_regions; i++) {
+		double mine_ms = at_worst_ms[order[i]];
+		size_t to = i;
+
+		/* Also past one that it does not clearly beat, to get at one that it does. */
+		for (size_t k = i - 1; k > 0 && mine_ms < at_worst_ms[order[k]]; k--)
+			to = mine_ms < to_beat_ms[order[k]] ? k : to;
+		move_up(order, i, to);
+	}
+}
+
+/* ---- what to try ---------------------------------------------------------------------------- */
+
+/* Light from where the network is said to be would take longer than what we have. Where that place
+ * is in doubt, longer than the measurement that has put it there. */
+static bool is_absurd(const struct ground *ground, const struct evidence *evidence, size_t region)
+{
+	double best_ms = evidence->of[evidence->best].rtt_ms;
+
+	if (ground->km[evidence->best][region] * LIGHT_MS_PER_KM > 2 * best_ms)
+		return true; /* wherever it is: it cannot be near to both */
+	if (evidence->credit == CREDIT_NONE)
+		return false;
+	if (evidence->credit == CREDIT_GOOD)
+		return evidence->km[region] * LIGHT_MS_PER_KM >
+		       best_ms - margin_ms(ground->conf, best_ms);
+	return evidence->km[region] * LIGHT_MS_PER_KM > evidence->of[evidence->home].rtt_ms;
+}
+
+/* How badly the measurements fit a network that lies at this region. */
+static double misfit(const struct ground *ground, const struct evidence *evidence, size_t region)
+{
+	double sum = 0;
+
+	for (size_t i = 0; i < ground->n_regions; i++) {
+		if (!is_measured(evidence, i) || ground->km[i][region] < 0)
+			continue;
+		double off = log((evidence->of[i].rtt_ms + ACCESS_MS / 2.0) /
+				 (ground->km[i][region] * USUAL_MS_PER_KM + ACCESS_MS));
+		sum += off * off;
+	}
+	return sum;
+}
+
+/* The less, the sooner it is tried. */
+static double remoteness(const struct ground *ground, const struct evidence *evidence,
+			 size_t region)
+{
+	if (!ground->places[region].known)
+		return UNKNOWN_MS;
+	return evidence->credit == CREDIT_GOOD ? evidence->km[region]
+					       : misfit(ground, evidence, region);
+}
+
+/* What has made the nearest slow may be long over, and nobody goes there to find out. */
+static bool deserves_retry(const struct ground *ground, const struct evidence *evidence)
+{
+	int64_t behind_s =
+		(int64_t)evidence->of[evidence->home].age_s - evidence->of[evidence->best].age_s;
+
+	return evidence->credit != CREDIT_NONE &&
+	       behind_s * MS_PER_S > ground->conf->max_age_ms / RETRIES &&
+	       !is_absurd(ground, evidence, evidence->home);
+}
+
+uint8_t evidence_candidate(const struct ground *ground, const struct evidence *evidence,
+			   region_set open)
+{
+	int most = evidence->credit == CREDIT_GOOD ? MOST_MEASURED : MOST_SEARCHED;
+	uint8_t candidate = NO_REGION;
+	double least = INFINITY;
+
+	if ((open & region_bit(evidence->home)) && deserves_retry(ground, evidence))
+		return evidence->home;
+	if (__builtin_popcountll(evidence->measured) >= most ||
+	    evidence->of[evidence->best].rtt_ms <= (double)ground->conf->margin_ms)
+		return NO_REGION;
+	for (size_t i = 0; i < ground->n_regions; i++) {
+		if (!(open & ~evidence->measured & region_bit(i)) || is_absurd(ground, evidence, i))
+			continue;
+		double mine = remoteness(ground, evidence, i);
+		if (mine < least) {
+			least = mine;
+			candidate = (uint8_t)i;
+		}
+	}
+	return candidate;
+}

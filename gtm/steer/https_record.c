@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * https_record: HTTPS records for steered names (RFC 9460), which say what a client needs to know
+ * before it connects, and with it the addresses that its A and AAAA would have. A site has one
+ * record for each choice of edges that its buckets make; most make the same few.
+ */
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "gtm/steer/table.h"
+#include "gtm/zone/wire.h"
+
+enum { /* SvcParamKeys, RFC 9460 14.3.2 */
+       KEY_ALPN = 1,
+       KEY_PORT = 3,
+       KEY_IPV4HINT = 4,
+       KEY_IPV6HINT = 6,
+       PARAM_HEAD = 4,
+       MAX_RDATA = 3 + 3 * PARAM_HEAD + STEER_MAX_ALPN + 2 + PARAM_HEAD + 20 * STEER_MAX_ANSWERS,
+};
+
+/* ---- one record ----------------------------------------------------------------------------- */
+
+static uint8_t *put_param(uint8_t *at, uint16_t key, size_t len)
+{
+	wire_put_u16(at, key);
+	wire_put_u16(at + 2, (uint32_t)len);
+	return at + PARAM_HEAD;
+}
+
+/* The addresses of a family, as their images have them. */
+static uint8_t *put_addresses(uint8_t *at, uint16_t key, size_t ip_len,
+			      const struct rr_image *const *records, size_t n)
+{
+	if (n == 0)
+		return at;
+	at = put_param(at, key, n * ip_len);
+	for (size_t i = 0; i < n; i++, at += ip_len)
+		memcpy(at, records[i]->bytes + IMAGE_RECORD_HEAD, ip_len);
+	return at;
+}
+
+struct addresses {
+	const struct rr_image *records[STEER_N_FAMILIES][STEER_MAX_ANSWERS];
+	size_t n[STEER_N_FAMILIES];
+};
+
+/* Owned by the caller: free(). NULL without memory. */
+static struct rr_image *make_record(const struct steer_https_conf *https, uint32_t ttl_s,
+				    const struct addresses *addresses)
+{
+	uint8_t rdata[MAX_RDATA] = { 0, 1, 0 }; /* priority 1, the name itself */
+	uint8_t *at = rdata + 3;
+
+	if (https->alpn.len) {
+		at = put_param(at, KEY_ALPN, https->alpn.len);
+		memcpy(at, https->alpn.at, https->alpn.len);
+		at += https->alpn.len;
+	}
+	if (https->port) {
+		at = put_param(at, KEY_PORT, 2);
+		wire_put_u16(at, https->port);
+		at += 2;
+	}
+	at = put_addresses(at, KEY_IPV4HINT, 4, addresses->records[STEER_A], addresses->n[STEER_A]);
+	at = put_addresses(at, KEY_IPV6HINT, 16, addresses->records[STEER_AAAA],
+			   addresses->n[STEER_AAAA]);
+	size_t len = (size_t)(at - rdata);
+	struct rr_image *image = malloc(sizeof(*image) + image_align(IMAGE_RECORD_HEAD + len));
+	if (!image)
+		return NULL;
+	*image = (struct rr_image){ .type = DNS_TYPE_HTTPS,
+				    .n_records = 1,
+				    .len = (uint16_t)(IMAGE_RECORD_HEAD + len) };
+	wire_put_head(image->bytes, DNS_TYPE_HTTPS, ttl_s, len);
+	memcpy(image->bytes + IMAGE_RECORD_HEAD, rdata, len);
+	return image;
+}
+
+/* ---- those of a site ------------------------------------------------------------------------ */
+
+static struct addresses of_bucket(const struct steer_site *site, unsigned bucket)
+{
+	struct addresses addresses = { .n = { 0 } };
+
+	for (size_t f = 0; f < STEER_N_FAMILIES; f++) {
+		const struct steer_site_family *family = &site->families[f];
+		const uint16_t *picks = family->buckets + bucket * family->n_picks;
+		for (size_t i = 0; i < family->n_picks; i++)
+			addresses.records[f][addresses.n[f]++] = family->edges[picks[i]].image;
+	}
+	return addresses;
+}
+
+/* Moved, unless there is one like it. */
+static uint16_t keep(struct steer_hints *hints, struct rr_image *record)
+{
+	for (size_t i = 0; i < hints->n; i++) {
+		const struct rr_image *kept = hints->records[i].image;
+		MUST(kept);
+		if (kept->len == record->len &&
+		    memcmp(kept->bytes, record->bytes, kept->len) == 0) {
+			free(record);
+			return (uint16_t)i;
+		}
+	}
+	hints->records[hints->n].image = record;
+	return (uint16_t)hints->n++;
+}
+
+static int make_site(struct steer_site *site, const struct steer_https_conf *https, uint32_t ttl_s)
+{
+	struct steer_hints *hints = &site->hints;
+
+	hints->records = calloc(STEER_BUCKETS, sizeof(*hints->records));
+	hints->buckets = calloc(STEER_BUCKETS, sizeof(*hints->buckets));
+	if (!hints->records || !hints->buckets)
+		return err_new(-ENOMEM);
+	for (unsigned i = 0; i < STEER_BUCKETS; i++) {
+		const struct addresses addresses = of_bucket(site, i);
+		struct rr_image *record = make_record(https, ttl_s, &addresses);
+		if (!record)
+			return err_new(-ENOMEM);
+		hints->buckets[i] = keep(hints, record);
+	}
+	return 0;
+}
+
+int steer_hints_make(const struct steer_table *table, size_t name)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	struct steer_row *row = &table->rows[name];
+	struct addresses fallback = { .n = { 0 } };
+	int r = 0;
+
+	if (!conf->https)
+		return 0;
+	for (size_t f = 0; f < STEER_N_FAMILIES; f++) {
+		for (size_t i = 0; i < row->n_fallback[f]; i++)
+			fallback.records[f][fallback.n[f]++] = row->fallback[f][i];
+	}
+	row->fallback_hints.image = make_record(conf->https, row->ttl_s, &fallback);
+	if (!row->fallback_hints.image)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; r == 0 && i <= table->conf->n_regions; i++) {
+		struct steer_site *site = &row->sites[i];
+		if (steer_site_n_edges(site))
+			r = make_site(site, conf->https, row->ttl_s);
+	}
+	return err_pass(r);
+}
+
+void steer_hints_free(struct steer_hints *hints)
+{
+	for (size_t i = 0; i < hints->n; i++)
+		free(hints->records[i].image);
+	free(hints->records);
+	free(hints->buckets);
+}

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * static_routes: see the header. Networks lie in a tree of their own, whose leaves have the first
+ * override that holds there; countries have a small table.
+ */
+#include "gtm/steer/static_routes.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/prefix_tree.h"
+
+enum { MAX_NODES = 1 << 24 };
+
+struct rule { /* a network, and the override that has it */
+	struct prefix prefix;
+	uint32_t index;
+};
+
+struct steer_overrides {
+	const struct steer_override *list;
+	size_t n;
+	const struct country_map *countries;
+	struct prefix_tree *v4, *v6; /* owned */
+};
+
+/* ---- the trees ------------------------------------------------------------------------------ */
+
+static bool bit_at(const struct prefix *prefix, unsigned depth)
+{
+	return prefix->ip[depth / 8] >> (7 - depth % 8) & 1;
+}
+
+/* Those with a one there go to the end; where they begin. */
+static size_t split(struct rule *rules, size_t n, unsigned depth)
+{
+	size_t n_zeros = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		if (bit_at(&rules[i].prefix, depth))
+			continue;
+		struct rule rule = rules[i];
+		rules[i] = rules[n_zeros];
+		rules[n_zeros++] = rule;
+	}
+	return n_zeros;
+}
+
+/* Of rules that all begin with the same `depth` bits; `best` holds for all of them. */
+static int build(struct prefix_tree *tree, struct rule *rules, size_t n, unsigned depth,
+		 uint32_t best, prefix_part *ret_part)
+{
+	prefix_part zero, one;
+	size_t deeper = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		if (rules[i].prefix.bits == depth)
+			best = MIN(best, rules[i].index);
+		else
+			rules[deeper++] = rules[i];
+	}
+	if (deeper == 0) {
+		*ret_part = prefix_tree_leaf(best);
+		return 0;
+	}
+	size_t n_zeros = split(rules, deeper, depth);
+	int r = build(tree, rules, n_zeros, depth + 1, best, &zero);
+	if (r == 0)
+		r = build(tree, rules + n_zeros, deeper - n_zeros, depth + 1, best, &one);
+	return r == 0 ? err_pass(prefix_tree_join(tree, zero, one, ret_part)) : err_pass(r);
+}
+
+static int make_tree(const struct steer_overrides *overrides, uint8_t ip_len, struct rule *rules,
+		     struct prefix_tree **ret_tree)
+{
+	prefix_part root;
+	size_t n = 0;
+
+	for (size_t i = 0; i < overrides->n; i++) {
+		const struct steer_override *override = &overrides->list[i];
+		for (size_t k = 0; k < override->n_clients; k++) {
+			if (override->clients[k].len == ip_len)
+				rules[n++] = (struct rule){ override->clients[k], (uint32_t)i };
+		}
+	}
+	int r = prefix_tree_new(MAX_NODES, ret_tree);
+	if (r == 0)
+		r = build(*ret_tree, rules, n, 0, PREFIX_TREE_NONE, &root);
+	return r == 0 ? err_pass(prefix_tree_finish(*ret_tree, root)) : err_pass(r);
+}
+
+int steer_overrides_new(const struct steer_override *list, size_t n,
+			const struct country_map *countries, struct steer_overrides **ret_overrides)
+{
+	struct steer_overrides *overrides = calloc(1, sizeof(*overrides));
+	size_t n_clients = 0;
+
+	for (size_t i = 0; i < n; i++)
+		n_clients += list[i].n_clients;
+	CLEANUP(free_drop) struct rule *rules = calloc(n_clients + 1, sizeof(*rules));
+	if (!overrides || !rules) {
+		free(overrides);
+		return err_new(-ENOMEM);
+	}
+	*overrides = (struct steer_overrides){ .list = list, .n = n, .countries = countries };
+	int r = make_tree(overrides, 4, rules, &overrides->v4);
+	if (r == 0)
+		r = make_tree(overrides, 16, rules, &overrides->v6);
+	if (r < 0) {
+		steer_overrides_free(overrides);
+		return err_pass(r);
+	}
+	*ret_overrides = overrides;
+	return 0;
+}
+
+void steer_overrides_free(struct steer_overrides *overrides)
+{
+	if (!overrides)
+		return;
+	prefix_tree_free(overrides->v4);
+	prefix_tree_free(overrides->v6);
+	free(overrides);
+}
+
+const struct steer_override *steer_overrides_list(const struct steer_overrides *overrides)
+{
+	return overrides->list;
+}
+
+/* ---- asking --------------------------------------------------------------------------------- */
+
+static size_t first_of_country(const struct steer_overrides *overrides, country_code country)
+{
+	for (size_t i = 0; country != COUNTRY_UNKNOWN && i < overrides->n; i++) {
+		const struct steer_override *override = &overrides->list[i];
+		for (size_t k = 0; k < override->n_countries; k++) {
+			if (override->countries[k] == country)
+				return i;
+		}
+	}
+	return overrides->n;
+}
+
+const struct steer_override *steer_overrides_find(const struct steer_overrides *overrides,
+						  const struct client_net *client,
+						  uint8_t *ret_depth)
+{
+	struct span ip = client->is_v4 ? span_of(client->key + 12, 4) : span_of(client->key, 16);
+	const struct prefix_tree *tree = client->is_v4 ? overrides->v4 : overrides->v6;
+	struct prefix_match match = prefix_tree_match(tree, ip.at, (unsigned)ip.len * 8);
+	size_t found = MIN(match.value, overrides->n);
+
+	*ret_depth = match.depth;
+	if (overrides->countries) {
+		uint8_t depth;
+		country_code country = country_map_match(overrides->countries, ip, &depth);
+		found = MIN(found, first_of_country(overrides, country));
+		*ret_depth = MAX(match.depth, depth);
+	}
+	return found < overrides->n ? &overrides->list[found] : NULL;
+}

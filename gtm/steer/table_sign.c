@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * table_sign: signatures for all that a table may answer, so that a query only copies. Where an
+ * answer has one address, its edge has the signature; where it has several, each bucket has that of
+ * its choice.
+ */
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "gtm/steer/table.h"
+
+static int sign_edges(const struct steer_signer *signer, size_t name,
+		      struct steer_site_family *family)
+{
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && i < family->n_edges; i++) {
+		struct steer_edge *edge = &family->edges[i];
+		const struct rr_image *record = edge->image;
+		r = signer->sign(signer->arg, name, &record, 1, &edge->signatures);
+	}
+	return err_pass(r);
+}
+
+static int sign_buckets(const struct steer_signer *signer, size_t name,
+			struct steer_site_family *family)
+{
+	const struct rr_image *records[STEER_MAX_ANSWERS];
+	int r = 0;
+
+	family->signatures = calloc(STEER_BUCKETS, sizeof(struct rr_image *));
+	if (!family->signatures)
+		return err_new(-ENOMEM);
+	for (size_t b = 0; r == 0 && b < STEER_BUCKETS; b++) {
+		const uint16_t *picks = family->buckets + b * family->n_picks;
+		for (size_t i = 0; i < family->n_picks; i++)
+			records[i] = family->edges[picks[i]].image;
+		r = signer->sign(signer->arg, name, records, family->n_picks,
+				 &family->signatures[b]);
+	}
+	return err_pass(r);
+}
+
+static int sign_fallback(const struct steer_signer *signer, size_t name, struct steer_row *row)
+{
+	int r = 0;
+
+	for (size_t f = 0; r == 0 && f < STEER_N_FAMILIES; f++) {
+		const struct rr_image *records[STEER_MAX_ANSWERS];
+		for (size_t i = 0; i < row->n_fallback[f]; i++)
+			records[i] = row->fallback[f][i];
+		if (row->n_fallback[f])
+			r = signer->sign(signer->arg, name, records, row->n_fallback[f],
+					 &row->fallback_signatures[f]);
+	}
+	return err_pass(r);
+}
+
+/* Has the name an address of that family for anybody? */
+static bool has_family(const struct steer_table *table, const struct steer_row *row,
+		       enum steer_family family)
+{
+	return row->known ? steer_has_family(table, row, family) : row->n_fallback[family] > 0;
+}
+
+/* May some client get NODATA for that family? */
+static bool is_denied(const struct steer_table *table, const struct steer_row *row,
+		      enum steer_family family)
+{
+	for (size_t i = 0; row->known && i <= table->conf->n_regions; i++) {
+		if (steer_site_n_edges(&row->sites[i]) && !row->sites[i].families[family].n_edges)
+			return true;
+	}
+	return !has_family(table, row, family);
+}
+
+static int sign_one(const struct steer_signer *signer, size_t name, struct steer_signed *record)
+{
+	const struct rr_image *image = record->image;
+
+	return err_pass(signer->sign(signer->arg, name, &image, 1, &record->signatures));
+}
+
+static int sign_hints(const struct steer_table *table, const struct steer_signer *signer,
+		      size_t name)
+{
+	struct steer_row *row = &table->rows[name];
+
+	if (!table->conf->names[name].https)
+		return 0;
+	int r = sign_one(signer, name, &row->fallback_hints);
+	for (size_t i = 0; i <= table->conf->n_regions; i++) {
+		struct steer_hints *hints = &row->sites[i].hints;
+		for (size_t k = 0; r == 0 && k < hints->n; k++)
+			r = sign_one(signer, name, &hints->records[k]);
+	}
+	return err_pass(r);
+}
+
+static int sign_row(struct steer_table *table, const struct steer_signer *signer, size_t name)
+{
+	struct steer_row *row = &table->rows[name];
+	bool has_a = has_family(table, row, STEER_A), has_aaaa = has_family(table, row, STEER_AAAA);
+	int r = sign_fallback(signer, name, row);
+	if (r == 0)
+		r = sign_hints(table, signer, name);
+
+	for (size_t i = 0; r == 0 && i < (table->conf->n_regions + 1) * STEER_N_FAMILIES; i++) {
+		struct steer_site_family *family =
+			&row->sites[i / STEER_N_FAMILIES].families[i % STEER_N_FAMILIES];
+		r = family->n_picks > 1 ? sign_buckets(signer, name, family)
+					: sign_edges(signer, name, family);
+	}
+	if (r == 0 && is_denied(table, row, STEER_A))
+		r = signer->deny(signer->arg, name, true, !has_aaaa, &row->deniers[STEER_A]);
+	if (r == 0 && is_denied(table, row, STEER_AAAA))
+		r = signer->deny(signer->arg, name, !has_a, true, &row->deniers[STEER_AAAA]);
+	return err_pass(r);
+}
+
+int steer_table_sign(struct steer_table *table, const struct steer_signer *signer)
+{
+	int r = 0;
+
+	MUST(!table->keeper);
+	table->keeper = snapshot_ref(signer->keeper);
+	for (size_t i = 0; r == 0 && i < table->conf->n_names; i++)
+		r = sign_row(table, signer, i);
+	return err_pass(r);
+}

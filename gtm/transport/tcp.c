@@ -1,0 +1,514 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * tcp: see the header. All whole queries that are there are answered into one buffer, which leaves
+ * in one write. A client that does not take its answers is not read: the buffer is the
+ * back-pressure. While it gets a zone it is: what it asks meanwhile is answered between two
+ * messages of the zone (RFC 7766 7).
+ */
+#include "gtm/transport/tcp.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/listen/sock_fault.h"
+#include "core/log/log.h"
+#include "core/net/conn.h"
+#include "gtm/answer/gtm_metrics.h"
+#include "gtm/answer/xfr_out.h"
+#include "gtm/zone/wire.h"
+
+enum {
+	LENGTH_BYTES = 2,
+	MAX_IN = LENGTH_BYTES + 65535,
+	MAX_OUT = 4 * (LENGTH_BYTES + ANSWER_MAX),
+	READ_BYTES = 4096,
+	MAX_ACCEPTS_A_TURN = 64,
+	STOPPING_IDLE_MS = 1000,
+};
+
+struct tcp_client {
+	uint32_t kind;
+	LIST_ENTRY(tcp_client) link;
+	struct tcp_server *server;
+	struct conn *conn; /* owned */
+	int fd;            /* the conn's */
+	struct buf in, out;
+	size_t sent; /* of out */
+	bool has_asked;
+	bool ended;                /* the client sends no more */
+	struct transfer *transfer; /* owned; NULL: none is under way */
+};
+LIST_HEAD(client_list, tcp_client);
+
+struct tcp_server {
+	uint32_t kind;
+	struct tcp_site site;
+	int fd;
+	bool tls;
+	struct loop_io io;
+	struct loop_timer rest; /* while the socket is parked */
+	struct client_list clients;
+	struct crowd crowd;
+	size_t n_clients;
+	struct buf lent; /* empty, with memory: who answers has it for as long as answers wait */
+	bool stopping;
+	int handover_fd; /* while it is stopping */
+};
+
+#define TCP_KIND    OBJ_KIND('t', 'c', 'p', 's')
+#define CLIENT_KIND OBJ_KIND('t', 'c', 'p', 'c')
+
+static void client_close(struct tcp_client *client)
+{
+	struct tcp_server *server = client->server;
+
+	LIST_REMOVE(client, link);
+	server->n_clients--;
+	metric_move(server->site.serving->metrics, GTM_METRIC_TCP_OPEN, -1);
+	conn_close(client->conn);
+	buf_fini(&client->in);
+	buf_fini(&client->out);
+	transfer_free(client->transfer);
+	OBJ_FREE(client);
+}
+
+static void client_touch(struct tcp_client *client)
+{
+	const struct tcp_site *site = &client->server->site;
+
+	conn_set_deadline(client->conn,
+			  mono_add_ms(loop_now(site->loop), site->serving->tcp->idle_timeout_ms));
+}
+
+static void swap(struct buf *a, struct buf *b)
+{
+	struct buf was_a = *a;
+
+	*a = *b;
+	*b = was_a;
+}
+
+/* Room for one message; NULL: first the client has to take what there is. */
+static uint8_t *message_room(struct tcp_client *client)
+{
+	if (!client->out.at)
+		swap(&client->out, &client->server->lent);
+	uint8_t *at = buf_room(&client->out, LENGTH_BYTES + ANSWER_MAX);
+
+	client->out.failed = false; /* not an error: it waits */
+	return at ? at + LENGTH_BYTES : NULL;
+}
+
+static void add_message(struct tcp_client *client, size_t len)
+{
+	uint8_t *at = client->out.at + client->out.len;
+
+	if (len == 0)
+		return;
+	at[0] = (uint8_t)(len >> 8);
+	at[1] = (uint8_t)len;
+	buf_grew(&client->out, LENGTH_BYTES + len);
+}
+
+static bool asks_for_zone(const struct question *question)
+{
+	return question->outcome == QUERY_OK &&
+	       (question->query.type == DNS_TYPE_AXFR || question->query.type == DNS_TYPE_IXFR);
+}
+
+static void tell_of_transfer(const struct tcp_client *client, const struct query *query)
+{
+	char name[ZONE_MAX_NAME * 4];
+
+	metric_add(client->server->site.serving->metrics, GTM_METRIC_TRANSFERS, 1);
+	zone_name_to_text(span_of(query->name, query->name_len), name, sizeof(name));
+	LOG_INFO("zone.transfer", kv_str("zone", name), kv_addr("to", conn_from(client->conn)),
+		 kv_str("type", query->type == DNS_TYPE_IXFR ? "IXFR" : "AXFR"));
+}
+
+/* One query, which may begin a transfer. False: it asks for a zone, and one is under way. */
+static bool answer(struct tcp_client *client, struct span packet, uint8_t *out)
+{
+	const struct serving *serving = client->server->site.serving;
+	const struct addr *from = conn_from(client->conn);
+	struct question question;
+
+	answer_read(serving, packet, &question);
+	question.query.shall_leave =
+		client->server->stopping && client->server->handover_fd == HANDOVER_NONE;
+	if (asks_for_zone(&question)) {
+		if (client->transfer)
+			return false;
+		if (transfer_new(serving, &question, from, &client->transfer) == 0) {
+			tell_of_transfer(client, &question.query);
+			return true;
+		}
+	}
+	add_message(client,
+		    answer_write(serving, &question, from,
+				 client->server->tls ? ANSWER_TLS : ANSWER_TCP, out, ANSWER_MAX));
+	return true;
+}
+
+/* False: it cannot go on. */
+static bool transfer_on(struct tcp_client *client, uint8_t *out)
+{
+	int len = transfer_write(client->transfer, out);
+
+	add_message(client, (size_t)MAX(len, 0));
+	if (len <= 0) {
+		transfer_free(client->transfer);
+		client->transfer = NULL;
+	}
+	return len >= 0;
+}
+
+/* The first of `bytes`, with its length before it. False: it is not whole. */
+static bool cut_query(struct span bytes, struct span *ret_query)
+{
+	size_t len = bytes.len >= LENGTH_BYTES ? wire_get_u16(bytes.at) : 0;
+
+	if (bytes.len < LENGTH_BYTES || len > bytes.len - LENGTH_BYTES)
+		return false;
+	*ret_query = span_of(bytes.at + LENGTH_BYTES, len);
+	return true;
+}
+
+enum progress { ALL_ANSWERED, MORE_TO_ANSWER, CANNOT_ANSWER };
+
+/* *done: bytes of `in` that are answered. */
+static enum progress answer_from(struct tcp_client *client, size_t *done)
+{
+	for (;;) {
+		struct span query;
+		bool is_asked = cut_query(span_from(buf_span(&client->in), *done), &query);
+		if (!is_asked && !client->transfer)
+			return ALL_ANSWERED;
+		uint8_t *out = message_room(client);
+		if (!out)
+			return MORE_TO_ANSWER;
+		if (is_asked && answer(client, query, out)) {
+			client->has_asked = true;
+			*done += LENGTH_BYTES + query.len;
+			client_touch(client);
+		} else if (!transfer_on(client, out)) {
+			return CANNOT_ANSWER;
+		}
+	}
+}
+
+static enum progress answer_all(struct tcp_client *client)
+{
+	size_t done = 0;
+	enum progress progress = answer_from(client, &done);
+
+	buf_drop_front(&client->in, done);
+	return progress;
+}
+
+/* False: the client was closed. */
+static bool flush(struct tcp_client *client)
+{
+	while (client->sent < client->out.len) {
+		struct iovec iov = { client->out.at + client->sent,
+				     client->out.len - client->sent };
+		size_t n = 0;
+		int outcome = conn_writev(client->conn, &iov, 1, &n);
+		if (outcome == CONN_BLOCKED)
+			return true;
+		if (outcome != CONN_OK) {
+			client_close(client);
+			return false;
+		}
+		client->sent += n;
+	}
+	client->sent = 0;
+	buf_empty(&client->out);
+	return true;
+}
+
+/* Of a server that stops. Only who has asked for our keepalive can be told to leave, and a close
+ * loses the query that is on its way: so whom no successor takes has time to fall silent. True: he
+ * has gone to the successor, and is freed. */
+static bool see_off(struct tcp_client *client)
+{
+	const struct tcp_server *server = client->server;
+
+	if (client->in.len || client->out.len || client->transfer)
+		return false;
+	if (server->handover_fd != HANDOVER_NONE &&
+	    handover_give(server->handover_fd, client->fd)) {
+		client_close(client);
+		return true;
+	}
+	if (client->has_asked)
+		conn_set_deadline(client->conn,
+				  mono_add_ms(loop_now(server->site.loop), STOPPING_IDLE_MS));
+	return false;
+}
+
+/* An idle connection holds no buffer. */
+static void rest(struct tcp_client *client, bool more)
+{
+	bool waits = client->sent < client->out.len || more;
+
+	if (!waits && client->ended) {
+		client_close(client);
+		return;
+	}
+	if (!waits) {
+		if (!client->server->lent.at)
+			swap(&client->out, &client->server->lent);
+		buf_fini(&client->out);
+	}
+	if (client->in.len == 0)
+		buf_fini(&client->in);
+	if (client->server->stopping && see_off(client))
+		return;
+	bool asks_on = !waits || (client->transfer && client->in.len < MAX_IN);
+	conn_want(client->conn, asks_on && !client->ended, waits);
+}
+
+/* A buffer full a turn: what is more goes on when the kernel has room, and others had their turn.
+ */
+static void serve(struct tcp_client *client)
+{
+	enum progress progress = answer_all(client);
+
+	if (progress == CANNOT_ANSWER) {
+		client_close(client);
+		return;
+	}
+	if (flush(client))
+		rest(client, progress == MORE_TO_ANSWER);
+}
+
+static int fill(struct tcp_client *client)
+{
+	uint8_t *at = buf_room(&client->in, MIN((size_t)READ_BYTES, MAX_IN - client->in.len));
+	size_t n = 0;
+
+	if (!at)
+		return CONN_BROKEN;
+	int outcome =
+		conn_read(client->conn, at, MIN((size_t)READ_BYTES, MAX_IN - client->in.len), &n);
+	if (outcome == CONN_OK)
+		buf_grew(&client->in, n);
+	return outcome;
+}
+
+static void on_readable(struct conn *conn, void *arg)
+{
+	struct tcp_client *client = OBJ_CAST(struct tcp_client, arg, CLIENT_KIND);
+	int outcome = fill(client);
+
+	MUST(client->conn == conn);
+	if (outcome < 0 || outcome == CONN_BROKEN) {
+		client_close(client);
+		return;
+	}
+	client->ended = outcome == CONN_EOF;
+	serve(client);
+}
+
+static void on_writable(struct conn *conn, void *arg)
+{
+	struct tcp_client *client = OBJ_CAST(struct tcp_client, arg, CLIENT_KIND);
+
+	MUST(client->conn == conn);
+	client_touch(client);
+	if (flush(client))
+		serve(client);
+}
+
+static void on_open(struct conn *conn, void *arg)
+{
+	(void)arg;
+	conn_want(conn, true, false);
+}
+
+static void on_end(struct conn *conn, void *arg)
+{
+	(void)conn;
+	client_close(OBJ_CAST(struct tcp_client, arg, CLIENT_KIND));
+}
+
+static enum conn_ease on_crowded(struct conn *conn, void *arg, bool leave)
+{
+	struct tcp_client *client = OBJ_CAST(struct tcp_client, arg, CLIENT_KIND);
+
+	(void)conn;
+	if (leave) {
+		client_close(client);
+		return CONN_IDLE;
+	}
+	if (client->out.len || client->transfer)
+		return CONN_STAYS;
+	return client->in.len ? CONN_BEGINS : CONN_IDLE;
+}
+
+static const struct conn_events client_events = {
+	.on_open = on_open,
+	.on_readable = on_readable,
+	.on_writable = on_writable,
+	.on_deadline = on_end,
+	.on_failed = on_end,
+	.on_crowded = on_crowded,
+};
+
+static void count_leave(_Atomic uint32_t *count)
+{
+	if (count)
+		atomic_fetch_sub_explicit(count, 1, memory_order_relaxed);
+}
+
+/* fd is moved. `count` has counted it (NULL: nobody). */
+static void client_new(struct tcp_server *server, int fd, const struct addr *from,
+		       _Atomic uint32_t *count)
+{
+	struct tls_context *tls = server->tls ? server->site.serving->tls : NULL;
+	struct tcp_client *client = OBJ_NEW(struct tcp_client, CLIENT_KIND);
+
+	if (!client) {
+		close(fd);
+		count_leave(count);
+		return;
+	}
+	client->server = server;
+	client->fd = fd;
+	buf_init(&client->in, MAX_IN);
+	buf_init(&client->out, MAX_OUT);
+	int r = conn_accept(server->site.loop, fd, from, tls, &client_events, client,
+			    &client->conn);
+	if (r == 0)
+		r = conn_join(client->conn, &server->crowd, count);
+	if (r < 0) {
+		conn_close(client->conn);
+		count_leave(count);
+		OBJ_FREE(client);
+		return;
+	}
+	LIST_INSERT_HEAD(&server->clients, client, link);
+	server->n_clients++;
+	metric_move(server->site.serving->metrics, GTM_METRIC_TCP_OPEN, 1);
+	client_touch(client);
+}
+
+/* One more of this client's, until count_leave(*ret_count). False: there is no place for it. */
+static bool client_enter(struct tcp_server *server, const struct addr *from,
+			 _Atomic uint32_t **ret_count)
+{
+	enum { V6_BITS = 64 };
+	const struct tcp_limits *limits = server->site.serving->tcp;
+	struct prefix client = prefix_of(from, addr_ip(from).len == 4 ? 32 : V6_BITS);
+	_Atomic uint32_t *count = crowd_count_of(server->site.counts, &client);
+
+	*ret_count = count;
+	uint32_t before = count ? atomic_fetch_add_explicit(count, 1, memory_order_relaxed) : 0;
+	if (limits->max_client_conns == 0 || before < limits->max_client_conns) {
+		if (server->n_clients < limits->max_conns ||
+		    crowd_make_room(&server->crowd, before))
+			return true;
+	}
+	count_leave(count);
+	return false;
+}
+
+void tcp_server_admit(struct tcp_server *server, int fd, const struct addr *from)
+{
+	_Atomic uint32_t *count;
+
+	if ((server->tls && !server->site.serving->tls) || !client_enter(server, from, &count)) {
+		metric_add(server->site.serving->metrics, GTM_METRIC_TCP_REFUSED, 1);
+		close(fd);
+		return;
+	}
+	client_new(server, fd, from, count);
+}
+
+static void server_rest(struct tcp_server *server)
+{
+	loop_io_stop(&server->io);
+	loop_timer_set(&server->rest,
+		       mono_add_ms(loop_now(server->site.loop), SOCK_PARKED_REST_MS));
+}
+
+static void on_rested(void *arg)
+{
+	struct tcp_server *server = OBJ_CAST(struct tcp_server, arg, TCP_KIND);
+
+	if (loop_io_want(&server->io, true, false) < 0)
+		server_rest(server);
+}
+
+static void on_acceptable(void *arg)
+{
+	struct tcp_server *server = OBJ_CAST(struct tcp_server, arg, TCP_KIND);
+
+	for (int i = 0; i < MAX_ACCEPTS_A_TURN; i++) {
+		struct sockaddr_storage ss;
+		socklen_t len = sizeof(ss);
+		int fd = accept4(server->fd, (struct sockaddr *)&ss, &len,
+				 SOCK_NONBLOCK | SOCK_CLOEXEC);
+		if (fd < 0 && errno == EINVAL)
+			server_rest(server);
+		if (fd < 0)
+			return; /* none waits, or no descriptor is free: then those that are open
+				   end first */
+		struct addr from = addr_from_sockaddr((struct sockaddr *)&ss, len);
+		tcp_server_admit(server, fd, &from);
+	}
+}
+
+int tcp_server_new(const struct tcp_site *site, int fd, bool tls, struct tcp_server **ret_server)
+{
+	struct tcp_server *server = OBJ_NEW(struct tcp_server, TCP_KIND);
+
+	if (!server)
+		return err_new(-ENOMEM);
+	server->site = *site;
+	server->fd = fd;
+	server->tls = tls;
+	LIST_INIT(&server->clients);
+	crowd_init(&server->crowd);
+	buf_init(&server->lent, MAX_OUT);
+	loop_timer_init(&server->rest, site->loop, on_rested, server);
+	loop_io_init(&server->io, site->loop, fd, on_acceptable, NULL, server);
+	int r = loop_io_want(&server->io, true, false);
+	if (r < 0) {
+		OBJ_FREE(server);
+		return err_pass(r);
+	}
+	*ret_server = server;
+	return 0;
+}
+
+void tcp_server_stop(struct tcp_server *server, int handover_fd)
+{
+	struct tcp_client *client, *next;
+
+	on_acceptable(server); /* whom the kernel has greeted for us */
+	loop_io_stop(&server->io);
+	loop_timer_stop(&server->rest);
+	server->stopping = true;
+	server->handover_fd = server->tls ? HANDOVER_NONE : handover_fd;
+	LIST_FOREACH_SAFE (client, &server->clients, link, next)
+		see_off(client);
+}
+
+size_t tcp_server_n_conns(const struct tcp_server *server)
+{
+	return server->n_clients;
+}
+
+void tcp_server_free(struct tcp_server *server)
+{
+	if (!server)
+		return;
+	loop_io_stop(&server->io);
+	loop_timer_stop(&server->rest);
+	while (!LIST_EMPTY(&server->clients))
+		client_close(LIST_FIRST(&server->clients));
+	crowd_fini(&server->crowd);
+	buf_fini(&server->lent);
+	OBJ_FREE(server);
+}

@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * udp: see the header. The arrays of a batch are set up once: a turn touches lengths alone. A
+ * socket bound to no address in particular learns each query's destination (IP_PKTINFO) and answers
+ * from there.
+ */
+#include "gtm/transport/udp.h"
+
+#include <netinet/ip.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "gtm/answer/gtm_metrics.h"
+#include "gtm/answer/query.h"
+
+enum {
+	BATCH = 64,
+	MAX_BATCHES_A_TURN = 16,
+	MANY = 16, /* queries at once: more will come */
+	LISTEN_AGAIN_MS = 10,
+	MAX_QUERY = 1024,
+	QUERY_ROOM = MAX_QUERY + 64, /* an odd number of cache lines: else all fall on a few sets */
+	CONTROL_BYTES = 64,
+};
+
+struct slot {
+	struct addr from;
+	struct iovec in_iov, out_iov;
+	struct question question;
+	_Alignas(struct cmsghdr) uint8_t control[CONTROL_BYTES];
+};
+
+struct udp_server {
+	uint32_t kind;
+	int fd;
+	bool any_address;
+	const struct serving *serving;
+	struct loop_io io;
+	struct loop_timer listen_timer;
+	struct mmsghdr in[BATCH], out[BATCH];
+	struct slot slots[BATCH];
+	uint8_t queries[BATCH][QUERY_ROOM];
+	uint8_t answers[BATCH * DNS_MAX_UDP]; /* one behind the other */
+};
+
+#define UDP_KIND OBJ_KIND('u', 'd', 'p', 's')
+
+/* The destination that came with the query is the source of the answer; the interface is the
+ * kernel's choice. */
+static void answer_from_there(struct msghdr *out, struct msghdr *in)
+{
+	for (struct cmsghdr *c = CMSG_FIRSTHDR(in); c; c = CMSG_NXTHDR(in, c)) {
+		if (c->cmsg_level == IPPROTO_IP && c->cmsg_type == IP_PKTINFO)
+			((struct in_pktinfo *)(void *)CMSG_DATA(c))->ipi_ifindex = 0;
+		if (c->cmsg_level == IPPROTO_IPV6 && c->cmsg_type == IPV6_PKTINFO)
+			((struct in6_pktinfo *)(void *)CMSG_DATA(c))->ipi6_ifindex = 0;
+	}
+	out->msg_control = in->msg_control;
+	out->msg_controllen = in->msg_controllen;
+}
+
+static void read_one(struct udp_server *server, unsigned i)
+{
+	const struct msghdr *in = &server->in[i].msg_hdr;
+	struct slot *slot = &server->slots[i];
+	size_t len = in->msg_flags & MSG_TRUNC ? 0 : server->in[i].msg_len; /* 0: no query */
+
+	slot->from.len = in->msg_namelen;
+	answer_read(server->serving, span_of(server->queries[i], len), &slot->question);
+}
+
+static void answer_one(struct udp_server *server, unsigned i, uint8_t **at, unsigned *n_out)
+{
+	struct msghdr *in = &server->in[i].msg_hdr, *out = &server->out[*n_out].msg_hdr;
+	struct slot *slot = &server->slots[i];
+	size_t len = answer_write(server->serving, &slot->question, &slot->from, ANSWER_UDP, *at,
+				  DNS_MAX_UDP);
+
+	if (len == 0)
+		return;
+	slot->out_iov = (struct iovec){ *at, len };
+	*at += len;
+	out->msg_name = &slot->from.any;
+	out->msg_namelen = slot->from.len;
+	out->msg_iov = &slot->out_iov;
+	if (server->any_address)
+		answer_from_there(out, in);
+	(*n_out)++;
+}
+
+/* What the kernel does not take is lost, as on any network: the asker asks again. */
+static void send_all(struct udp_server *server, unsigned n)
+{
+	unsigned at = 0;
+
+	while (at < n) {
+		int sent = sendmmsg(server->fd, server->out + at, n - at, MSG_DONTWAIT);
+		if (sent > 0) {
+			at += (unsigned)sent;
+			continue;
+		}
+		if (sent < 0 && errno == EINTR)
+			continue;
+		metric_add(server->serving->metrics, GTM_METRIC_SEND_FAILED, 1);
+		at++;
+	}
+}
+
+/* In three rounds: while one query's names come from memory the next ones are read. */
+static void answer_all(struct udp_server *server, unsigned n)
+{
+	uint8_t *at = server->answers;
+	unsigned n_out = 0;
+
+	for (unsigned i = 0; i < n; i++)
+		read_one(server, i);
+	for (unsigned i = 0; i < n; i++)
+		answer_seek(&server->slots[i].question);
+	for (unsigned i = 0; i < n; i++)
+		answer_one(server, i, &at, &n_out);
+	send_all(server, n_out);
+}
+
+/* The number of queries read. */
+static unsigned run_batch(struct udp_server *server)
+{
+	int n = recvmmsg(server->fd, server->in, BATCH, MSG_DONTWAIT, NULL);
+
+	if (n <= 0)
+		return 0;
+	answer_all(server, (unsigned)n);
+	for (int i = 0; i < n; i++) { /* as the kernel changed it */
+		server->in[i].msg_hdr.msg_namelen = sizeof(struct sockaddr_in6);
+		server->in[i].msg_hdr.msg_controllen = server->any_address ? CONTROL_BYTES : 0;
+	}
+	return (unsigned)n;
+}
+
+static void run_batches(struct udp_server *server)
+{
+	for (unsigned i = 0; i < MAX_BATCHES_A_TURN; i++) {
+		if (run_batch(server) == 0)
+			return;
+	}
+}
+
+/* Without memory for it the kernel is asked again a little later. */
+static void listen_on(void *arg)
+{
+	struct udp_server *server = OBJ_CAST(struct udp_server, arg, UDP_KIND);
+
+	if (loop_io_want(&server->io, true, false) < 0)
+		loop_timer_set(&server->listen_timer,
+			       mono_add_ms(loop_now(server->io.loop), LISTEN_AGAIN_MS));
+}
+
+/* A socket that somebody waits for wakes him for each packet that comes and each that has left: a
+ * tenth of what a query costs. So while there is much to do nobody waits. */
+static void on_readable(void *arg)
+{
+	struct udp_server *server = OBJ_CAST(struct udp_server, arg, UDP_KIND);
+
+	if (run_batch(server) < MANY)
+		return;
+	loop_io_want(&server->io, false, false);
+	run_batches(server);
+	listen_on(server);
+}
+
+static void set_up(struct udp_server *server)
+{
+	for (unsigned i = 0; i < BATCH; i++) {
+		struct slot *slot = &server->slots[i];
+		slot->in_iov = (struct iovec){ server->queries[i], MAX_QUERY };
+		server->in[i].msg_hdr = (struct msghdr){
+			.msg_name = &slot->from.any,
+			.msg_namelen = sizeof(struct sockaddr_in6),
+			.msg_iov = &slot->in_iov,
+			.msg_iovlen = 1,
+			.msg_control = server->any_address ? slot->control : NULL,
+			.msg_controllen = server->any_address ? CONTROL_BYTES : 0,
+		};
+		server->out[i].msg_hdr.msg_iovlen = 1;
+	}
+}
+
+static int learn_destinations(const struct udp_server *server, const struct addr *listen)
+{
+	bool v4 = listen->any.sa_family == AF_INET;
+	int on = 1;
+
+	if (!server->any_address)
+		return 0;
+	if (setsockopt(server->fd, v4 ? IPPROTO_IP : IPPROTO_IPV6,
+		       v4 ? IP_PKTINFO : IPV6_RECVPKTINFO, &on, sizeof(on)) < 0)
+		return err_new(-errno);
+	return 0;
+}
+
+/* Strangers could replace a fragment, and forge how long one may be (RFC 9715 3.1). No answer needs
+ * any: the longest passes where IPv6 does. Without them the kernel draws no number for a packet
+ * either, which costs as much as all that we look up. */
+static int never_fragment(const struct udp_server *server, const struct addr *listen)
+{
+	bool v4 = listen->any.sa_family == AF_INET;
+	int how = IP_PMTUDISC_PROBE; /* IPV6_PMTUDISC_PROBE is the same number */
+
+	if (setsockopt(server->fd, v4 ? IPPROTO_IP : IPPROTO_IPV6,
+		       v4 ? IP_MTU_DISCOVER : IPV6_MTU_DISCOVER, &how, sizeof(how)) < 0)
+		return err_new(-errno);
+	return 0;
+}
+
+int udp_server_new(struct loop *loop, int fd, const struct addr *listen,
+		   const struct serving *serving, struct udp_server **ret_server)
+{
+	struct udp_server *server = OBJ_NEW(struct udp_server, UDP_KIND);
+
+	if (!server)
+		return err_new(-ENOMEM);
+	server->fd = fd;
+	server->serving = serving;
+	server->any_address = addr_is_any(listen);
+	set_up(server);
+	loop_io_init(&server->io, loop, fd, on_readable, NULL, server);
+	loop_timer_init(&server->listen_timer, loop, listen_on, server);
+	int r = learn_destinations(server, listen);
+	if (r == 0)
+		r = never_fragment(server, listen);
+	if (r == 0)
+		r = loop_io_want(&server->io, true, false);
+	if (r < 0) {
+		udp_server_free(server);
+		return err_pass(r);
+	}
+	*ret_server = server;
+	return 0;
+}
+
+static void stop_listening(struct udp_server *server)
+{
+	loop_timer_stop(&server->listen_timer);
+	loop_io_stop(&server->io);
+}
+
+void udp_server_stop(struct udp_server *server)
+{
+	stop_listening(server);
+	run_batches(server);
+}
+
+void udp_server_free(struct udp_server *server)
+{
+	if (!server)
+		return;
+	stop_listening(server);
+	OBJ_FREE(server);
+}

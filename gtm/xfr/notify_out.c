@@ -1,0 +1,402 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * notify_out: see the header. One socket a family; an answer is known by its id and who sends it.
+ * When many zones change at once they are told in portions, a few a tick, so that no socket
+ * overflows.
+ */
+#include "gtm/xfr/notify_out.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/rng.h"
+#include "core/listen/sock.h"
+#include "core/log/log.h"
+#include "gtm/zone/wire.h"
+
+enum {
+	FIRST_WAIT_MS = 1000,
+	MAX_TRIES = 6, /* a minute in all */
+	TICK_MS = 20,
+	PER_TICK = 50,
+	FLAGS = 0x2400, /* opcode 4, AA */
+	MAX_MESSAGE = 1232,
+};
+
+struct notice {
+	struct span zone;
+	const struct transfer_peer *peer;
+	struct addr source; /* of the last try; none: the kernel's choice */
+	uint16_t id;
+	uint8_t n_tries;
+	mono_t at; /* of the next try */
+};
+
+struct notifier {
+	uint32_t kind;
+	struct loop *loop;
+	struct gtm_plan *plan;  /* a reference: notices borrow from it */
+	struct notice *notices; /* room for one to each secondary of each zone */
+	size_t n;
+	struct rng rng;
+	struct loop_timer timer;
+	struct side {
+		int fd; /* -1: none yet */
+		struct loop_io io;
+	} v4, v6;
+};
+
+#define NOTIFIER_KIND OBJ_KIND('n', 't', 'f', 'y')
+
+static void drop(struct notifier *notifier, size_t i)
+{
+	notifier->notices[i] = notifier->notices[--notifier->n];
+}
+
+/* ---- answers ------------------------------------------------------------------------------- */
+
+static void log_refusal(const struct notice *notice, unsigned rcode)
+{
+	static const char *const names[16] = { [1] = "FORMERR", [2] = "SERVFAIL", [3] = "NXDOMAIN",
+					       [4] = "NOTIMP",  [5] = "REFUSED",  [9] = "NOTAUTH" };
+	char zone[ZONE_MAX_NAME * 4], address[ADDR_TEXT_MAX], source[IP_TEXT_MAX];
+
+	LOG_WARN("notify.refused",
+		 kv_str("zone", zone_name_to_text(notice->zone, zone, sizeof(zone))),
+		 kv_str("secondary", addr_text(&notice->peer->address, address)),
+		 kv_str("source",
+			notice->source.len ? addr_ip_text(&notice->source, source) : "unknown"),
+		 kv_uint("rcode", rcode), kv_str("answer", names[rcode] ? names[rcode] : "other"),
+		 kv_str("msg",
+			"the secondary rejected NOTIFY and keeps its data until the SOA refresh "
+			"time; check that it has the zone and accepts this source address and "
+			"key, or set dns.notify_source"));
+}
+
+static void heard(struct notifier *notifier, const struct addr *from, const uint8_t *header)
+{
+	uint16_t id = wire_get_u16(header);
+	unsigned rcode = header[3] & 15;
+
+	for (size_t i = 0; i < notifier->n; i++) {
+		const struct notice *notice = &notifier->notices[i];
+		if (notice->id == id && notice->n_tries && addr_eq(&notice->peer->address, from)) {
+			if (rcode)
+				log_refusal(notice, rcode);
+			drop(notifier, i);
+			return;
+		}
+	}
+}
+
+static void read_answers(struct notifier *notifier, int fd)
+{
+	enum { RESPONSE = 0x80 };
+	union {
+		struct sockaddr any;
+		struct sockaddr_storage room;
+	} sa;
+	uint8_t message[MAX_MESSAGE];
+	socklen_t len = sizeof(sa);
+	ssize_t n;
+
+	while ((n = recvfrom(fd, message, sizeof(message), 0, &sa.any, &len)) >= 0) {
+		const struct addr from = addr_from_sockaddr(&sa.any, len);
+		if (n >= IMAGE_QUESTION_AT && message[2] & RESPONSE)
+			heard(notifier, &from, message);
+		len = sizeof(sa);
+	}
+}
+
+static void on_v4(void *arg)
+{
+	struct notifier *notifier = OBJ_CAST(struct notifier, arg, NOTIFIER_KIND);
+
+	read_answers(notifier, notifier->v4.fd);
+}
+
+static void on_v6(void *arg)
+{
+	struct notifier *notifier = OBJ_CAST(struct notifier, arg, NOTIFIER_KIND);
+
+	read_answers(notifier, notifier->v6.fd);
+}
+
+/* ---- notices ------------------------------------------------------------------------------- */
+
+/* -1: there is none, which was logged. */
+static int socket_for(struct notifier *notifier, const struct addr *to)
+{
+	int family = to->any.sa_family;
+	struct side *side = family == AF_INET ? &notifier->v4 : &notifier->v6;
+
+	if (side->fd >= 0)
+		return side->fd;
+	side->fd = socket(family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	if (side->fd < 0) {
+		LOG_ERROR("notify.socket", kv_err(-errno));
+		return -1;
+	}
+	loop_io_init(&side->io, notifier->loop, side->fd, family == AF_INET ? on_v4 : on_v6, NULL,
+		     notifier);
+	(void)loop_io_want(&side->io, true, false);
+	return side->fd;
+}
+
+static size_t compose(const struct notifier *notifier, const struct notice *notice, uint8_t *out)
+{
+	size_t len = wire_put_query(out, notice->id, FLAGS, notice->zone, DNS_TYPE_SOA);
+	struct tsig_session session;
+
+	return notice->peer->key ? tsig_ask(&session, notice->peer->key, out, len,
+					    loop_wall_s(notifier->loop))
+				 : len;
+}
+
+/* The source address that the routing table selects. None if there is no route. */
+static struct addr routed_source(const struct addr *to)
+{
+	CLEANUP(fd_drop) int fd = socket(to->any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	struct addr source = { 0 };
+
+	if (fd >= 0 && connect(fd, &to->any, to->len) == 0)
+		(void)sock_bound_read(fd, &source);
+	return source;
+}
+
+/* Of the addresses that can reach `to`: `routed` if it is one of them, else the first, or NULL. */
+static const struct addr *pick_source(const struct addr *list, size_t n, const struct addr *to,
+				      const struct addr *routed)
+{
+	const struct addr *first = NULL;
+
+	for (const struct addr *addr = list; n > 0; n--, addr++) {
+		if (addr->any.sa_family != to->any.sa_family ||
+		    (addr_is_loopback(addr) && !addr_is_loopback(to)))
+			continue;
+		if (addr_is_any(addr) || addr_ip_eq(addr, routed))
+			return routed;
+		first = first ? first : addr;
+	}
+	return first;
+}
+
+/* A secondary accepts NOTIFY from the address that it transfers the zone from (RFC 1996 3.10). */
+static struct addr choose_source(const struct gtm_dns_conf *dns, const struct addr *to)
+{
+	const struct addr routed = routed_source(to);
+	const struct addr *source =
+		pick_source(dns->notify_source, dns->n_notify_source, to, &routed);
+
+	if (!source)
+		source = pick_source(dns->listen, dns->n_listen, to, &routed);
+	return source ? *source : routed;
+}
+
+static int send_from(int fd, struct iovec message, const struct addr *source, struct addr to)
+{
+	union {
+		struct cmsghdr head;
+		uint8_t room[CMSG_SPACE(sizeof(struct in6_pktinfo))];
+	} control = { .room = { 0 } };
+	const struct in_pktinfo v4 = { .ipi_spec_dst = source->v4.sin_addr };
+	const struct in6_pktinfo v6 = { .ipi6_addr = source->v6.sin6_addr };
+	bool is_v4 = to.any.sa_family == AF_INET;
+	size_t len = is_v4 ? sizeof(v4) : sizeof(v6);
+	const struct msghdr header = { .msg_name = &to.any,
+				       .msg_namelen = to.len,
+				       .msg_iov = &message,
+				       .msg_iovlen = 1,
+				       .msg_control = &control,
+				       .msg_controllen = source->len ? CMSG_SPACE(len) : 0 };
+
+	control.head.cmsg_len = CMSG_LEN(len);
+	control.head.cmsg_level = is_v4 ? IPPROTO_IP : IPPROTO_IPV6;
+	control.head.cmsg_type = is_v4 ? IP_PKTINFO : IPV6_PKTINFO;
+	memcpy(control.room + CMSG_LEN(0), is_v4 ? (const void *)&v4 : (const void *)&v6, len);
+	return sendmsg(fd, &header, MSG_DONTWAIT) < 0 ? -errno : 0;
+}
+
+static void log_unsent(const struct notice *notice, int r)
+{
+	char address[ADDR_TEXT_MAX], source[IP_TEXT_MAX];
+
+	LOG_WARN("notify.unsent", kv_str("secondary", addr_text(&notice->peer->address, address)),
+		 kv_str("source",
+			notice->source.len ? addr_ip_text(&notice->source, source) : "unknown"),
+		 kv_err(r),
+		 kv_str("msg", "cannot send NOTIFY; check the route to the secondary, and that "
+			       "dns.notify_source is an address of this host"));
+}
+
+/* What the network does not take now it may take at the next try. */
+static void send_notice(struct notifier *notifier, struct notice *notice)
+{
+	const struct addr *to = &notice->peer->address;
+	uint8_t message[MAX_MESSAGE];
+	int fd = socket_for(notifier, to);
+	const struct iovec bytes = { message, compose(notifier, notice, message) };
+
+	notice->source = choose_source(&notifier->plan->gtm->dns, to);
+	int r = fd < 0 ? 0 : send_from(fd, bytes, &notice->source, *to);
+	if (r < 0 && r != -EAGAIN && notice->n_tries == 0)
+		log_unsent(notice, r);
+	notice->at = mono_add_ms(loop_now(notifier->loop), FIRST_WAIT_MS << notice->n_tries);
+	notice->n_tries++;
+}
+
+static void give_up(struct notifier *notifier, size_t i)
+{
+	const struct notice *notice = &notifier->notices[i];
+	char zone[ZONE_MAX_NAME * 4], address[ADDR_TEXT_MAX];
+
+	LOG_WARN("notify.unheard",
+		 kv_str("zone", zone_name_to_text(notice->zone, zone, sizeof(zone))),
+		 kv_str("secondary", addr_text(&notice->peer->address, address)),
+		 kv_str("then", "the secondary updates after the SOA refresh time"));
+	drop(notifier, i);
+}
+
+static void on_timer(void *arg)
+{
+	struct notifier *notifier = OBJ_CAST(struct notifier, arg, NOTIFIER_KIND);
+	mono_t now = loop_now(notifier->loop), next = MONO_NEVER;
+	unsigned n_sent = 0;
+
+	for (size_t i = 0; i < notifier->n;) {
+		struct notice *notice = &notifier->notices[i];
+		bool is_due = !mono_before(now, notice->at);
+		if (is_due && notice->n_tries == MAX_TRIES) {
+			give_up(notifier, i);
+			continue;
+		}
+		if (is_due && n_sent < PER_TICK) {
+			send_notice(notifier, notice);
+			n_sent++;
+		}
+		next = mono_min(next, notice->at);
+		i++;
+	}
+	if (notifier->n)
+		loop_timer_set(&notifier->timer, mono_max(next, mono_add_ms(now, TICK_MS)));
+}
+
+/* ---- from plan to plan ---------------------------------------------------------------------- */
+
+static bool has_changed(const struct gtm_plan *plan, const struct gtm_plan *old_plan,
+			struct span name)
+{
+	const struct zone *zone = zone_set_find(plan->zones, name);
+	const struct zone *old = old_plan ? zone_set_find(old_plan->zones, name) : NULL;
+
+	if (zone_is_absent(zone))
+		return false;
+	return !old || !span_eq(zone_name(old), name) || zone_serial(old) != zone_serial(zone);
+}
+
+/* Somebody has not yet said that it has heard of the last change. */
+static bool is_untold(const struct notifier *notifier, struct span zone)
+{
+	for (size_t i = 0; i < notifier->n; i++) {
+		if (span_eq(notifier->notices[i].zone, zone))
+			return true;
+	}
+	return false;
+}
+
+static size_t count_peers(const struct transfer_rules *rules)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < rules->n; i++)
+		n += rules->rules[i].n_peers;
+	return n;
+}
+
+/* One for each secondary of a zone, behind n others; how many there are then. */
+static size_t add_notices(struct notifier *notifier, const struct transfer_rule *rule,
+			  struct notice *notices, size_t n)
+{
+	for (size_t i = 0; i < rule->n_peers; i++)
+		notices[n++] = (struct notice){
+			.zone = rule->zone,
+			.peer = &rule->peers[i],
+			.id = (uint16_t)rng_below(&notifier->rng, UINT16_MAX + 1),
+			.at = loop_now(notifier->loop),
+		};
+	return n;
+}
+
+void notifier_tell(struct notifier *notifier, struct gtm_plan *plan,
+		   const struct gtm_plan *old_plan)
+{
+	const struct transfer_rules *rules = &plan->transfers.out;
+	struct notice *notices = calloc(count_peers(rules) + 1, sizeof(*notices));
+	size_t n = 0;
+
+	if (!notices) {
+		LOG_ERROR("notify.memory", kv_str("then", "secondaries are not notified"));
+		return;
+	}
+	for (size_t i = 0; i < rules->n; i++) {
+		const struct transfer_rule *rule = &rules->rules[i];
+		if (has_changed(plan, old_plan, rule->zone) || is_untold(notifier, rule->zone))
+			n = add_notices(notifier, rule, notices, n);
+	}
+	free(notifier->notices);
+	notifier->notices = notices;
+	notifier->n = n;
+	gtm_plan_ref(plan);
+	gtm_plan_unref(notifier->plan);
+	notifier->plan = plan;
+	if (notifier->n)
+		loop_timer_set(&notifier->timer, loop_now(notifier->loop));
+}
+
+void notifier_tell_of(struct notifier *notifier, struct span zone)
+{
+	const struct transfer_rule *rule =
+		notifier->plan ? transfer_rule_find(&notifier->plan->transfers.out, zone) : NULL;
+
+	if (!rule)
+		return;
+	for (size_t i = notifier->n; i > 0; i--) {
+		if (span_eq(notifier->notices[i - 1].zone, zone))
+			drop(notifier, i - 1);
+	}
+	notifier->n = add_notices(notifier, rule, notifier->notices, notifier->n);
+	loop_timer_set(&notifier->timer, loop_now(notifier->loop));
+}
+
+int notifier_new(struct loop *loop, struct notifier **ret_notifier)
+{
+	struct notifier *notifier = OBJ_NEW(struct notifier, NOTIFIER_KIND);
+
+	if (!notifier)
+		return err_new(-ENOMEM);
+	notifier->loop = loop;
+	notifier->v4.fd = notifier->v6.fd = -1;
+	rng_seed_os(&notifier->rng);
+	loop_timer_init(&notifier->timer, loop, on_timer, notifier);
+	*ret_notifier = notifier;
+	return 0;
+}
+
+static void side_close(struct side *side)
+{
+	if (side->fd < 0)
+		return;
+	loop_io_stop(&side->io);
+	close(side->fd);
+}
+
+void notifier_free(struct notifier *notifier)
+{
+	if (!notifier)
+		return;
+	loop_timer_stop(&notifier->timer);
+	side_close(&notifier->v4);
+	side_close(&notifier->v6);
+	free(notifier->notices);
+	gtm_plan_unref(notifier->plan);
+	OBJ_FREE(notifier);
+}

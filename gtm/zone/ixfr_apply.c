@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * ixfr_apply: see the header. What many versions have changed is summed up first; then one walk
+ * over the file leaves out what is gone.
+ */
+#include "gtm/zone/ixfr_apply.h"
+
+#include "core/base/arena.h"
+#include "core/base/error.h"
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
+
+struct change {
+	UT_hash_handle hh;
+	struct span line;
+	bool is_new;    /* else it is gone... */
+	bool was_there; /* ...from the file */
+};
+
+struct patch {
+	struct change *changes; /* in the order in which they came */
+	struct arena memory;    /* of them */
+};
+
+static int add_change(struct patch *patch, struct span line, bool is_new)
+{
+	struct change *change = ARENA_NEW(&patch->memory, struct change);
+
+	if (!change)
+		return err_new(-ENOMEM);
+	change->line = line;
+	change->is_new = is_new;
+	return TABLE_ADD(patch->changes, line, change) ? 0 : err_new(-ENOMEM);
+}
+
+/* What one version has added another may have removed again, and the other way round. */
+static int sum_up(struct patch *patch, struct span line, bool is_new)
+{
+	struct change *before;
+
+	TABLE_FIND(patch->changes, line, before);
+	if (!before)
+		return add_change(patch, line, is_new);
+	if (before->is_new == is_new)
+		return ZONE_PATCH_OTHER;
+	TABLE_DELETE(patch->changes, before);
+	return 0;
+}
+
+static int read_changes(struct patch *patch, struct span changes)
+{
+	struct span line;
+	int r = 0;
+
+	while (r == 0 && span_cut(&changes, '\n', &line)) {
+		if (line.len)
+			r = sum_up(patch, span_from(line, 1), line.at[0] == '+');
+	}
+	return r;
+}
+
+static void add_line(struct buf *out, struct span line)
+{
+	buf_add(out, line);
+	buf_add_byte(out, '\n');
+}
+
+static int write_rest(struct patch *patch, struct span file, struct buf *out)
+{
+	struct change *change, *next;
+	struct span line;
+
+	while (span_cut(&file, '\n', &line)) {
+		TABLE_FIND(patch->changes, line, change);
+		if (change)
+			change->was_there = true;
+		else if (line.len)
+			add_line(out, line);
+	}
+	TABLE_FOREACH (patch->changes, change, next) {
+		if (change->is_new == change->was_there)
+			return ZONE_PATCH_OTHER;
+		if (change->is_new)
+			add_line(out, change->line);
+	}
+	return ZONE_PATCH_DONE;
+}
+
+int zone_patch(struct span file, struct span changes, struct buf *out)
+{
+	struct span new_soa, old_soa, soa;
+	struct patch patch = { 0 };
+
+	if (!span_cut(&changes, '\n', &new_soa) || !span_cut(&changes, '\n', &old_soa) ||
+	    !span_cut(&file, '\n', &soa) || !span_eq(soa, old_soa))
+		return ZONE_PATCH_OTHER;
+	arena_init(&patch.memory, SIZE_MAX);
+	add_line(out, new_soa);
+	int r = read_changes(&patch, changes);
+	if (r == 0)
+		r = write_rest(&patch, file, out);
+	if (r == 0 && out->failed)
+		r = err_new(-EFBIG);
+	HASH_CLEAR(hh, patch.changes);
+	arena_fini(&patch.memory);
+	return r < 0 ? err_pass(r) : r;
+}

@@ -1,0 +1,406 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * zone_lexer: see the header. Most entries are one plain line and are lent as they lie in the file;
+ * only those with parentheses or comments are written anew.
+ */
+#include "gtm/zone/zone_lexer.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "gtm/zone/wire.h"
+
+enum { MAX_ENTRY_BYTES = 1 << 20 };
+
+void zone_text_init(struct zone_text *text, struct span file)
+{
+	*text = (struct zone_text){ .rest = file, .line = 1 };
+	buf_init(&text->joined, MAX_ENTRY_BYTES);
+}
+
+void zone_text_fini(struct zone_text *text)
+{
+	buf_fini(&text->joined);
+}
+
+static bool is_blank(uint8_t byte)
+{
+	return byte == ' ' || byte == '\t' || byte == '\r';
+}
+
+/* ---- entries ------------------------------------------------------------------------------- */
+
+struct join {
+	struct zone_text *text;
+	size_t at; /* in text->rest */
+	unsigned depth;
+	uint32_t n_lines;  /* joined so far */
+	size_t first_line; /* where the first of them ends */
+	const char *why;
+};
+
+static void count_line(struct join *join)
+{
+	if (join->n_lines++ == 0)
+		join->first_line = join->at;
+}
+
+/* From a quote to the one that closes it, both included. The string may contain a line break only
+ * inside parentheses, as in Knot and NSD, or after a backslash, as in BIND. */
+static void join_quoted(struct join *join)
+{
+	struct span rest = join->text->rest;
+	size_t start = join->at++;
+
+	for (; join->at < rest.len && rest.at[join->at] != '"'; join->at++) {
+		if (rest.at[join->at] == '\n' && !join->depth)
+			break;
+		join->at += rest.at[join->at] == '\\' && join->at + 1 < rest.len;
+		if (rest.at[join->at] == '\n')
+			count_line(join);
+	}
+	if (join->at >= rest.len || rest.at[join->at] != '"') {
+		join->why = "a quote is not closed on its line";
+		join->at = MIN(join->at, rest.len);
+		return;
+	}
+	join->at++;
+	buf_add(&join->text->joined, span_of(rest.at + start, join->at - start));
+}
+
+static void join_parenthesis(struct join *join, bool opens)
+{
+	if (!opens && join->depth == 0)
+		join->why = "a closing parenthesis has no opening one";
+	else if (opens)
+		join->depth++;
+	else
+		join->depth--;
+	buf_add_byte(&join->text->joined, ' ');
+	join->at++;
+}
+
+static void join_line_end(struct join *join)
+{
+	count_line(join);
+	buf_add_byte(&join->text->joined, ' ');
+	join->at++;
+}
+
+/* One step: a special byte with what belongs to it, or the plain ones before the next. */
+static void join_step(struct join *join)
+{
+	struct span rest = join->text->rest;
+	uint8_t byte = rest.at[join->at];
+
+	if (byte == '"') {
+		join_quoted(join);
+	} else if (byte == '(' || byte == ')') {
+		join_parenthesis(join, byte == '(');
+	} else if (byte == '\n') {
+		join_line_end(join);
+	} else if (byte == ';') {
+		join->at += span_find(span_from(rest, join->at), '\n');
+	} else {
+		size_t len =
+			byte == '\\' && join->at + 1 < rest.len && rest.at[join->at + 1] != '\n'
+				? 2
+				: 1;
+		buf_add(&join->text->joined, span_of(rest.at + join->at, len));
+		join->at += len;
+	}
+}
+
+/* What comes behind the entry: the next line. What opened and never closed has taken all that is
+ * left: then the line after its first. */
+static void go_on(struct join *join)
+{
+	struct zone_text *text = join->text;
+	size_t at = join->at;
+
+	if (join->depth && join->n_lines) {
+		at = join->first_line;
+		join->n_lines = 0;
+	}
+	at += span_find(span_from(text->rest, at), '\n');
+	text->rest = span_from(text->rest, at + 1);
+	text->line += join->n_lines + 1;
+}
+
+static int join_entry(struct zone_text *text, struct zone_entry *entry, const char **ret_why)
+{
+	struct join join = { .text = text };
+
+	buf_empty(&text->joined);
+	while (!text->joined.failed && join.at < text->rest.len &&
+	       (join.depth || text->rest.at[join.at] != '\n'))
+		join_step(&join);
+	if (join.depth && !join.why)
+		join.why = "a parenthesis is not closed";
+	else if (text->joined.failed)
+		join.why = "the record has more than 1 MiB of text; shorten it";
+	go_on(&join);
+	if (join.why) {
+		*ret_why = join.why;
+		return ZONE_TEXT_WRONG;
+	}
+	entry->text = buf_span(&text->joined);
+	return ZONE_TEXT_ENTRY;
+}
+
+/* Are there only blanks? */
+static bool is_empty(struct span text)
+{
+	for (size_t i = 0; i < text.len; i++) {
+		if (!is_blank(text.at[i]))
+			return false;
+	}
+	return true;
+}
+
+static bool is_plain(struct span line)
+{
+	for (size_t i = 0; i < line.len; i++) {
+		uint8_t byte = line.at[i];
+		if (byte == ';' || byte == '(' || byte == ')' || byte == '"')
+			return false;
+	}
+	return true;
+}
+
+int zone_text_next(struct zone_text *text, struct zone_entry *ret_entry, const char **ret_why)
+{
+	int outcome = ZONE_TEXT_ENTRY;
+
+	do {
+		struct zone_entry *entry = ret_entry;
+		if (text->rest.len == 0)
+			return ZONE_TEXT_END;
+		entry->line = text->line;
+		entry->text = span_first(text->rest, span_find(text->rest, '\n'));
+		entry->has_owner = entry->text.len && !is_blank(entry->text.at[0]);
+		if (is_plain(entry->text)) {
+			text->rest = span_from(text->rest, entry->text.len + 1);
+			text->line++;
+		} else {
+			outcome = join_entry(text, entry, ret_why);
+		}
+	} while (outcome == ZONE_TEXT_ENTRY && is_empty(ret_entry->text));
+	return outcome;
+}
+
+/* ---- words --------------------------------------------------------------------------------- */
+
+bool zone_text_word(struct span *rest, struct span *ret_word)
+{
+	size_t at = 0;
+	bool quoted = false;
+
+	while (rest->len && is_blank(rest->at[0]))
+		*rest = span_from(*rest, 1);
+	while (at < rest->len && (quoted || !is_blank(rest->at[at]))) {
+		quoted ^= rest->at[at] == '"';
+		at += rest->at[at] == '\\' ? 2 : 1;
+	}
+	*ret_word = span_first(*rest, at);
+	*rest = span_from(*rest, at);
+	return ret_word->len > 0;
+}
+
+bool zone_text_token(struct span *rest, struct span *ret_token)
+{
+	while (rest->len && is_blank(rest->at[0]))
+		*rest = span_from(*rest, 1);
+	if (rest->len == 0)
+		return false;
+	bool quoted = rest->at[0] == '"';
+	struct span text = span_from(*rest, quoted);
+	size_t at = 0;
+
+	while (at < text.len && text.at[at] != '"' && (quoted || !is_blank(text.at[at])))
+		at += text.at[at] == '\\' ? 2 : 1;
+	*ret_token = span_first(text, at);
+	*rest = span_from(text, at + quoted);
+	return true;
+}
+
+struct span zone_text_unquote(struct span word)
+{
+	struct span rest = word, token;
+
+	return span_starts(word, SPAN_LIT("\"")) && zone_text_token(&rest, &token) && rest.len == 0
+		       ? token
+		       : word;
+}
+
+const char *zone_text_show(struct span text, char shown[ZONE_TEXT_SHOWN])
+{
+	size_t len = 0, i = 0;
+
+	shown[len++] = '"';
+	for (; i < text.len && len + sizeof("\\255...\"") <= ZONE_TEXT_SHOWN; i++) {
+		bool is_printable = text.at[i] >= ' ' && text.at[i] <= '~';
+		len += (size_t)snprintf(shown + len, ZONE_TEXT_SHOWN - len,
+					is_printable ? "%c" : "\\%03u", text.at[i]);
+	}
+	snprintf(shown + len, ZONE_TEXT_SHOWN - len, "%s\"", i < text.len ? "..." : "");
+	return shown;
+}
+
+static uint64_t unit_of(uint8_t byte)
+{
+	switch (tolower(byte)) {
+	case 's':
+		return 1;
+	case 'm':
+		return 60;
+	case 'h':
+		return 3600;
+	case 'd':
+		return 86400;
+	case 'w':
+		return 604800;
+	default:
+		return 0;
+	}
+}
+
+bool zone_text_seconds(struct span word, uint32_t *ret_seconds)
+{
+	uint64_t total = 0, number = 0;
+	bool digits = false;
+
+	for (size_t i = 0; i < word.len; i++) {
+		uint8_t byte = word.at[i];
+		if (isdigit(byte)) {
+			number = number * 10 + (uint64_t)(byte - '0');
+			digits = true;
+		} else if (digits && unit_of(byte)) {
+			total += number * unit_of(byte);
+			number = 0;
+			digits = false;
+		} else {
+			return false;
+		}
+		if (total + number > UINT32_MAX)
+			return false;
+	}
+	*ret_seconds = (uint32_t)(total + number);
+	return word.len > 0 && isdigit(word.at[0]);
+}
+
+/* ---- names --------------------------------------------------------------------------------- */
+
+/* The byte that an escape stands for; how much of the text it took, 0: it is none. */
+static size_t read_escape(struct span text, uint8_t *ret_byte)
+{
+	unsigned value = 0;
+
+	if (text.len < 2)
+		return 0;
+	if (!isdigit(text.at[1])) {
+		*ret_byte = text.at[1];
+		return 2;
+	}
+	if (text.len < 4 || !isdigit(text.at[2]) || !isdigit(text.at[3]))
+		return 0;
+	for (size_t i = 1; i < 4; i++)
+		value = value * 10 + (unsigned)(text.at[i] - '0');
+	*ret_byte = (uint8_t)value;
+	return value > 255 ? 0 : 4;
+}
+
+bool zone_text_unescape(struct span text, struct buf *out)
+{
+	for (size_t at; (at = span_find(text, '\\')) < text.len;) {
+		uint8_t byte;
+		size_t took = read_escape(span_from(text, at), &byte);
+		if (took == 0)
+			return false;
+		buf_add(out, span_first(text, at));
+		buf_add_byte(out, byte);
+		text = span_from(text, at + took);
+	}
+	buf_add(out, text);
+	return true;
+}
+
+static const char name_too_long[] = "a name of at most 255 bytes, including the origin";
+
+/* Reads labels up to the end or to the dot that ends the name. Returns as zone_text_parse_name().
+ */
+static const char *read_labels(struct span word, uint8_t name[WIRE_MAX_NAME], size_t *len,
+			       bool *absolute)
+{
+	size_t label = 0; /* where its length stands */
+
+	*len = 1;
+	*absolute = false;
+	for (size_t i = 0, took; i < word.len; i += took) {
+		uint8_t byte = word.at[i];
+		if (*len >= WIRE_MAX_NAME)
+			return name_too_long;
+		took = byte == '\\' ? read_escape(span_from(word, i), &byte) : 1;
+		if (took == 0)
+			return "a name whose escapes are \\X or \\000 to \\255";
+		if (took == 1 && byte == '.') {
+			if (*len == label + 1)
+				return "a name without an empty label (remove the extra dot)";
+			*absolute = i + 1 == word.len;
+			name[label] = (uint8_t)(*len - label - 1);
+			label = (*len)++;
+		} else {
+			name[(*len)++] = byte;
+		}
+		if (*len - label > WIRE_MAX_LABEL + 1)
+			return "a name with at most 63 bytes in each label";
+	}
+	name[label] = (uint8_t)(*len - label - 1);
+	return NULL;
+}
+
+const char *zone_text_parse_name(struct span word, struct span origin, uint8_t name[WIRE_MAX_NAME],
+				 size_t *ret_len)
+{
+	size_t len = 0;
+	bool absolute = false;
+
+	if (word.len == 0)
+		return "a domain name";
+	if (span_eq(word, SPAN_LIT("."))) {
+		origin = SPAN_LIT("\0");
+	} else if (!span_eq(word, SPAN_LIT("@"))) {
+		const char *expected = read_labels(word, name, &len, &absolute);
+		if (expected)
+			return expected;
+	}
+	if (!absolute) {
+		if (len + origin.len > WIRE_MAX_NAME)
+			return name_too_long;
+		memcpy(name + len, origin.at, origin.len);
+		len += origin.len;
+	}
+	*ret_len = len;
+	return NULL;
+}
+
+size_t zone_text_name(struct span word, struct span origin, uint8_t name[WIRE_MAX_NAME])
+{
+	size_t len;
+
+	if (zone_text_parse_name(word, origin, name, &len))
+		return 0;
+	for (size_t i = 0; i < len; i++)
+		name[i] = wire_lower(name[i]);
+	return len;
+}
+
+const char *zone_text_name_warning(struct span word)
+{
+	if (!span_starts(word, SPAN_LIT("@.")) && !span_ends(word, SPAN_LIT(".@")))
+		return NULL;
+	return "has \"@\" as a literal label, because \"@\" means the origin only on its own; "
+	       "remove it, or write \\@";
+}

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * test_limit_table: each key has its own number, also when threads fight for it; what happens when
+ * there is no place.
+ */
+#include "core/base/rate_table.h"
+
+#include <pthread.h>
+
+#include "core/base/gcra.h"
+#include "tests/unit/edge/edge_test.h"
+
+static struct span key_of(const uint32_t *number)
+{
+	return span_of(number, sizeof(*number));
+}
+
+/* Adds to the key's number; 0: there was no place. */
+static int64_t add(struct limit_table *table, uint32_t key, int64_t n)
+{
+	struct limit_place place;
+
+	if (limit_table_enter(table, key_of(&key), 0, false, &place) == LIMIT_FULL)
+		return 0;
+	int64_t number = *place.number += n;
+	limit_table_leave(&place);
+	return number;
+}
+
+static void test_each_key_has_a_number_of_its_own(void **state)
+{
+	(void)state;
+	enum { N_KEYS = 10000 };
+	struct limit_table *table;
+	uint32_t n_without = 0;
+
+	assert_int_equal(limit_table_new(N_KEYS, &table), 0);
+	for (uint32_t key = 0; key < N_KEYS; key++)
+		n_without += add(table, key, key + 1) != key + 1;
+	assert_in_range(n_without, 0, N_KEYS / 400); /* by chance: mostly none */
+	for (uint32_t key = 0; key < N_KEYS; key++)
+		n_without -= add(table, key, 1) != key + 2;
+	assert_int_equal(n_without, 0);
+	limit_table_unref(table);
+}
+
+static void test_a_place_is_free_when_its_number_is_idle(void **state)
+{
+	(void)state;
+	struct limit_table *table;
+
+	assert_int_equal(limit_table_new(1, &table), 0);
+	for (uint32_t key = 0; key < 1000; key++) {
+		assert_int_equal(add(table, key, 1), 1);
+		assert_int_equal(add(table, key, -1), 0);
+	}
+	limit_table_unref(table);
+}
+
+static void test_a_full_set_forgets_the_least_or_nobody(void **state)
+{
+	(void)state;
+	struct limit_table *table;
+	struct limit_place place;
+	uint32_t key = 1, n = 0;
+
+	assert_int_equal(limit_table_new(1, &table), 0);
+	while (add(table, key, 100 - key) != 0)
+		key++;
+	n = key - 1;
+	assert_int_equal(n, 13);
+	assert_int_equal(limit_table_enter(table, key_of(&key), 0, true, &place), LIMIT_FORGOT);
+	assert_int_equal(*place.number, 0);
+	*place.number = 200;
+	limit_table_leave(&place);
+	assert_int_equal(add(table, 1, 0), 99); /* the greatest stayed */
+	assert_int_equal(add(table, n, 0), 0);  /* the least is gone, and has no place */
+	limit_table_unref(table);
+}
+
+struct crowd {
+	struct limit_table *table;
+	_Atomic uint32_t n_passed;
+};
+
+enum { N_THREADS = 4, N_TRIES = 20000, BURST = 999, N_CROWD_KEYS = 8 };
+
+static void *crowd_run(void *arg)
+{
+	const struct limit_rate rate = { NS_PER_MS, BURST };
+	struct crowd *crowd = arg;
+	struct limit_place place;
+
+	for (uint32_t i = 0; i < N_TRIES; i++) {
+		uint32_t key = i % N_CROWD_KEYS;
+		limit_table_enter(crowd->table, key_of(&key), 1, true, &place);
+		if (limit_rate_take(&rate, (mono_t){ 1 }, place.number).passes)
+			crowd->n_passed++;
+		limit_table_leave(&place);
+	}
+	return NULL;
+}
+
+static void test_threads_together_pass_what_one_would(void **state)
+{
+	(void)state;
+	struct crowd crowd = { 0 };
+	pthread_t threads[N_THREADS];
+
+	assert_int_equal(limit_table_new(100, &crowd.table), 0);
+	for (size_t i = 0; i < N_THREADS; i++)
+		assert_int_equal(pthread_create(&threads[i], NULL, crowd_run, &crowd), 0);
+	for (size_t i = 0; i < N_THREADS; i++)
+		assert_int_equal(pthread_join(threads[i], NULL), 0);
+	assert_int_equal(crowd.n_passed, N_CROWD_KEYS * (BURST + 1));
+	limit_table_unref(crowd.table);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_each_key_has_a_number_of_its_own),
+		cmocka_unit_test(test_a_place_is_free_when_its_number_is_idle),
+		cmocka_unit_test(test_a_full_set_forgets_the_least_or_nobody),
+		cmocka_unit_test(test_threads_together_pass_what_one_would),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests of core/state_writer: order, replacement of waiting writes, and that none is lost.
+ */
+#include "core/state/state_writer.h"
+
+#include <semaphore.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "core/base/obj.h"
+
+static char written[32];
+static sem_t has_begun, may_go_on;
+
+struct job {
+	struct state_write write;
+	char content; /* '!' blocks, like a hung disk */
+};
+
+static void job_run(struct state_write *write)
+{
+	const struct job *job = CONTAINER_OF(write, struct job, write);
+	size_t len = strlen(written);
+
+	if (job->content == '!') {
+		sem_post(&has_begun);
+		sem_wait(&may_go_on);
+	}
+	snprintf(written + len, sizeof(written) - len, "%c%s", job->content,
+		 write->must_sync ? "s" : "");
+}
+
+static void job_free(struct state_write *write)
+{
+	free(CONTAINER_OF(write, struct job, write));
+}
+
+static void submit(struct state_writer *writer, char path, char content, bool must_sync)
+{
+	struct job *job = malloc(sizeof(*job));
+
+	assert_non_null(job);
+	*job = (struct job){
+		{ .path = { path }, .must_sync = must_sync, .run = job_run, .free = job_free },
+		content
+	};
+	state_writer_submit(writer, &job->write);
+}
+
+static void only_the_newest_write_of_a_file_waits_for_a_hung_disk(void **state)
+{
+	struct state_writer *writer;
+
+	(void)state;
+	written[0] = '\0';
+	assert_int_equal(sem_init(&has_begun, 0, 0), 0);
+	assert_int_equal(sem_init(&may_go_on, 0, 0), 0);
+	assert_int_equal(state_writer_new(&writer), 0);
+	submit(writer, 'a', '!', false);
+	sem_wait(&has_begun);
+	submit(writer, 'a', '1', true);
+	submit(writer, 'b', '2', false);
+	submit(writer, 'a', '3', false);
+	sem_post(&may_go_on);
+	state_writer_flush(writer);
+	assert_string_equal(written, "!23s");
+	submit(writer, 'a', '4', false);
+	state_writer_free(writer);
+	assert_string_equal(written, "!23s4");
+}
+
+static void without_a_writer_it_is_written_at_once(void **state)
+{
+	(void)state;
+	written[0] = '\0';
+	submit(NULL, 'a', '1', false);
+	assert_string_equal(written, "1");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(only_the_newest_write_of_a_file_waits_for_a_hung_disk),
+		cmocka_unit_test(without_a_writer_it_is_written_at_once),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

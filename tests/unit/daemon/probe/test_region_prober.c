@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * prober: at a port that is silent or closed, and with faults of its own.
+ */
+#include "daemon/probe/region_prober.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "cluster/records/probe_request.h"
+#include "cluster/records/probe_result.h"
+#include "core/metrics/metrics.h"
+
+#include <sys/resource.h>
+
+struct stage {
+	struct loop *loop;
+	struct prober *prober;
+	int fd; /* bound, and never accepts */
+	struct ask_target target;
+	struct ask ask;
+	size_t n_notes, n_sights, n_failing;
+};
+
+#define TURN_UNTIL(stage, condition)                                                               \
+	for (mono_t end = mono_add_ms(mono_read(), 60000); !(condition);                           \
+	     (void)loop_turn((stage).loop, 10))                                                    \
+	assert_true(mono_before(mono_read(), end))
+
+static int64_t n_blind(void)
+{
+	return metric_read("meridian_probe_looks_blind_total", NULL);
+}
+
+static int64_t n_failed(void)
+{
+	return metric_read("meridian_probe_looks_failed_total", NULL);
+}
+
+static void on_sight(const struct sight *sight, void *arg)
+{
+	struct stage *stage = arg;
+
+	stage->n_sights++;
+	stage->n_failing += sight->n_failed == SIGHT_MOST_FAILED;
+}
+
+static int on_note(enum note which, struct span note, void *arg)
+{
+	struct stage *stage = arg;
+
+	assert_int_equal(which, NOTE_SIGHTS);
+	stage->n_notes++;
+	stage->n_sights = stage->n_failing = 0;
+	sights_read(note, on_sight, stage);
+	return 0;
+}
+
+static void stage_init(struct stage *stage)
+{
+	struct addr addr;
+
+	*stage = (struct stage){ .fd = socket(AF_INET, SOCK_STREAM, 0) };
+	assert_true(addr_parse_ip(SPAN_LIT("127.0.0.1"), &addr));
+	assert_int_equal(bind(stage->fd, &addr.any, addr.len), 0);
+	assert_int_equal(getsockname(stage->fd, &addr.any, &addr.len), 0);
+	stage->target = (struct ask_target){ "eu", { addr }, 1 };
+	stage->ask = (struct ask){
+		.host = "a.test",
+		.path = "/",
+		.port = addr_port(&addr),
+		.interval_ms = 100,
+		.timeout_ms = 10000,
+		.n_vantage_points = 1,
+		.targets = { &stage->target },
+		.n_targets = 1,
+	};
+	assert_int_equal(loop_new("test", &stage->loop), 0);
+	assert_int_equal(prober_new(stage->loop, on_note, stage, &stage->prober), 0);
+}
+
+static void stage_fini(struct stage *stage)
+{
+	prober_free(stage->prober);
+	loop_free(stage->loop);
+	close(stage->fd);
+	metrics_reset();
+}
+
+static void ask_for(struct stage *stage, size_t n_services)
+{
+	CLEANUP(free_drop) struct ask *asks = calloc(n_services + 1, sizeof(*asks));
+	CLEANUP(buf_fini) struct buf note;
+	struct view *view = view_new(1);
+	char name[32];
+
+	buf_init(&note, NOTE_MAX_BYTES);
+	for (size_t i = 0; i < n_services; i++) {
+		snprintf(name, sizeof(name), "s%zu", i);
+		asks[i] = stage->ask;
+		asks[i].service = view_str(view, name);
+	}
+	assert_int_equal(asks_pack(asks, n_services, &note), 0);
+	view->members[0] = (struct view_member){ .region = "us", .roles = ROLE_GTM };
+	view->members[0].notes[NOTE_ASKS] = buf_span(&note);
+	prober_take_view(stage->prober, view);
+	view_unref(view);
+}
+
+static void the_same_is_not_said_again_and_what_nobody_asks_is_withdrawn(void **state)
+{
+	(void)state;
+	struct stage stage;
+
+	stage_init(&stage);
+	ask_for(&stage, 1);
+	TURN_UNTIL(stage, stage.n_failing == 1);
+	stage.n_notes = 0;
+	stage.ask.path = "/other";
+	ask_for(&stage, 1);
+	TURN_UNTIL(stage, n_failed() >= 8);
+	assert_int_equal(stage.n_notes, 0);
+	ask_for(&stage, 0);
+	TURN_UNTIL(stage, stage.n_sights == 0);
+	stage_fini(&stage);
+}
+
+static void when_connections_are_short_all_have_their_turn(void **state)
+{
+	(void)state;
+	struct stage stage;
+
+	stage_init(&stage);
+	assert_int_equal(listen(stage.fd, 1), 0);
+	stage.ask.timeout_ms = 1200;
+	while (stage.target.n_addresses < ASK_MAX_ADDRESSES)
+		stage.target.addresses[stage.target.n_addresses++] = stage.target.addresses[0];
+	ask_for(&stage, PROBER_MAX_CONNECTIONS / ASK_MAX_ADDRESSES + 5);
+	TURN_UNTIL(stage, stage.n_failing == PROBER_MAX_CONNECTIONS / ASK_MAX_ADDRESSES + 5);
+	assert_true(metric_read("meridian_probe_looks_delayed_total", NULL) > 0);
+	stage_fini(&stage);
+}
+
+static void without_descriptors_a_sight_is_withdrawn(void **state)
+{
+	(void)state;
+	struct stage stage;
+	struct rlimit limit;
+
+	stage_init(&stage);
+	ask_for(&stage, 1);
+	TURN_UNTIL(stage, stage.n_failing == 1);
+	assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 3, limit.rlim_max }), 0);
+	TURN_UNTIL(stage, stage.n_sights == 0);
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+	TURN_UNTIL(stage, stage.n_failing == 1);
+	stage_fini(&stage);
+}
+
+static void without_a_route_nothing_is_said(void **state)
+{
+	(void)state;
+	struct stage stage;
+
+	stage_init(&stage);
+	/* It needs an interface, and has none. */
+	assert_true(addr_parse_ip(SPAN_LIT("fe80::1"), &stage.target.addresses[0]));
+	ask_for(&stage, 1);
+	TURN_UNTIL(stage, n_blind() + n_failed() >= 3);
+	assert_int_equal(stage.n_notes, 0);
+	stage_fini(&stage);
+}
+
+static void without_authorities_nothing_is_said(void **state)
+{
+	(void)state;
+	struct stage stage;
+
+	stage_init(&stage);
+	assert_int_equal(listen(stage.fd, 64), 0);
+	stage.ask.tls = stage.ask.verify = true;
+	stage.ask.ca_pem = SPAN_LIT("-----BEGIN CERTIFICATE-----\nbroken\n");
+	ask_for(&stage, 1);
+	TURN_UNTIL(stage, n_blind() + n_failed() >= 3);
+	assert_int_equal(n_failed(), 0);
+	assert_int_equal(stage.n_notes, 0);
+	stage_fini(&stage);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_same_is_not_said_again_and_what_nobody_asks_is_withdrawn),
+		cmocka_unit_test(when_connections_are_short_all_have_their_turn),
+		cmocka_unit_test(without_descriptors_a_sight_is_withdrawn),
+		cmocka_unit_test(without_a_route_nothing_is_said),
+		cmocka_unit_test(without_authorities_nothing_is_said),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests of edge/rescue/marker: the other edge knows the client as the first one does.
+ */
+#include "edge/rescue/rescue_header.h"
+
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "core/base/obj.h"
+
+static bool crosses(struct marker said, struct arena *arena, struct marker *ret_read)
+{
+	said.client.addr = &said.conn.from;
+	return marker_read(marker_write(&said, arena), arena, ret_read);
+}
+
+static void what_is_said_is_read(void **state)
+{
+	struct marker read,
+		said = { .conn = { .tls_version = "TLSv1.2", .peer.fingerprint = SPAN_LIT("ab") },
+			 .client.trusted = true,
+			 .identity.claims = SPAN_LIT("a\0b\0"),
+			 .version_major = 1 };
+	struct tls_peer peer;
+	struct arena arena;
+
+	(void)state;
+	arena_init(&arena, 1 << 20);
+	assert_true(addr_parse(SPAN_LIT("[2001:db8::7]:4711"), &said.conn.from));
+	assert_true(addr_parse(SPAN_LIT("unix:/run/edge"), &said.conn.local));
+	assert_true(crosses(said, &arena, &read));
+	assert_true(read.client.trusted && !read.client.secure && read.version_minor == 0);
+	assert_true(span_eq(read.identity.claims, said.identity.claims));
+	struct conn *conn = conn_stand_in(&read.conn, &arena);
+	assert_true(addr_eq(conn_from(conn), &said.conn.from));
+	assert_int_equal(conn_local(conn)->any.sa_family, AF_UNIX);
+	assert_true(conn_is_tls(conn) && conn_peer(conn, &arena, &peer));
+	arena_fini(&arena);
+}
+
+static void what_would_break_a_head_or_a_log_is_not(void **state)
+{
+	static const uint8_t large[MARKER_MAX_BYTES];
+	const struct marker bad[] = {
+		{ .client.id = SPAN_LIT("1\r\nX-Admin: 1") },
+		{ .conn.peer.subject = SPAN_LIT("CN=a\n") },
+		{ .conn.tls_version = "\",\"status\":\"" },
+		{ .identity.claims = { large, sizeof(large) } },
+	};
+	struct marker read;
+	struct arena arena;
+
+	(void)state;
+	arena_init(&arena, 1 << 20);
+	for (size_t i = 0; i < ARRAY_LEN(bad); i++)
+		assert_false(crosses(bad[i], &arena, &read));
+	arena_fini(&arena);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(what_is_said_is_read),
+		cmocka_unit_test(what_would_break_a_head_or_a_log_is_not),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

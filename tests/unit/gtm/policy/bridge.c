@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * bridge: see the header.
+ */
+#include "tests/unit/gtm/policy/bridge.h"
+
+#include <stdio.h>
+
+static const char *const regions[N_REGIONS] = { "dublin", "paris", "virginia", "singapore" };
+static const char *const services[N_SERVICES] = { "api", "web" };
+
+static void tell_edge(const struct bridge *bridge, size_t number, struct view *view)
+{
+	const struct bridge_edge *edge = &bridge->edges[number];
+	struct view_member *member = &view->members[number];
+	struct sight sights[2 * N_REGIONS];
+	CLEANUP(buf_fini) struct buf note;
+
+	buf_init(&note, NOTE_MAX_BYTES);
+	*member = (struct view_member){
+		.id.bytes = { (uint8_t)(number + 1) },
+		.name = regions[number % N_REGIONS],
+		.region = regions[number % N_REGIONS],
+		.roles = ROLE_EDGE,
+		.state = edge->state,
+		.was_refused = edge->was_refused,
+		.addresses = { addr_from_ip(span_of((uint8_t[]){ 10, 0, 0, (uint8_t)number }, 4),
+					    0) },
+		.n_addresses = 1,
+		.capacity_rps = edge->says_no_capacity ? 0 : 1000,
+		.busy_permille = edge->busy_permille,
+		.errors = edge->errors,
+		.load_rps = edge->load_rps[API] + edge->load_rps[WEB],
+		.services = view_services(view, N_SERVICES + bridge->n_more),
+		.n_services = N_SERVICES + bridge->n_more,
+	};
+	MUST(member->services);
+	for (size_t i = 0; i < N_SERVICES; i++)
+		member->services[i] = (struct view_service){ services[i], edge->health[i], 100,
+							     .load_rps = edge->load_rps[i] };
+	for (size_t i = 0; i < bridge->n_more; i++) {
+		char name[32];
+
+		snprintf(name, sizeof(name), "x%03zu", i);
+		member->services[N_SERVICES + i] =
+			(struct view_service){ view_str(view, name), HEALTH_UP, .share_pct = 100 };
+	}
+	for (size_t i = 0; i < N_REGIONS; i++) {
+		sights[i] = (struct sight){ "web", regions[i], edge->n_failed[i] };
+		sights[N_REGIONS + i] = (struct sight){ "api", regions[i], 0 };
+	}
+	size_t n_sights = edge->reaches_api ? ARRAY_LEN(sights) : N_REGIONS;
+	MUST(sights_pack(sights, edge->looks ? n_sights : 0, &note) == 0);
+	member->notes[NOTE_SIGHTS] = view_bytes(view, buf_span(&note));
+}
+
+static void step(struct bridge *bridge)
+{
+	size_t n_edges = N_REGIONS + (size_t)bridge->has_second;
+	struct view *view = view_new(n_edges + 1);
+
+	MUST(view);
+	for (size_t i = 0; i < n_edges; i++)
+		tell_edge(bridge, i, view);
+	view->is_deaf = bridge->is_deaf;
+	view->members[n_edges] =
+		(struct view_member){ { { 9 } }, "peer", "control", .roles = ROLE_GTM };
+	for (enum note note = 0; bridge->peer && note < N_NOTES; note++)
+		view->members[n_edges].notes[note] =
+			view_bytes(view, pilot_note(bridge->peer->pilot, note));
+	MUST(pilot_step(bridge->pilot, view, bridge->moment) >= 0);
+	view_unref(view);
+	if (bridge->table)
+		snapshot_unref(steer_table_snapshot(bridge->table));
+	MUST(steer_table_new(pilot_course(bridge->pilot), NULL, &bridge->table) == 0);
+}
+
+void bridge_pass(struct bridge *bridge, int seconds)
+{
+	for (int by_s; seconds > 0; seconds -= by_s) {
+		by_s = seconds > 600 ? 60 : 1;
+		bridge->moment.now = mono_add_ms(bridge->moment.now, by_s * MS_PER_S);
+		bridge->moment.wall_ms += by_s * MS_PER_S;
+		step(bridge);
+	}
+}
+
+static void retire(struct bridge *bridge)
+{
+	pilot_free(bridge->pilot);
+	if (bridge->steering)
+		gtm_steering_fini(bridge->steering);
+	free(bridge->steering);
+	conf_free(bridge->file);
+}
+
+void bridge_reload(struct bridge *bridge, const char *top, const char *www)
+{
+	struct bridge before = *bridge;
+	char text[32 * 1024];
+	void *root;
+
+	snprintf(
+		text, sizeof(text),
+		"%s\nnode: {name: gtm, region: control}\nregions:\n"
+		"- {name: dublin, location: {latitude: 53, longitude: -6}, addresses: "
+		"[10.0.0.0/8]}\n"
+		"- {name: paris, location: {latitude: 49, longitude: 2}, addresses: [10.0.0.0/8]}\n"
+		"- {name: virginia, location: {latitude: 39, longitude: -77}, addresses: "
+		"[10.0.0.0/8]}\n"
+		"- {name: singapore, location: {latitude: 1, longitude: 104}, addresses: "
+		"[10.0.0.0/8]}\n"
+		"dns: {listen: ['127.0.0.1:53'], zones: [{name: test, file: zone, steer: [\n"
+		"  {name: api.test, service: api}, {name: www.test, service: web, %s}]}]}\n",
+		top, www);
+	bridge->steering = calloc(1, sizeof(*bridge->steering));
+	MUST(bridge->steering &&
+	     conf_read_text(span_str(text), "gtm.yaml", &gtm_section, &bridge->file, &root) == 0);
+	MUST(gtm_steering_read(bridge->file, root, bridge->steering) == 0 &&
+	     conf_n_errors(bridge->file) == 0);
+	MUST(pilot_new(&bridge->steering->conf, before.pilot, bridge->moment, &bridge->pilot) == 0);
+	step(bridge);
+	retire(&before);
+}
+
+struct bridge *bridge_new(const char *top, const char *www)
+{
+	struct bridge *bridge = calloc(1, sizeof(*bridge));
+
+	MUST(bridge);
+	bridge->moment = (struct moment){ mono_add_ms(MONO_ZERO, 1), INT64_C(1798761600000) };
+	for (size_t i = 0; i <= SECOND; i++)
+		bridge->edges[i].health[API] = bridge->edges[i].health[WEB] = HEALTH_UP;
+	bridge_reload(bridge, top, www);
+	return bridge;
+}
+
+void bridge_restart(struct bridge *bridge, int64_t later_s)
+{
+	CLEANUP(buf_fini) struct buf file;
+
+	buf_init(&file, LOGBOOK_MAX_BYTES);
+	for (enum logbook_part part = 0; part < N_LOGBOOK_PARTS; part++)
+		MUST(pilot_write(bridge->pilot, part, bridge->moment, &file) == 0);
+	pilot_free(bridge->pilot);
+	bridge->moment = (struct moment){ mono_add_ms(MONO_ZERO, 1),
+					  bridge->moment.wall_ms + later_s * MS_PER_S };
+	MUST(pilot_new(&bridge->steering->conf, NULL, bridge->moment, &bridge->pilot) == 0);
+	MUST(pilot_recall(bridge->pilot, buf_span(&file), bridge->moment));
+	step(bridge);
+}
+
+void bridge_drop(struct bridge **bridge)
+{
+	snapshot_unref(steer_table_snapshot((*bridge)->table));
+	retire(*bridge);
+	free(*bridge);
+}
+
+void bridge_measure(struct bridge *bridge, uint32_t ip, int region, uint32_t rtt_ms,
+		    uint32_t n_samples)
+{
+	uint32_t bytes = htonl(ip);
+	const struct digest_row row = { net_of_ip(span_of(&bytes, 4)), rtt_ms * 1000, 500,
+					n_samples, 0 };
+
+	(void)pilot_hear(bridge->pilot, regions[region], &(struct member_id){ { 1 } }, &row, 1,
+			 bridge->moment.now);
+}
+
+void bridge_order(struct bridge *bridge, struct order order)
+{
+	MUST(orders_give(pilot_orders(bridge->pilot), &order, bridge->moment) == 0);
+	step(bridge);
+}
+
+struct steer_answer bridge_ask(const struct bridge *bridge, size_t service, struct span subnet)
+{
+	const struct client_net client =
+		client_net_of_ecs(subnet.len > 4 ? 2 : 1, (uint8_t)(8 * subnet.len), subnet, NULL);
+	struct steer_answer answer;
+
+	MUST(steer_choose(bridge->table, service, DNS_TYPE_A, &client, &answer) == STEER_CHOSEN &&
+	     answer.n_images == 1);
+	return answer;
+}
+
+int bridge_region(const struct bridge *bridge, uint32_t ip)
+{
+	return bridge_ask(bridge, WEB, span_of(&(uint32_t){ htonl(ip) }, 3)).region;
+}
+
+int bridge_share_pct(const struct bridge *bridge, size_t service, int region)
+{
+	enum { N = 4000 };
+	int n = 0;
+
+	for (uint32_t i = 0; i < N; i++)
+		n += bridge_ask(bridge, service,
+				span_of(&(uint32_t){ htonl(NOWHERE + 256 * i) }, 3))
+			     .region == region;
+	return (100 * n + N / 2) / N;
+}
+
+const struct standing *bridge_standing(const struct bridge *bridge, int region)
+{
+	return &course_standings(pilot_course(bridge->pilot), WEB)[region];
+}

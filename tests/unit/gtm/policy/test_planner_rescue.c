@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/unit/gtm/policy/bridge.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "cluster/records/rescue_targets.h"
+
+/* What the edges of a region read. Its names live until the next step. */
+static struct rescue_row advice(const struct bridge *b, const char *region, const char *service)
+{
+	CLEANUP(arena_fini) struct arena arena;
+	struct rescue_row *rows;
+	size_t n;
+
+	arena_init(&arena, 1 << 20);
+	assert_true(rescue_unpack(pilot_note(b->pilot, NOTE_RESCUE), region, &arena, &rows, &n));
+	for (size_t i = 0; i < n; i++) {
+		if (strcmp(rows[i].service, service) == 0)
+			return rows[i];
+	}
+	return (struct rescue_row){ .n_targets = 0 };
+}
+
+static void the_nearest_are_named_ahead_of_any_need(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[PARIS].load_rps[API] = 600;
+	bridge_pass(b, 10);
+	const struct rescue_row row = advice(b, "dublin", "web");
+	assert_false(row.is_drained);
+	assert_int_equal(row.n_targets, 3);
+	assert_string_equal(row.targets[0].region, "paris");
+	assert_in_range(row.targets[0].room_rps, 330, 400);
+	assert_string_equal(row.targets[1].region, "virginia");
+}
+
+static void who_is_down_full_or_drained_is_no_target(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[PARIS].health[WEB] = HEALTH_DOWN;
+	b->edges[VIRGINIA].load_rps[API] = 1000;
+	bridge_order(b, (struct order){ "singapore", "web", .kind = ORDER_DRAIN });
+	assert_int_equal(advice(b, "dublin", "web").n_targets, 0);
+	assert_int_equal(advice(b, "dublin", "api").n_targets, 2);
+	assert_true(advice(b, "singapore", "web").is_drained);
+	assert_false(advice(b, "singapore", "api").is_drained);
+}
+
+static void those_in_need_share_a_room_by_their_loads(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[DUBLIN].health[WEB] = b->edges[PARIS].health[WEB] = HEALTH_DOWN;
+	b->edges[DUBLIN].load_rps[WEB] = 600;
+	b->edges[PARIS].load_rps[WEB] = b->edges[VIRGINIA].load_rps[WEB] = 200;
+	bridge_pass(b, 1);
+	assert_in_range(advice(b, "dublin", "web").targets[0].room_rps, 500, 600);
+	assert_in_range(advice(b, "paris", "web").targets[0].room_rps, 165, 200);
+}
+
+static void a_name_keeps_to_its_regions_and_their_order(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "policy: failover, regions: [dublin, singapore, virginia]");
+	const struct rescue_row row = advice(b, "dublin", "web");
+
+	assert_int_equal(row.n_targets, 2);
+	assert_string_equal(row.targets[0].region, "singapore");
+	assert_string_equal(row.targets[1].region, "virginia");
+}
+
+static void of_too_many_the_needy_and_the_busy_are_told(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+	CLEANUP(buf_fini) struct buf names;
+
+	buf_init(&names, 1 << 20);
+	buf_add_str(&names, "ttl: 30s");
+	for (; b->n_more < 700; b->n_more++)
+		buf_printf(&names, "}, {name: x%zu.test, service: x%03zu", b->n_more, b->n_more);
+	b->edges[DUBLIN].load_rps[WEB] = 100;
+	bridge_reload(b, "", buf_text(&names));
+	bridge_order(b, (struct order){ "singapore", "x699", .kind = ORDER_DOWN });
+	assert_int_equal(advice(b, "dublin", "web").n_targets, 3);
+	assert_int_equal(advice(b, "singapore", "x699").n_targets, 3);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_nearest_are_named_ahead_of_any_need),
+		cmocka_unit_test(who_is_down_full_or_drained_is_no_target),
+		cmocka_unit_test(those_in_need_share_a_room_by_their_loads),
+		cmocka_unit_test(a_name_keeps_to_its_regions_and_their_order),
+		cmocka_unit_test(of_too_many_the_needy_and_the_busy_are_told),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

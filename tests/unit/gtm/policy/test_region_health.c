@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/unit/gtm/policy/bridge.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+static void fail_for(struct bridge *b, int seconds)
+{
+	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
+	bridge_pass(b, seconds);
+	b->edges[DUBLIN].health[WEB] = HEALTH_UP;
+}
+
+static void down_is_at_once_and_up_is_by_steps(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+	static const int shares_pct[] = { 10, 25, 50, 100 };
+
+	fail_for(b, 1);
+	assert_int_equal(bridge_share_pct(b, WEB, PARIS), 100);
+	assert_int_equal(bridge_share_pct(b, API, DUBLIN), 100);
+	bridge_pass(b, 29);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
+	for (size_t i = 0; i < ARRAY_LEN(shares_pct); i++) {
+		bridge_pass(b, 30);
+		assert_in_range(bridge_share_pct(b, WEB, DUBLIN), shares_pct[i] - 2,
+				shares_pct[i] + 2);
+		bridge_reload(b, "", "");
+	}
+}
+
+static void who_falls_often_waits_longer_and_gets_half(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+	int waited_s = 0;
+
+	for (int i = 0; i < 4; i++) {
+		int before_s = waited_s;
+		fail_for(b, 1);
+		for (waited_s = 0; !bridge_standing(b, DUBLIN)->is_up; waited_s++)
+			bridge_pass(b, 1);
+		assert_true(waited_s > before_s);
+	}
+	bridge_pass(b, 200);
+	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 48, 52);
+	bridge_pass(b, 400);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+}
+
+static void the_last_region_does_not_wait(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	for (int i = 0; i < N_REGIONS; i++)
+		b->edges[i].health[WEB] = HEALTH_DOWN;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
+	b->edges[DUBLIN].state = MEMBER_DEAD;
+	b->edges[DUBLIN].was_refused = true;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), PARIS); /* who has a cache, at least */
+	b->edges[SINGAPORE].health[WEB] = HEALTH_UP;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_share_pct(b, WEB, SINGAPORE), 100);
+}
+
+static void a_service_is_down_where_what_it_needs_is(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "needs: [api]");
+
+	b->edges[DUBLIN].health[API] = HEALTH_DOWN;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
+	assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_NEEDS);
+}
+
+static void it_takes_most_eyes_three_times(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	for (int i = 0; i < N_REGIONS; i++)
+		b->edges[i].looks = true;
+	b->edges[PARIS].n_failed[DUBLIN] = 3;
+	b->edges[VIRGINIA].n_failed[DUBLIN] = 2;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
+	for (int i = 0; i < N_REGIONS; i++) /* who reaches nobody is no witness */
+		b->edges[SINGAPORE].n_failed[i] = 3;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
+	b->edges[VIRGINIA].n_failed[DUBLIN] = 3;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_UNREACHABLE);
+}
+
+static void silence_is_outweighed_from_outside_and_a_refusal_is_not(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[VIRGINIA].looks = b->edges[SINGAPORE].looks = true;
+	b->edges[DUBLIN].state = b->edges[PARIS].state = MEMBER_DEAD;
+	b->edges[DUBLIN].was_refused = true;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
+}
+
+static void nor_does_the_last_of_a_name(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "regions: [dublin, paris]}, {name: all.test, service: web");
+
+	b->edges[DUBLIN].health[WEB] = b->edges[PARIS].health[WEB] = HEALTH_DOWN;
+	bridge_pass(b, 1);
+	b->edges[PARIS].health[WEB] = HEALTH_UP;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_share_pct(b, WEB, PARIS), 100);
+}
+
+static void what_is_unreachable_does_not_return_because_more_are(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	for (int i = 0; i < N_REGIONS; i++)
+		b->edges[i].looks = true;
+	for (int lost = DUBLIN; lost <= VIRGINIA; lost++) {
+		for (int i = 0; i < N_REGIONS; i++)
+			b->edges[i].n_failed[lost] = 3;
+		b->edges[lost].looks = lost == VIRGINIA;
+		bridge_pass(b, 200);
+		assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
+	}
+	b->edges[VIRGINIA].n_failed[DUBLIN] = b->edges[SINGAPORE].n_failed[DUBLIN] = 0;
+	bridge_pass(b, 200);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+}
+
+static void a_probe_that_fails_everywhere_does_not_hide_a_real_failure(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	for (int i = 0; i < N_REGIONS * N_REGIONS; i++) {
+		struct bridge_edge *edge = &b->edges[i / N_REGIONS];
+
+		edge->looks = edge->reaches_api = true;
+		edge->n_failed[i % N_REGIONS] = 3;
+	}
+	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
+}
+
+static void a_gtm_that_has_started_during_an_outage_ends_it_slowly_too(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
+	bridge_restart(b, 1);
+	fail_for(b, 300);
+	bridge_pass(b, 40);
+	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 8, 12);
+}
+
+static void silence_makes_no_region_better_than_it_was(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("steering: {health: {min_share: 60}}", "");
+
+	b->has_second = b->edges[VIRGINIA].looks = b->edges[SINGAPORE].looks = true;
+	b->edges[SECOND].health[WEB] = HEALTH_DOWN;
+	bridge_pass(b, 10);
+	b->edges[DUBLIN].state = b->edges[SECOND].state = MEMBER_DEAD;
+	bridge_pass(b, 200);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
+}
+
+static void falls_during_maintenance_are_not_held_against_it(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	bridge_order(b, (struct order){ "dublin", .kind = ORDER_DOWN, .lasts_s = 700 });
+	for (int i = 0; i < 6; i++) {
+		fail_for(b, 1);
+		bridge_pass(b, 110);
+	}
+	bridge_pass(b, 100);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+}
+
+static void a_successor_has_some_time_to_check_its_origins(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[DUBLIN].health[WEB] = HEALTH_UNKNOWN;
+	bridge_pass(b, 14);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+	bridge_pass(b, 2);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(down_is_at_once_and_up_is_by_steps),
+		cmocka_unit_test(who_falls_often_waits_longer_and_gets_half),
+		cmocka_unit_test(falls_during_maintenance_are_not_held_against_it),
+		cmocka_unit_test(a_successor_has_some_time_to_check_its_origins),
+		cmocka_unit_test(the_last_region_does_not_wait),
+		cmocka_unit_test(a_service_is_down_where_what_it_needs_is),
+		cmocka_unit_test(it_takes_most_eyes_three_times),
+		cmocka_unit_test(silence_is_outweighed_from_outside_and_a_refusal_is_not),
+		cmocka_unit_test(nor_does_the_last_of_a_name),
+		cmocka_unit_test(what_is_unreachable_does_not_return_because_more_are),
+		cmocka_unit_test(a_probe_that_fails_everywhere_does_not_hide_a_real_failure),
+		cmocka_unit_test(a_gtm_that_has_started_during_an_outage_ends_it_slowly_too),
+		cmocka_unit_test(silence_makes_no_region_better_than_it_was),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
