@@ -1,80 +1,77 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The arrows of the layers: every #include of ours is allowed by layers.txt, and third-party headers
-stand where they belong."""
+"""Checks each #include against the order of directories in layers.txt, and that a library's headers appear only in the
+files that wrap the library."""
+import os
 import pathlib
 import re
 import subprocess
 import sys
 
-HERE = pathlib.Path(__file__).parent
-INCLUDE = re.compile(r'^\s*#\s*include\s+(["<])([^">]+)[">]')
+LAYERS = "tests/lint/layers.txt"
+INCLUDE = re.compile(r'^\s*#\s*include\s+["<]([^">]+)[">]')
+LINE = re.compile(r"^(\w+) \((.*)\):(.*(?:\n\t.*)*)", re.M)
 
-# A library's headers, and the only places that may see them.
-HOMES = [
-    (re.compile(r"^(event2/|event\.h)"), ["core/event/loop.h", "core/event/loop.c", "core/admin/admin.c", "core/admin_"]),
-    (re.compile(r"^openssl/"), ["core/net/", "edge/tls/", "edge/guard/jwt_key.c", "edge/acme/cert_bundle.c", "edge/acme/jws.c"]),
-    (re.compile(r"^curl/"), ["core/net/http_client.c"]),
-    (re.compile(r"^ares"), ["core/net/resolver.c", "core/net/srv_record.c"]),
-    (re.compile(r"^ldns/"), ["gtm/zone/", "gtm/dnssec/", "gtm/xfr/xfr_parse.c"]),
-    (re.compile(r"^maxminddb"), ["core/geo/geo_db.c"]),
-    (re.compile(r"^fstrm"), ["gtm/answer/dnstap.c"]),
-    (re.compile(r"^yaml\.h"), ["core/conf"]),
-    (re.compile(r"^jansson\.h"), ["core/json"]),
-    (re.compile(r"^xxhash\.h"), ["core/base/hash.c"]),
-    (re.compile(r"^uthash\.h"), ["core/base/hash_table.h"]),
-    (re.compile(r"^(protobuf-c/|proto/)|\.pb-c\.h$"), ["cluster/codec/", "cluster/identity/", "cluster/records/", "gtm/answer/dnstap.c",
-                                                     "edge/trace/otlp.c", "gtm/policy/overrides.c", "gtm/policy/planner_admission.c", "gtm/policy/planner_state.c"]),
-]
-
-
-def rules() -> dict[str, set[str]]:
-    table = {}
-    for line in (HERE / "layers.txt").read_text().splitlines():
-        line = line.split("#")[0].strip()
-        if line:
-            folder, allowed = line.split(":")
-            table[folder.strip()] = set(allowed.split())
-    return table
+# A library's headers, and the path prefixes that may include them.
+WRAPPERS = {
+    r"event2/|event\.h": ["core/event/loop.", "core/admin/admin"],
+    r"openssl/": ["core/base/crypto.", "core/tls/", "core/net/", "edge/tls/", "edge/guard/jwt_key.c", "edge/acme/cert_bundle.c",
+                  "edge/acme/jws.c"],
+    r"curl/": ["core/net/http_client.c"],
+    r"ares": ["core/net/resolver.c", "core/net/srv_record.c"],
+    r"ldns/": ["gtm/zone/", "gtm/dnssec/", "gtm/xfr/xfr_parse.c"],
+    r"maxminddb": ["core/geo/geo_db.c"],
+    r"fstrm": ["gtm/answer/dnstap.c"],
+    r"yaml\.h": ["core/conf/conf"],
+    r"jansson\.h": ["core/base/json."],
+    r"xxhash\.h": ["core/base/hash.c"],
+    r"uthash\.h": ["core/base/hash_table.h"],
+    r"protobuf-c/|proto/": ["cluster/codec/", "cluster/identity/", "cluster/records/", "cluster/transport/", "edge/trace/otlp.c",
+                            "gtm/answer/dnstap.c", "gtm/policy/overrides.c", "gtm/policy/planner_admission.c",
+                            "gtm/policy/planner_state.c"],
+}
 
 
-def room_of(path: str, table: dict[str, set[str]]) -> str | None:
-    folder = path
-    while "/" in folder:
-        folder = folder.rsplit("/", 1)[0]
-        if folder in table:
-            return folder
-    return None
+def allowed_includes() -> dict[str, set[str]]:
+    """For each directory, the directories that it may include. A top directory comes after its subdirectories."""
+    allowed: dict[str, set[str]] = {}
+    for top, uses, names in LINE.findall(pathlib.Path(LAYERS).read_text()):
+        below = {directory for directory in allowed if directory.split("/")[0] in uses.split()}
+        for directory in [f"{top}/{name}" for name in names.split()] + [top]:
+            if directory in allowed:
+                sys.exit(f"{LAYERS}: {directory} is listed twice")
+            allowed[directory] = below = below | {directory}
+    return allowed
+
+
+def findings_in(path: str, allowed: dict[str, set[str]], tracked: set[str]) -> list[str]:
+    here, name = os.path.split(path)
+    if here not in allowed:
+        return [f"{path}:1: {here} is not in {LAYERS}"]
+    if "/" not in here and name != "main.c":
+        return [f"{path}:1: move it to a subdirectory that is named for its subject"]
+    findings = []
+    for number, line in enumerate(pathlib.Path(path).read_text().splitlines(), 1):
+        if not (match := INCLUDE.match(line)):
+            continue
+        header = match[1]
+        for pattern, wrappers in WRAPPERS.items():
+            if re.match(pattern, header) and not path.startswith(tuple(wrappers)):
+                findings.append(f"{path}:{number}: {header} may be included only in {', '.join(wrappers)}")
+        target = next((found for found in (os.path.normpath(f"{here}/{header}"), header) if found in tracked), None)
+        if target and os.path.dirname(target) not in allowed[here]:
+            findings.append(f"{path}:{number}: {here} may not include {target}, which is not in a lower layer")
+    return findings
 
 
 def main() -> int:
-    table = rules()
+    allowed = allowed_includes()
     files = subprocess.run(["git", "ls-files", "*.c", "*.h", "*.def"], capture_output=True, text=True,
                            check=True).stdout.split()
-    ours = set(files)
-    faults = []
-    for path in files:
-        if path.startswith("tests/"):
-            continue
-        here = room_of(path, table)
-        if here is None:
-            faults.append(f"{path}:1: its folder is not in tests/lint/layers.txt")
-            continue
-        for number, line in enumerate(pathlib.Path(path).read_text().splitlines(), 1):
-            match = INCLUDE.match(line)
-            if not match:
-                continue
-            name = match[2]
-            for pattern, homes in HOMES:
-                if pattern.search(name) and not any(path.startswith(home) for home in homes):
-                    faults.append(f"{path}:{number}: <{name}> belongs to {', '.join(homes)}")
-            if name not in ours:
-                continue
-            there = room_of(name, table)
-            if there != here and there not in table[here]:
-                faults.append(f"{path}:{number}: {here} may not use {there} ({name})")
-    print("\n".join(faults) or "every arrow is allowed")
-    return bool(faults)
+    tracked = set(files)
+    findings = [finding for path in files if not path.startswith("tests/") for finding in findings_in(path, allowed, tracked)]
+    print("\n".join(findings) or "every include points to a lower layer")
+    return bool(findings)
 
 
 if __name__ == "__main__":

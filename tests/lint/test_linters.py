@@ -188,3 +188,26 @@ def test_the_largest_changes_are_analyzed_and_the_rest_is_counted(repo):
     repo.add({**{f"core/small{n}.c": "int a;\n" for n in range(42)}, "core/very_large.c": "int a;\n" + DIVISION_BY_ZERO})
     output = repo.tidy("--analyze-changed", base="HEAD", status=1)
     assert "core/very_large.c:2" in output and "checked 40 C files" in output and "3 are left for `tests/run --long`" in output
+
+
+@pytest.mark.parametrize("name, header, finding", [
+    ("core/log/a.c", "core/base/b.h", None),
+    ("edge/http/a.c", "core/log/b.h", None),
+    ("edge/main.c", "edge/http/b.h", None),
+    ("core/base/a.c", "core/log/b.h", "core/base may not include core/log/b.h"),
+    ("core/base/a.c", "../log/b.h", "core/base may not include core/log/b.h"),
+    ("gtm/zone/a.c", "edge/http/b.h", "gtm/zone may not include edge/http/b.h"),
+    ("edge/a.c", "core/base/b.h", "move it to a subdirectory"),
+    ("edge/new/a.c", "core/base/b.h", "edge/new is not in"),
+    ("core/log/a.c", "curl/curl.h", "may be included only in"),
+])
+def test_an_include_must_point_to_a_lower_layer(repo, name, header, finding):
+    repo.git("rm", "-q", "core/old.c")
+    repo.add({"tests/lint/layers.txt": "core (): base\n\tlog\nedge (core): http\ngtm (core): zone\n",
+              **{f"{directory}/b.h": "" for directory in ("core/base", "core/log", "edge/http")}, name: f'#include "{header}"\n'})
+    assert (finding or "every include") in repo.lint("layers.py", status=1 if finding else 0)
+
+
+def test_a_directory_cannot_be_listed_twice(repo):
+    repo.add({"tests/lint/layers.txt": "core (): base log base\n"})
+    assert "core/base is listed twice" in repo.lint("layers.py", status=1)
