@@ -4,47 +4,22 @@
  */
 #pragma once
 
+#include "core/base/hash_table.h"
+#include "core/net/resolver.h"
 #include "edge/conf/edge_conf.h"
 
 enum { S = 1000, DAY_MS = 86400 * S };
 
-extern const struct conf_choice tls_versions[]; /* conf_listeners.c */
-
-extern const struct conf_section access_log_section;                       /* conf_access_log.c */
-extern const struct conf_section tracing_section;                          /* conf_tracing.c */
-extern const struct conf_section listener_section, tls_section;            /* conf_listeners.c */
-extern const struct conf_section acme_section;                             /* conf_acme.c */
-extern const struct conf_section tcp_section;                              /* conf_tcp.c */
-extern const struct conf_choice balance_policies[];                        /* conf_balance.c */
-extern const struct conf_section pool_hash_section, pool_sticky_section;   /* conf_balance.c */
-extern const struct conf_section discover_section;                         /* conf_discover.c */
-extern const struct conf_section pool_queue_section, pool_retry_section;   /* conf_retry.c */
-extern const struct conf_section pool_hedge_section, pool_breaker_section; /* conf_retry.c */
-extern const struct conf_section health_check_section;                     /* conf_health.c */
-extern const struct conf_section outliers_section;                         /* conf_outliers.c */
-extern const struct conf_section pool_section;                             /* conf_pools.c */
-extern const struct conf_section store_section, cache_section;             /* conf_cache.c */
-extern const struct conf_section map_section;                              /* conf_maps.c */
-extern const struct conf_section files_section;                            /* conf_files.c */
-extern const struct conf_section service_section, error_page_section;      /* conf_services.c */
-extern const struct conf_section compress_section;                         /* conf_compress.c */
-extern const struct conf_section guard_section;                            /* conf_guards.c */
-extern const struct conf_section guard_access_section;                     /* conf_guard_access.c */
-extern const struct conf_section limit_section;                            /* conf_guard_limit.c */
-extern const struct conf_choice security_sets[];                           /* conf_polish.c */
-extern const struct conf_section cors_section, cookies_section;            /* conf_polish.c */
-extern const struct conf_section basic_section;                            /* conf_guard_basic.c */
-extern const struct conf_section jwt_section;                              /* conf_guard_jwt.c */
-extern const struct conf_section signed_section;                           /* conf_guard_signed.c */
-extern const struct conf_section route_section, match_headers_section;     /* conf_routes.c */
-extern const struct conf_section ask_section;                              /* conf_guard_ask.c */
-extern const struct conf_section waf_section;                              /* conf_guard_waf.c */
-extern const struct conf_section request_headers_section,
-	response_headers_section;          /* conf_fields.c */
-extern const struct conf_choice schemes[]; /* conf_redirect.c */
-extern const struct conf_section rewrite_section, split_section,
-	mirror_section;                            /* conf_rewrite.c */
-extern const struct conf_section redirect_section; /* conf_redirect.c */
+extern const struct conf_choice tls_versions[], balance_policies[], security_sets[], schemes[];
+extern const struct conf_section access_log_section, tracing_section, listener_section, tls_section,
+	acme_section, tcp_section, pool_hash_section, pool_sticky_section, discover_section,
+	pool_queue_section, pool_retry_section, pool_hedge_section, pool_breaker_section,
+	health_check_section, outliers_section, pool_section, store_section, cache_section,
+	map_section, files_section, service_section, error_page_section, compress_section,
+	guard_section, guard_access_section, limit_section, cors_section, cookies_section,
+	jwt_section, route_section, match_headers_section, ask_section, waf_section,
+	request_headers_section, response_headers_section, rewrite_section, split_section,
+	mirror_section, redirect_section;
 
 /* Of a struct with a `struct polish_conf polish`. */
 /* clang-format off */
@@ -59,3 +34,133 @@ extern const struct conf_section redirect_section; /* conf_redirect.c */
 	  .set_offset = offsetof(type_, polish.hide_server_set),                                                                                                        \
 	  .help = "Removes `Server`, `X-Powered-By`, `X-AspNet-Version` and `X-AspNetMvc-Version` from responses. A route's setting overrides its service's." }
 /* clang-format on */
+
+/* Names seen: each may come once. */
+struct name;
+void names_free(struct name **names);
+bool name_known(struct name *names, struct span text);
+/* In the document's memory. False: it was there already. Without memory it passes. */
+bool name_add(struct conf *conf, struct name **names, struct span text);
+void name_check(struct conf *conf, struct name **names, const char *const *value, const char *what);
+
+/* What stands in messages: none may end a line that it is part of. */
+void field_value_check(struct conf *conf, const char *const *value);
+bool is_host(struct span host); /* with or without a port */
+void path_check(struct conf *conf, const char *const *path, const char *what);
+void protocol_check(struct conf *conf, const char *const *protocol); /* RFC 9110 7.8 */
+void versions_check(struct conf *conf, const int *min_version, const int *max_version);
+
+bool is_host_pattern(struct span host); /* also "*.name" */
+/* Names a pool that there is. */
+void pool_name_check(struct conf *conf, const struct edge_conf *edge, const char *const *name);
+
+void tcp_check(struct conf *conf, const struct edge_conf *edge, const struct tcp_conf *tcp);
+/* A template of the edge's variables. */
+void template_check(struct conf *conf, const char *const *text);
+/* Of maps it names only the first `n_known`. */
+void map_names_check(struct conf *conf, const struct var_template *template,
+		     const char *const *place, size_t n_known);
+void maps_check(struct conf *conf, const struct edge_conf *edge);
+/* A name that a request's fields can have here. */
+void field_name_check(struct conf *conf, const char *const *name);
+enum fields_side { FIELDS_OF_REQUEST, FIELDS_OF_RESPONSE };
+void fields_check(struct conf *conf, const struct fields_conf *fields, enum fields_side side);
+void redirect_check(struct conf *conf, const struct route_conf *route);
+/* Of one that leads to itself. */
+void redirect_warn(struct conf *conf, const struct edge_conf *edge,
+		   const struct service_conf *service, const struct route_conf *route);
+void rewrite_check(struct conf *conf, const struct route_conf *route);
+void mirror_check(struct conf *conf, const struct edge_conf *edge, const struct route_conf *route);
+/* One pool, or several. */
+void proxy_pools_check(struct conf *conf, const struct edge_conf *edge,
+		       const struct route_proxy_conf *proxy);
+
+void access_logs_check(struct conf *conf, const struct edge_conf *edge);
+void tracing_check(struct conf *conf, const struct edge_conf *edge);
+void public_ports_check(struct conf *conf, const struct edge_conf *edge);
+void listeners_check(struct conf *conf, const struct edge_conf *edge);
+void acme_check(struct conf *conf, const struct edge_conf *edge); /* after the listeners' */
+void acme_name_check(struct conf *conf, const struct edge_conf *edge, const char *const *name);
+void pools_check(struct conf *conf, const struct edge_conf *edge);
+void health_check_check(struct conf *conf, const struct pool_conf *pool);
+void discover_check(struct conf *conf, const struct pool_conf *pool);
+void outliers_check(struct conf *conf, const struct outliers_conf *outliers);
+void balance_check(struct conf *conf, const struct pool_conf *pool, const char *zone);
+void retry_check(struct conf *conf, const struct pool_retry_conf *retry);
+void stores_check(struct conf *conf, const struct edge_conf *edge);
+void cache_check(struct conf *conf, const struct edge_conf *edge, const struct route_conf *route);
+/* Conditions of a route's `match`, or of a rule's. */
+void match_values_check(struct conf *conf, const struct match_value_conf *values, size_t n);
+void files_check(struct conf *conf, const struct route_conf *route);
+void compress_check(struct conf *conf, const struct compress_conf *compress);
+void routes_check(struct conf *conf, const struct edge_conf *edge,
+		  const struct service_conf *service);
+void guard_access_check(struct conf *conf, const struct edge_conf *edge,
+			const struct access_conf *access);
+void guard_limit_check(struct conf *conf, const struct edge_conf *edge,
+		       const struct limit_conf *limit);
+/* Warns if the file sets `key`, which is bound to `value` and has no effect without `needs`. */
+void guard_ignored_warn(struct conf *conf, const void *value, const char *key, const char *needs);
+/* Gives every `jwt.header` to the caches, the access logs and the WAFs. */
+void guard_token_headers_derive(struct conf *conf, const struct edge_conf *edge);
+/* Rules that cannot work in the place where listeners, services and routes use them. */
+void guard_uses_check(struct conf *conf, const struct edge_conf *edge);
+void guard_jwt_check(struct conf *conf, const struct jwt_conf *jwt);
+/* Of a service or of a route. */
+void polish_check(struct conf *conf, const struct polish_conf *polish);
+void guards_check(struct conf *conf, const struct edge_conf *edge);
+void guard_ask_check(struct conf *conf, const struct edge_conf *edge, const struct ask_conf *ask,
+		     struct name **rules);
+void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name **rules);
+/* Names guards that there are. */
+void guard_names_check(struct conf *conf, const struct edge_conf *edge, const char *const *names,
+		       size_t n);
+void services_check(struct conf *conf, const struct edge_conf *edge);
+void error_pages_check(struct conf *conf, const struct error_page_conf *pages, size_t n);
+
+/* Lower case, without a final dot. */
+void spelling_fix_host(struct conf *conf, const char **host);
+/* "/api/" for "/api/" followed by asterisks. *prefix may be NULL. */
+void spelling_fix_prefix(struct conf *conf, const char **prefix);
+/* Upper case, for the standard methods. */
+void spelling_fix_methods(const char **methods, size_t n);
+/* The remedy for an invalid host; NULL if the mistake is not a common one. */
+const char *spelling_host_advice(const char *host);
+
+/* What the listeners together can receive. */
+struct listener_summary {
+	bool has_http;  /* with or without TLS */
+	bool has_https; /* terminated here */
+	bool has_client_certificates;
+	bool may_be_secure; /* a request can count as HTTPS, also behind a trusted proxy */
+};
+struct listener_summary listeners_summarize(const struct edge_conf *edge);
+
+void listeners_warn(struct conf *conf, const struct edge_conf *edge);
+void services_warn_ignored(struct conf *conf, const struct edge_conf *edge);
+void route_warn(struct conf *conf, const struct listener_summary *listeners,
+		const struct service_conf *service, const struct route_conf *route);
+void cache_warn(struct conf *conf, const struct route_conf *route);
+void headers_warn(struct conf *conf, const struct fields_conf *headers);
+void polish_warn(struct conf *conf, const struct listener_summary *listeners,
+		 const struct polish_conf *polish);
+void maps_warn(struct conf *conf, const struct edge_conf *edge);
+/* Variables that are always empty. Also marks the maps that the template uses. */
+void variables_warn(struct conf *conf, const struct var_template *template,
+		    const char *const *text);
+/* If this error of var_compile() is about one of nginx's variables, adds the remedy to it.
+ * `has_captures`: $1 stands for a group of the route's path. */
+bool unknown_variable_explain(char *error, bool has_captures);
+/* A regular expression with nginx's operator, or with the delimiters of Perl or JavaScript. */
+void regex_syntax_warn(struct conf *conf, const char *const *regex);
+/* The same for the variables that depend on the route. */
+void route_variables_warn(struct conf *conf, const struct route_conf *route);
+/* Pools, stores and maps that nothing refers to. After maps_warn(). */
+void unused_warn(struct conf *conf, const struct edge_conf *edge);
+
+/* For a duration that is used in whole seconds. */
+void seconds_warn(struct conf *conf, const int64_t *value_ms);
+/* For names in which only a final asterisk is a wildcard. */
+void wildcards_warn(struct conf *conf, const char *const *names, size_t n);
+/* Whether a client could send this text as its Host. *ret_port is 0 if it has none. */
+bool authority_is_valid(struct span text, uint16_t *ret_port);

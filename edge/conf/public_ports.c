@@ -5,7 +5,7 @@
  * such a listener is behind NAT or a load balancer, and is taken to lead to the listeners that are
  * bound to no public address.
  */
-#include "edge/conf/check_priv.h"
+#include "edge/conf/conf_priv.h"
 
 /* In the order in which ports are published. */
 enum listener_rank { RANK_HTTPS, RANK_HTTP, RANK_TCP, N_RANKS };

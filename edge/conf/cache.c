@@ -1,0 +1,299 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cache: the keys of this section, and their validation.
+ */
+#include "core/base/obj.h"
+#include "edge/conf/conf_priv.h"
+#include "edge/http/header_validation.h"
+
+/* clang-format off */
+static const struct conf_key store_disk_keys[] = {
+	CONF_PATH (struct cache_disk_conf, path, CONF_REQUIRED, CONF_NO_INITIAL, "The directory of this disk cache, used by one store and one process at a time. It is created if its parent exists."),
+	CONF_SIZE (struct cache_disk_conf, "size", size_bytes, 64ULL << 20, 1ULL << 46, "10GiB", "The cache size on disk: the maximum total size of the disk cache's files."),
+	CONF_COUNT(struct cache_disk_conf, readers, 1, 64, "4", "The number of threads that read from the disk cache."),
+	CONF_END
+};
+static const struct conf_section store_disk_section = {
+	.name = "stores[].disk", .struct_size = sizeof(struct cache_disk_conf), .keys = store_disk_keys,
+	.help = "The disk cache, which survives restarts. If the disk is full or fails, the store uses only memory and retries the disk. A change needs a restart.",
+};
+
+static const struct conf_key store_keys[] = {
+	CONF_STRING  (struct cache_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The cache store's name, which routes, logs and metrics use."),
+	CONF_SIZE    (struct cache_conf, "memory", memory_bytes, 1 << 20, 1ULL << 44, "256MiB", "The cache size in memory, including keys, headers and overhead. Responses that are being fetched may use up to 50% more."),
+	CONF_DURATION(struct cache_conf, "inactive", inactive_ms, 0, 3650.0 * DAY_MS, "0s", "How long a cached response may go unrequested before it is evicted, even if it is fresh. With 0s, responses are evicted only to make space."),
+	CONF_SECTION_OPTIONAL(struct cache_conf, disk, &store_disk_section, "Adds a disk cache behind the memory cache."),
+	CONF_END
+};
+const struct conf_section store_section = {
+	.name = "stores[]", .struct_size = sizeof(struct cache_conf), .keys = store_keys,
+	.help = "A cache store, which holds cached responses for all workers. A reload keeps its contents. See docs/guides/proxy/cache.md.",
+};
+
+static const struct conf_choice cache_queries[] = { { "all", CACHE_QUERY_ALL }, { "none", CACHE_QUERY_NONE }, { NULL, 0 } };
+static const struct conf_key cache_key_keys[] = {
+	CONF_BOOL   (struct cache_key_conf, scheme, "true",  "Includes the scheme in the cache key, so that HTTP and HTTPS responses are cached separately."),
+	CONF_BOOL   (struct cache_key_conf, host,   "true",  "Includes the host and port in the cache key. With `false`, all hosts of the service share responses, including any host name that the origin writes into them."),
+	CONF_BOOL   (struct cache_key_conf, method, "false", "Includes the method in the cache key, so that HEAD is not answered from a cached GET response."),
+	CONF_CHOICE (struct cache_key_conf, query, cache_queries, "all", "Whether the cache key includes the query string: `all` of it as received, or `none`. With `none`, the query is not sent to the origin."),
+	CONF_LIST_OF(struct cache_key_conf, query_only, n_query_only, CONF_TYPE_STRING, CONF_OPTIONAL, "The only query parameters in the cache key, each as `name` or `prefix*`. Other parameters are not sent to the origin."),
+	CONF_LIST_OF(struct cache_key_conf, query_except, n_query_except, CONF_TYPE_STRING, CONF_OPTIONAL, "Query parameters that are left out of the cache key and not sent to the origin, such as `[utm_*, fbclid]`."),
+	CONF_LIST_OF(struct cache_key_conf, headers, n_headers, CONF_TYPE_STRING, CONF_OPTIONAL, "The names of request headers to add to the cache key."),
+	CONF_LIST_OF(struct cache_key_conf, cookies, n_cookies, CONF_TYPE_STRING, CONF_OPTIONAL, "Cookies to add to the cache key, each as `name`, or as `prefix*` for all whose name begins with the prefix."),
+	CONF_END
+};
+static const struct conf_section cache_key_section = {
+	.name = "services[].routes[].cache.key", .struct_size = sizeof(struct cache_key_conf), .keys = cache_key_keys,
+	.help = "The cache key, which always includes the exact path and the headers that `Vary` names. Query parameters outside the key are removed from requests that fill the cache.",
+};
+
+static const struct conf_key cache_valid_keys[] = {
+	{ .name = "", .type = CONF_TYPE_DURATION, .offset = offsetof(struct cache_valid_conf, valid_ms), .has_range = true, .min = 0, .max = 3650.0 * DAY_MS, .help = "How long a response with this status stays fresh (its cache TTL)." },
+	CONF_END
+};
+static const struct conf_section cache_valid_section = {
+	.name = "services[].routes[].cache.valid", .struct_size = sizeof(struct cache_valid_conf), .keys = cache_valid_keys, .key_offset = offsetof(struct cache_valid_conf, status),
+	.help = "The cache TTL by status (`200`, `4xx` or `any`), for responses that state no lifetime. The first matching entry applies.",
+};
+
+static const struct conf_choice cache_set_cookies[] = { { "explicit", CACHE_COOKIE_EXPLICIT }, { "refuse", CACHE_COOKIE_REFUSE }, { "strip", CACHE_COOKIE_STRIP }, { NULL, 0 } };
+static const struct conf_key cache_keys[] = {
+	CONF_STRING  (struct cache_rules_conf, store, CONF_REQUIRED, CONF_NO_INITIAL, "The name of the cache store in `stores` that this route uses."),
+	CONF_MAP     (struct cache_rules_conf, valid, n_valid, &cache_valid_section, "The cache TTL of responses that state no lifetime, by status: `{\"200\": 60m, \"404\": 1m, any: 10s}`. `any` and `4xx` do not match the statuses that one bad request can cause: 400, 406, 408, 411 to 417 and 421 to 431."),
+	CONF_SECTION (struct cache_rules_conf, key, &cache_key_section, CONF_OPTIONAL, "Which parts of a request form the cache key."),
+	CONF_LIST_OF (struct cache_rules_conf, bypass, n_bypass, CONF_TYPE_STRING, CONF_OPTIONAL, "Cache bypass conditions, such as `[$header_x_refresh]`. If one expands to anything but an empty string or `0`, the request goes to the origin. The response may still be stored."),
+	CONF_LIST_OF (struct cache_rules_conf, no_store, n_no_store, CONF_TYPE_STRING, CONF_OPTIONAL, "Conditions in the format of `bypass`. If one is true, the origin's response is not stored. The request may still be served from the cache."),
+	CONF_LIST_OF (struct cache_rules_conf, ignore, n_ignore, CONF_TYPE_STRING, CONF_OPTIONAL, "Response headers that the cache ignores: `Cache-Control`, `Expires`, `Age` or `Vary`. Ignoring `Cache-Control` also ignores `private` and `no-store`, so personal responses may be shared."),
+	{ .name = "targets", .type = CONF_TYPE_LIST, .offset = offsetof(struct cache_rules_conf, targets), .n_offset = offsetof(struct cache_rules_conf, n_targets), .item = CONF_TYPE_STRING,
+	  .set_offset = offsetof(struct cache_rules_conf, targets_set), .max_items = 8, .help = "Response headers that give caching directives to the edge rather than to browsers (RFC 9213). The first one present in a response replaces `Cache-Control` and `Expires`. The default is `[CDN-Cache-Control]`." },
+	CONF_BOOL    (struct cache_rules_conf, requests, "true", "Obeys the client's `Cache-Control` (`no-cache`, `no-store`, `max-age`, `min-fresh`, `max-stale`, `stale-if-error`, `only-if-cached`) and `Pragma: no-cache`. With `false`, clients cannot force a request to the origin."),
+	CONF_CHOICE  (struct cache_rules_conf, set_cookie, cache_set_cookies, "refuse", "What happens to a response with `Set-Cookie`. `refuse` does not store it. `strip` stores it without the cookie. `explicit` stores it if it states its own lifetime, and every client receives the cookie."),
+	CONF_COUNT   (struct cache_rules_conf, min_uses, 1, 1000000, "1", "The number of requests for a cache key before its response is stored."),
+	CONF_SIZE    (struct cache_rules_conf, "max_object", max_object_bytes, 0, 1ULL << 40, "64MiB", "The largest response that is cached. A larger one is passed through. With `slice`, the limit applies to the whole file."),
+	CONF_SIZE    (struct cache_rules_conf, "slice", slice_bytes, 0, CACHE_SLICE_MAX_BYTES, "0", "Fetches and caches large files as range requests of this size, from 64KiB to 64MiB. A slice must fit into half of the store's `memory`. 0 caches whole responses."),
+	CONF_DURATION(struct cache_rules_conf, "stale_while_revalidate", swr_ms, 0, 3650.0 * DAY_MS, "0s", "How long a stale response may be served during revalidation, unless the response has its own `stale-while-revalidate`. This also covers responses without a lifetime, which may be personal."),
+	{ .name = "stale_if_error", .type = CONF_TYPE_DURATION, CONF_AT(struct cache_rules_conf, sie_ms), .has_range = true, .min = 0, .max = 3650.0 * DAY_MS, .initial = "1h",
+	  .set_offset = offsetof(struct cache_rules_conf, sie_set), .help = "How long a stale response may be served when the origin fails or answers 500, 502, 503 or 504, unless the response has its own `stale-if-error`. The default covers only responses whose TTL has expired. Setting this key also covers responses that never had a TTL, which may be personal." },
+	CONF_DURATION(struct cache_rules_conf, "pass",  pass_ms,  0, DAY_MS, "10s", "How long requests for a key go straight to the origin, without request collapsing, after an uncacheable response. The actual time may be up to 2 s longer. 0s disables hit-for-pass."),
+	{ .name = "heuristic_pct", .type = CONF_TYPE_COUNT, CONF_AT(struct cache_rules_conf, heuristic_pct), .suffix = "%", .has_range = true, .min = 0, .max = 100, .initial = "10",
+	  .set_offset = offsetof(struct cache_rules_conf, heuristic_pct_set), .help = "The cache TTL of a response that states no lifetime, as a percentage of the time since `Last-Modified`. 0 disables it. The default applies only to `public` responses. Setting this key or `heuristic_max` extends it to responses without `public`, which may be personal." },
+	{ .name = "heuristic_max", .type = CONF_TYPE_DURATION, CONF_AT(struct cache_rules_conf, heuristic_max_ms), .has_range = true, .min = 0, .max = 3650.0 * DAY_MS, .initial = "1d",
+	  .set_offset = offsetof(struct cache_rules_conf, heuristic_max_set), .help = "The longest time that a response stays fresh by `heuristic_pct`." },
+	CONF_BOOL    (struct cache_rules_conf, status_field, "true", "Adds the `Cache-Status` response header (RFC 9211), which reports a cache hit or miss."),
+	CONF_END
+};
+const struct conf_section cache_section = {
+	.name = "services[].routes[].cache", .struct_size = sizeof(struct cache_rules_conf), .keys = cache_keys,
+	.aliases = CONF_ALIASES({ "status_field", "status_header" }, { "pass", "hit_for_pass" }, { "requests", "client_cache_control" }),
+	.help = "Caches the route's responses according to RFC 9111. See docs/guides/proxy/cache.md.",
+};
+
+static void store_name_check(struct conf *conf, const struct edge_conf *edge,
+			     const char *const *name)
+{
+	for (size_t i = 0; *name && i < edge->n_stores; i++) {
+		if (edge->stores[i].name && strcmp(edge->stores[i].name, *name) == 0)
+			return;
+	}
+	if (*name)
+		conf_fault(conf, name, "unknown store \"%s\"", *name);
+}
+
+static void field_names_check(struct conf *conf, const char *const *names, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (names[i] && !http_token_is_valid(span_str(names[i])))
+			conf_fault(conf, &names[i], "\"%s\" is not a valid header name", names[i]);
+	}
+}
+
+void cache_check(struct conf *conf, const struct edge_conf *edge, const struct route_conf *route)
+{
+	const struct cache_rules_conf *cache = &route->cache;
+	struct cache_rules *rules = NULL;
+	char reterr[160] = "";
+
+	if (!cache->set)
+		return;
+	if (!route->proxy.set)
+		conf_fault(conf, cache,
+			   "\"cache\" needs \"proxy\" on the same route: only origin responses are "
+			   "cached");
+	store_name_check(conf, edge, &cache->store);
+	if (cache->key.n_query_only && cache->key.n_query_except)
+		conf_fault(conf, &cache->key.query_except,
+			   "\"query_only\" and \"query_except\" cannot be combined: remove one");
+	if (cache->slice_bytes && cache->slice_bytes < CACHE_SLICE_MIN_BYTES)
+		conf_fault(conf, &cache->slice_bytes,
+			   "expected at least 64KiB, or 0 to disable slices");
+	field_names_check(conf, cache->key.headers, cache->key.n_headers);
+	field_names_check(conf, cache->ignore, cache->n_ignore);
+	field_names_check(conf, cache->targets, cache->n_targets);
+	size_t n_errors = conf_n_errors(conf);
+	for (size_t i = 0; i < cache->n_bypass; i++)
+		template_check(conf, &cache->bypass[i]);
+	for (size_t i = 0; i < cache->n_no_store; i++)
+		template_check(conf, &cache->no_store[i]);
+	if (conf_n_errors(conf) == n_errors && cache_rules_new(cache, NULL, &rules, reterr) < 0)
+		conf_fault(conf, cache, "%s", reterr[0] ? reterr : "out of memory");
+	cache_rules_free(rules);
+}
+
+void stores_check(struct conf *conf, const struct edge_conf *edge)
+{
+	CLEANUP(names_free) struct name *names = NULL;
+
+	for (size_t i = 0; i < edge->n_stores; i++)
+		name_check(conf, &names, &edge->stores[i].name, "store");
+}
+
+/* Whether the entry `wide` takes every response that `narrow` would. */
+static bool status_covers(const char *wide, const char *narrow)
+{
+	uint64_t status;
+
+	if (span_to_u64(span_str(narrow), UINT16_MAX, &status) &&
+	    cache_rules_is_of_request((uint16_t)status))
+		return false;
+	return strcmp(wide, "any") == 0 || (strchr(wide, 'x') && wide[0] == narrow[0]);
+}
+
+static void valid_warn(struct conf *conf, const struct cache_rules_conf *cache)
+{
+	for (size_t i = 0; i < cache->n_valid; i++) {
+		const struct cache_valid_conf *valid = &cache->valid[i];
+		size_t k = 0;
+
+		seconds_warn(conf, &valid->valid_ms);
+		while (k < i && !status_covers(cache->valid[k].status, valid->status))
+			k++;
+		if (k < i)
+			conf_warn(conf, &valid->status,
+				  "\"%s\" has no effect, because the first matching entry wins: "
+				  "move it before \"%s\"",
+				  valid->status, cache->valid[k].status);
+	}
+}
+
+static void ignore_warn(struct conf *conf, const char *const *name)
+{
+	static const char *const known[] = { "Cache-Control", "Expires", "Age", "Vary" };
+	const char *remedy = "remove it";
+
+	for (size_t i = 0; i < ARRAY_LEN(known); i++) {
+		if (strcasecmp(*name, known[i]) == 0)
+			return;
+	}
+	if (strcasecmp(*name, "Set-Cookie") == 0)
+		remedy = "use `set_cookie: strip`";
+	else if (strcasestr(*name, "-Control"))
+		remedy = "use `targets`";
+	conf_warn(conf, name,
+		  "\"%.60s\" has no effect: only Cache-Control, Expires, Age and Vary can be "
+		  "ignored; %s",
+		  *name, remedy);
+}
+
+/* A name may begin with "$", as OData's $filter does. */
+static void key_parameters_warn(struct conf *conf, const char *const *names, size_t n)
+{
+	wildcards_warn(conf, names, n);
+	for (size_t i = 0; i < n; i++) {
+		struct span name = span_str(names[i]);
+
+		if (strpbrk(names[i], "?&= ") || span_starts(name, SPAN_LIT("$query_")) ||
+		    span_starts(name, SPAN_LIT("$arg_")))
+			conf_warn(conf, &names[i],
+				  "no query parameter is named \"%.80s\": list each name as it is "
+				  "sent, such as page",
+				  names[i]);
+	}
+}
+
+static void key_name_warn(struct conf *conf, const char *const *name, const char *foreign,
+			  const char *kind, const char *example)
+{
+	/* "_.*" is a regular expression, whereas ".AspNetCore.*" is a prefix. */
+	if (strpbrk(*name, foreign) || strspn(*name, "$~^") || strstr(*name, "_.*"))
+		conf_warn(conf, name,
+			  "no %s is named \"%.80s\", so clients that differ in it share cached "
+			  "responses: list each name as it is sent, such as %s",
+			  kind, *name, example);
+}
+
+static void key_warn(struct conf *conf, const struct cache_key_conf *key)
+{
+	key_parameters_warn(conf, key->query_only, key->n_query_only);
+	key_parameters_warn(conf, key->query_except, key->n_query_except);
+	wildcards_warn(conf, key->cookies, key->n_cookies);
+	for (size_t i = 0; i < key->n_cookies; i++)
+		key_name_warn(conf, &key->cookies[i], "=;, |", "cookie", "session_id");
+	if (key->query == CACHE_QUERY_NONE && (key->n_query_only || key->n_query_except))
+		conf_warn(conf, &key->query,
+			  "`query: none` drops all parameters, so `%s` has no effect: remove "
+			  "`query`",
+			  key->n_query_only ? "query_only" : "query_except");
+	for (size_t i = 0; i < key->n_headers; i++) {
+		key_name_warn(conf, &key->headers[i], "*|", "header", "X-Tenant");
+		if (!key->host && strcasecmp(key->headers[i], "Host") == 0)
+			conf_warn(conf, &key->headers[i],
+				  "Host has no effect in `headers`: set `host: true`");
+	}
+}
+
+/* "1" is the way to say "always". */
+static void conditions_warn(struct conf *conf, const char *const *conditions, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (strlen(conditions[i]) > 1 && !strchr(conditions[i], '$'))
+			conf_warn(
+				conf, &conditions[i],
+				"\"%.60s\" has no variable, so it is true for every request: write "
+				"one, such as $cookie_session",
+				conditions[i]);
+	}
+}
+
+static void slice_warn(struct conf *conf, const struct cache_rules_conf *cache)
+{
+	const struct edge_conf *edge = conf_root(conf);
+
+	for (size_t i = 0; cache->slice_bytes && i < edge->n_stores; i++) {
+		if (strcmp(edge->stores[i].name, cache->store) == 0 &&
+		    cache->slice_bytes > edge->stores[i].memory_bytes / 2)
+			conf_warn(conf, &cache->slice_bytes,
+				  "a slice must fit into half of the store's `memory` to be "
+				  "stored: lower `slice`, or raise `memory`");
+	}
+}
+
+void cache_warn(struct conf *conf, const struct route_conf *route)
+{
+	const struct cache_rules_conf *cache = &route->cache;
+	bool takes_reads = route->match.n_methods == 0;
+
+	for (size_t i = 0; i < route->match.n_methods; i++)
+		takes_reads |= strcmp(route->match.methods[i], "GET") == 0 ||
+			       strcmp(route->match.methods[i], "HEAD") == 0;
+	if (!takes_reads)
+		conf_warn(conf, &cache->store,
+			  "only GET and HEAD are cached, and `match.methods` has neither: remove "
+			  "`cache`");
+	valid_warn(conf, cache);
+	key_warn(conf, &cache->key);
+	slice_warn(conf, cache);
+	conditions_warn(conf, cache->bypass, cache->n_bypass);
+	conditions_warn(conf, cache->no_store, cache->n_no_store);
+	for (size_t i = 0; i < cache->n_ignore; i++)
+		ignore_warn(conf, &cache->ignore[i]);
+	seconds_warn(conf, &cache->swr_ms);
+	seconds_warn(conf, &cache->sie_ms);
+	seconds_warn(conf, &cache->heuristic_max_ms);
+	if (cache->max_object_bytes == 0)
+		conf_warn(conf, &cache->max_object_bytes,
+			  "`max_object: 0` is a limit, so no response with a body is stored: set "
+			  "the largest size to store");
+	if (cache->heuristic_max_set && cache->heuristic_max_ms && cache->heuristic_pct == 0)
+		conf_warn(conf, &cache->heuristic_max_ms,
+			  "`heuristic_max` has no effect with `heuristic_pct: 0`: remove it");
+}

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * compress: the keys of this section, and their validation.
+ */
+#include "edge/conf/conf_priv.h"
+
+/* clang-format off */
+#define LEVEL_KEY(field_, coding_, initial_, help_) \
+	{ .name = #field_, .type = CONF_TYPE_COUNT, CONF_AT(struct compress_levels_conf, field_), .has_range = true, .min = 1, .max = coding_##_MAX_LEVEL, .initial = (initial_), \
+	  .set_offset = offsetof(struct compress_levels_conf, is_set[coding_]), .help = (help_) }
+static const struct conf_key compress_level_keys[] = {
+	LEVEL_KEY(zstd, CODING_ZSTD, "3", "Compression level for Zstandard (`zstd`)."),
+	LEVEL_KEY(br,   CODING_BR,   "3", "Compression level for Brotli (`br`)."),
+	LEVEL_KEY(gzip, CODING_GZIP, "1", "Compression level for gzip. Levels 1 to 3 use the fast ISA-L library, and higher levels use zlib."),
+	CONF_END
+};
+static const struct conf_section compress_levels_section = {
+	.name = "services[].routes[].compress.levels", .struct_size = sizeof(struct compress_levels_conf), .keys = compress_level_keys,
+	.help = "Levels for streaming compression; 1 is the fastest. Cached responses are compressed once, at level 6.",
+};
+
+static const struct conf_choice codings[] = { { "zstd", CODING_ZSTD }, { "br", CODING_BR }, { "gzip", CODING_GZIP }, { NULL, 0 } };
+/* All of it, or the codings alone, as a list in its place. */
+#define CODINGS_KEY(name_, help_) \
+	{ .name = (name_), .type = CONF_TYPE_LIST, CONF_AT(struct compress_conf, codings), .n_offset = offsetof(struct compress_conf, n_codings), .item = CONF_TYPE_CHOICE, .choices = codings, .max_items = N_CODINGS, .help = (help_) }
+static const struct conf_key compress_keys[] = {
+	CODINGS_KEY("", "A list in place of the section is short for `encodings`."),
+	CODINGS_KEY("codings", "Encodings to offer, such as `[zstd, br, gzip]`. Among those that a client prefers equally, the first is used."),
+	{ .name = "types", .type = CONF_TYPE_LIST, CONF_AT(struct compress_conf, types), .n_offset = offsetof(struct compress_conf, n_types), .item = CONF_TYPE_STRING,
+	  .set_offset = offsetof(struct compress_conf, types_set), .max_items = 64, .help = "Content types to compress, each with at most one `*`. The list replaces the default: `text/*`, JSON, JavaScript, XML, SVG, WebAssembly, TTF and OTF. `text/event-stream` must be named in full." },
+	CONF_SIZE   (struct compress_conf, "min_size", min_bytes, 1, 1 << 30, "1KiB", "Minimum body size to compress. A body of unknown length is compressed whatever its size."),
+	CONF_SECTION(struct compress_conf, levels, &compress_levels_section, CONF_OPTIONAL, "The compression level of each encoding."),
+	CONF_END
+};
+const struct conf_section compress_section = {
+	.name = "services[].routes[].compress", .struct_size = sizeof(struct compress_conf), .keys = compress_keys,
+	.aliases = CONF_ALIASES({ "codings", "encodings" }),
+	.help = "Compresses responses with gzip, Brotli or Zstandard for clients that accept it. See docs/guides/proxy/compression.md.",
+};
+/* clang-format on */
+
+/* "*", or a type and a subtype with one star at most between them. */
+static bool is_type(const char *text)
+{
+	const char *star = strchr(text, '*');
+
+	if (strcmp(text, "*") == 0)
+		return true;
+	return strchr(text, '/') && !strpbrk(text, "; ,") && !(star && strchr(star + 1, '*'));
+}
+
+void compress_check(struct conf *conf, const struct compress_conf *compress)
+{
+	unsigned seen = 0;
+
+	if (!compress->set)
+		return;
+	if (compress->n_codings == 0)
+		conf_fault(conf, compress,
+			   "expected a list of encodings, such as [zstd, br, gzip]");
+	for (size_t i = 0; i < compress->n_codings; i++) {
+		unsigned bit = 1u << compress->codings[i];
+		if (seen & bit)
+			conf_fault(conf, &compress->codings[i],
+				   "this encoding is listed twice: remove one");
+		seen |= bit;
+	}
+	for (size_t i = 0; i < compress->n_types; i++) {
+		const char *const *type = &compress->types[i];
+		if (*type && !is_type(*type))
+			conf_fault(conf, type,
+				   "\"%s\" is not a valid content type: expected text/html, text/* "
+				   "or *",
+				   *type);
+	}
+}

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * files: the keys of this section, and their validation.
+ */
+#include <errno.h>
+#include <unistd.h>
+
+#include "core/base/error.h"
+#include "edge/conf/conf_priv.h"
+
+/* clang-format off */
+static const struct conf_key file_type_keys[] = {
+	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct file_type_conf, type), .help = "Content-Type of files with this extension." },
+	CONF_END
+};
+static const struct conf_section file_type_section = {
+	.name = "services[].routes[].files.types", .struct_size = sizeof(struct file_type_conf), .keys = file_type_keys, .key_offset = offsetof(struct file_type_conf, extension),
+	.help = "A map from file extensions, without the dot, to MIME types: `{wasm: application/wasm}`.",
+};
+
+static const struct conf_choice files_symlinks[] = { { "inside", FILE_LINKS_INSIDE }, { "none", FILE_LINKS_NONE }, { "anywhere", FILE_LINKS_ANYWHERE }, { NULL, 0 } };
+static const struct conf_key files_keys[] = {
+	CONF_PATH    (struct files_conf, root, CONF_REQUIRED, CONF_NO_INITIAL, "Document root directory. The whole request path is appended to it: `/static/a.js` is `ROOT/static/a.js`."),
+	CONF_BOOL    (struct files_conf, strip_prefix, "false", "Removes the route's prefix from the file path, like nginx's `alias`. With the prefix `/static/`, `/static/a.js` is `ROOT/a.js`."),
+	{ .name = "index", .type = CONF_TYPE_LIST, .offset = offsetof(struct files_conf, index), .n_offset = offsetof(struct files_conf, n_index), .item = CONF_TYPE_STRING,
+	  .set_offset = offsetof(struct files_conf, index_set), .max_items = 16, .help = "Index file names for a directory; the first that exists is served. The default is `index.html`. `[]` serves no index." },
+	CONF_LIST_OF (struct files_conf, try, n_try, CONF_TYPE_STRING, CONF_OPTIONAL, "Paths to try in order, like nginx's `try_files`: `$path` for the file, `$path/` for a directory index, or others such as `/index.html`. The last entry may be a status. The default is `[$path, $path/]`."),
+	CONF_DURATION(struct files_conf, "expires", expires_ms, 0, 3650.0 * DAY_MS, "0s", "How long clients and caches may keep a file, sent as Expires and Cache-Control `max-age`. 0s sends neither."),
+	CONF_STRING  (struct files_conf, cache_control, CONF_OPTIONAL, CONF_NO_INITIAL, "Cache-Control directives to send before the `max-age` of `expires`, such as `public, immutable`. With `expires`, the default is `public`."),
+	CONF_LIST_OF (struct files_conf, precompressed, n_precompressed, CONF_TYPE_STRING, CONF_OPTIONAL, "Encodings of precompressed copies, in order of preference: `br` (`a.js.br`), `gzip` (`a.js.gz`) and `zstd` (`a.js.zst`). A copy that is older than its original is ignored."),
+	CONF_CHOICE  (struct files_conf, symlinks, files_symlinks, "inside", "Which symbolic links are followed. `inside` follows relative links that stay below the root, `none` refuses all, and `anywhere` follows all. The root itself may always be a link."),
+	CONF_BOOL    (struct files_conf, hidden, "false", "Serves dotfiles, whose names begin with a dot. `/.well-known/` is always served."),
+	CONF_BOOL    (struct files_conf, growing, "false", "Allows files to grow during a download, as logs do; the client gets the length at the time of its request. Otherwise any change aborts the download."),
+	CONF_MAP     (struct files_conf, types, n_types, &file_type_section, "MIME types by file extension, which take precedence over the built-in table: `{mjs: text/javascript}`."),
+	CONF_STRING  (struct files_conf, default_type, CONF_OPTIONAL, "application/octet-stream", "Content-Type of files with an unknown extension. An empty string sends no Content-Type."),
+	CONF_STRING  (struct files_conf, charset, CONF_OPTIONAL, CONF_NO_INITIAL, "Charset to add to text content types, such as `utf-8`. Without this key, none is added."),
+	CONF_END
+};
+const struct conf_section files_section = {
+	.name = "services[].routes[].files", .struct_size = sizeof(struct files_conf), .keys = files_keys,
+	.help = "Serves static files from a directory. If the route also has `proxy`, requests for missing files are proxied. See docs/guides/proxy/static-files.md.",
+};
+/* clang-format on */
+
+static void names_of_files_check(struct conf *conf, const char *const *names, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (names[i] && (!names[i][0] || names[i][0] == '/' || strstr(names[i], "..")))
+			conf_fault(conf, &names[i],
+				   "\"%s\" is not a valid index file: expected a relative name "
+				   "without \"..\"",
+				   names[i]);
+	}
+}
+
+static void codings_check(struct conf *conf, const struct files_conf *files)
+{
+	enum http_coding coding;
+
+	for (size_t i = 0; i < files->n_precompressed; i++) {
+		const char *const *name = &files->precompressed[i];
+		if (*name && !files_coding_find(span_str(*name), &coding))
+			conf_fault(conf, name,
+				   "\"%s\" is not a supported encoding: expected br, gzip or zstd",
+				   *name);
+	}
+}
+
+static void types_check(struct conf *conf, const struct files_conf *files)
+{
+	for (size_t i = 0; i < files->n_types; i++) {
+		const struct file_type_conf *type = &files->types[i];
+		if (!type->type || !type->type[0])
+			conf_fault(conf, &type->extension, "expected the content type of \"%s\"",
+				   type->extension);
+		if (type->extension[0] == '.')
+			conf_fault(conf, &type->extension, "expected \"%s\", without the dot",
+				   type->extension + 1);
+		field_value_check(conf, &type->type);
+	}
+	if (files->default_type && files->default_type[0])
+		field_value_check(conf, &files->default_type);
+	field_value_check(conf, &files->charset);
+	field_value_check(conf, &files->cache_control);
+}
+
+/* It may come later, from a mount or a deployment. */
+static void root_check(struct conf *conf, const struct files_conf *files)
+{
+	if (files->root && access(files->root, R_OK | X_OK) < 0)
+		conf_warn(conf, &files->root, "cannot read the directory %s: %s", files->root,
+			  err_text(-errno));
+	if (!file_can_open())
+		conf_fault(conf, files,
+			   "`files` needs the openat2() system call: use Linux 5.6 or later, and "
+			   "allow the call in the container's seccomp profile");
+}
+
+void files_check(struct conf *conf, const struct route_conf *route)
+{
+	const struct files_conf *files = &route->files;
+	struct files *made = NULL;
+	const void *place = files;
+	char text[FILES_TEXT] = "out of memory";
+
+	if (!files->set)
+		return;
+	root_check(conf, files);
+	names_of_files_check(conf, files->index, files->n_index);
+	codings_check(conf, files);
+	types_check(conf, files);
+	if (files->strip_prefix && !route->path.prefix)
+		conf_fault(conf, &files->strip_prefix,
+			   "\"strip_prefix\" needs a route with \"path.prefix\"");
+	if (files->strip_prefix && (route->rewrite.prefix || route->rewrite.path))
+		conf_fault(conf, &files->strip_prefix,
+			   "\"strip_prefix\" and \"rewrite\" both change the path: remove one");
+	if (conf_n_errors(conf) == 0 && files_new(files, SPAN_NONE, &made, &place, text) < 0)
+		conf_fault(conf, place, "%s", text);
+	files_free(made);
+}

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * guard_access: the keys of this section, and their validation.
+ */
+#include <ctype.h>
+
+#include "core/geo/country_map.h"
+#include "edge/conf/conf_priv.h"
+
+/* clang-format off */
+static const struct conf_key certificate_keys[] = {
+	CONF_BOOL   (struct access_certificate_conf, missing, "false", "Matches clients that presented no certificate."),
+	CONF_LIST_OF(struct access_certificate_conf, subjects, n_subjects, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches one of these subjects, written as in `$tls_client_subject`: `CN=alice,O=Example`. Each entry may contain one `*` wildcard."),
+	CONF_LIST_OF(struct access_certificate_conf, issuers, n_issuers, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches one of these issuers, written as in `$tls_client_issuer`. Each entry may contain one `*` wildcard."),
+	CONF_LIST_OF(struct access_certificate_conf, fingerprints, n_fingerprints, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches one of these SHA-256 certificate fingerprints, in hexadecimal, with or without colons."),
+	CONF_END
+};
+static const struct conf_section certificate_section = {
+	.name = "guards[].access[].certificate", .struct_size = sizeof(struct access_certificate_conf), .keys = certificate_keys,
+	.help = "Conditions on the client certificate (mTLS authorization), all of which must match. `{}` matches any certificate. The listener must request one with `tls.client_certificate`.",
+};
+
+static const struct conf_choice actions[] = {
+	{ "allow", ACCESS_ALLOW }, { "deny", ACCESS_DENY }, { "exempt", ACCESS_EXEMPT }, { "tarpit", ACCESS_TARPIT }, { "drop", ACCESS_DROP }, { NULL, 0 }
+};
+static const struct conf_key access_keys[] = {
+	CONF_STRING (struct access_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The rule's name in the access log's `guard` field and in the `rule` label of metrics."),
+	CONF_CHOICE (struct access_conf, action, actions, "deny", "What happens to a matching client. `deny` responds with 403, `tarpit` does so after `tarpit_delay`, and `drop` closes without a response. `allow` skips this guard's remaining access rules, and `exempt` also skips its limits, authentication and WAF."),
+	CONF_LIST_OF(struct access_conf, clients, n_clients, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Matches a client whose IP address is in one of these CIDR prefixes, such as `[10.0.0.0/8]`, or in one of the `lists`."),
+	CONF_LIST_OF(struct access_conf, lists, n_lists, CONF_TYPE_PATH, CONF_OPTIONAL, "Allowlist or blocklist files with one IP address or CIDR prefix per line. The edge rereads a file when it changes, and keeps the previous list if the file is invalid."),
+	CONF_LIST_OF(struct access_conf, countries, n_countries, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches clients in one of these countries (geo-blocking), as ISO 3166-1 codes: `[IE, FR]`. `ZZ` matches an unknown location. Requires `geography.database`."),
+	CONF_LIST   (struct access_conf, headers, n_headers, &match_headers_section, CONF_OPTIONAL, "Matches a request that satisfies all of these header conditions."),
+	CONF_SECTION_OPTIONAL(struct access_conf, certificate, &certificate_section, "Matches the client's TLS certificate (mTLS authorization)."),
+	CONF_DURATION(struct access_conf, "hold", hold_ms, 100, 600 * S, "10s", "How long `action: tarpit` makes a client wait for its 403 response."),
+	CONF_COUNT  (struct access_conf, max_held, 1, 1000000, "1000", "The maximum number of requests that this rule holds in the tarpit at once. Further requests get 403 immediately."),
+	CONF_BOOL   (struct access_conf, dry_run, "false", "Dry run: logs and counts the requests that the rule would refuse, and continues with the next rule. It has no effect on `allow` and `exempt`."),
+	CONF_END
+};
+const struct conf_section guard_access_section = {
+	.name = "guards[].access[]", .struct_size = sizeof(struct access_conf), .keys = access_keys,
+	.aliases = CONF_ALIASES({ "hold", "tarpit_delay" }, { "max_held", "tarpit_max_clients" }),
+	.help = "An access rule, which matches if all of its conditions match. A rule without conditions matches every client. The first matching rule decides, and a client that matches none is allowed.",
+};
+/* clang-format on */
+
+static void countries_check(struct conf *conf, const struct edge_conf *edge,
+			    const struct access_conf *access)
+{
+	for (size_t i = 0; i < access->n_countries; i++) {
+		const char *code = access->countries[i];
+		if (code && !(strlen(code) == 2 && isupper(code[0]) && isupper(code[1])))
+			conf_fault(
+				conf, &access->countries[i],
+				"\"%s\" is not a country code: expected two capital letters (ISO "
+				"3166-1), such as \"IE\", or \"ZZ\" for an unknown location",
+				code);
+		else if (code && strcmp(code, "ZZ") != 0 && country_code_problem(code))
+			conf_warn(conf, &access->countries[i], "\"%s\" %s", code,
+				  country_code_problem(code));
+	}
+	if (access->n_countries && !edge->geography.database)
+		conf_fault(conf, &access->countries,
+			   "`countries` needs a GeoIP database: set \"geography.database\"");
+}
+
+static bool is_fingerprint(const char *text)
+{
+	unsigned n_digits = 0;
+
+	for (; *text; text++) {
+		if (*text == ':')
+			continue;
+		if (!isxdigit((unsigned char)*text))
+			return false;
+		n_digits++;
+	}
+	return n_digits == 64;
+}
+
+/* An empty list is no condition at all, which is the opposite of what it looks like. */
+static void empty_list_check(struct conf *conf, const void *list, size_t n, const char *key)
+{
+	if (n == 0 && conf_is_given(conf, list))
+		conf_warn(conf, list,
+			  "an empty `%s` does not restrict the rule, so it can match every client; "
+			  "add "
+			  "an entry, or remove the rule",
+			  key);
+}
+
+/* Patterns are compared with a name in the form of RFC 4514, byte for byte. */
+static void names_check(struct conf *conf, const char *const *patterns, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		const char *pattern = patterns[i] ? patterns[i] : "*", *star = strchr(pattern, '*');
+		const char *comma = strstr(pattern, ", ");
+		if (pattern[0] == '/' || strstr(pattern, " = ") ||
+		    (!star && !strchr(pattern, '=')) ||
+		    (comma && comma > pattern && comma[-1] != '\\'))
+			conf_warn(conf, &patterns[i],
+				  "\"%s\" can never match; write the name as `openssl x509 -noout "
+				  "-subject -nameopt RFC2253` prints it: CN=alice,O=Example",
+				  pattern);
+		else if (star && strchr(star + 1, '*') && !strstr(star + 1, "=*."))
+			conf_warn(conf, &patterns[i],
+				  "only the first * in \"%s\" is a wildcard, and the others match "
+				  "themselves; use one *",
+				  pattern);
+	}
+}
+
+/* Accept and its relatives have a literal `*` in their values. */
+static void header_wildcard_check(struct conf *conf, const struct match_value_conf *header)
+{
+	const char *const *value = header->value ? &header->value : &header->prefix;
+	struct span text = span_str(*value);
+
+	if ((span_starts(text, SPAN_LIT("*")) || span_ends(text, SPAN_LIT("*"))) &&
+	    !span_ieq(span_first(span_str(header->name), 6), SPAN_LIT("Accept")))
+		conf_warn(conf, value,
+			  "the * in \"%s\" is not a wildcard and matches only itself; use `regex`, "
+			  "or only `name` to match any value",
+			  *value);
+}
+
+static void action_check(struct conf *conf, const struct access_conf *access)
+{
+	if (access->action != ACCESS_TARPIT) {
+		guard_ignored_warn(conf, &access->hold_ms, "tarpit_delay", "`action: tarpit`");
+		guard_ignored_warn(conf, &access->max_held, "tarpit_max_clients",
+				   "`action: tarpit`");
+	}
+	if (access->dry_run && (access->action == ACCESS_ALLOW || access->action == ACCESS_EXEMPT))
+		conf_warn(conf, &access->dry_run,
+			  "`dry_run` applies only to rules that refuse, so this rule really lets "
+			  "clients "
+			  "in; remove `dry_run`, or the rule");
+}
+
+static void certificate_check(struct conf *conf, const struct access_certificate_conf *certificate)
+{
+	for (size_t i = 0; i < certificate->n_fingerprints; i++) {
+		const char *const *text = &certificate->fingerprints[i];
+		if (*text && !is_fingerprint(*text))
+			conf_fault(conf, text,
+				   "\"%s\" is not a SHA-256 fingerprint: expected 64 hexadecimal "
+				   "digits",
+				   *text);
+	}
+	names_check(conf, certificate->subjects, certificate->n_subjects);
+	names_check(conf, certificate->issuers, certificate->n_issuers);
+	empty_list_check(conf, &certificate->subjects, certificate->n_subjects, "subjects");
+	empty_list_check(conf, &certificate->issuers, certificate->n_issuers, "issuers");
+	empty_list_check(conf, &certificate->fingerprints, certificate->n_fingerprints,
+			 "fingerprints");
+	if (certificate->missing &&
+	    certificate->n_subjects + certificate->n_issuers + certificate->n_fingerprints)
+		conf_fault(conf, &certificate->missing,
+			   "`missing: true` cannot be combined with `subjects`, `issuers` or "
+			   "`fingerprints`: use separate rules");
+}
+
+static bool asks_for_certificates(const struct edge_conf *edge)
+{
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		if (edge->listeners[i].tls.client_certificate.set)
+			return true;
+	}
+	return false;
+}
+
+void guard_access_check(struct conf *conf, const struct edge_conf *edge,
+			const struct access_conf *access)
+{
+	countries_check(conf, edge, access);
+	action_check(conf, access);
+	empty_list_check(conf, &access->clients, access->n_clients + access->n_lists, "clients");
+	empty_list_check(conf, &access->lists, access->n_clients + access->n_lists, "lists");
+	empty_list_check(conf, &access->countries, access->n_countries, "countries");
+	empty_list_check(conf, &access->headers, access->n_headers, "headers");
+	certificate_check(conf, &access->certificate);
+	if (access->certificate.set && !asks_for_certificates(edge))
+		conf_warn(conf, &access->certificate,
+			  "no listener asks clients for a certificate, so none ever sends one; set "
+			  "`tls.client_certificate` on the listener");
+	match_values_check(conf, access->headers, access->n_headers);
+	for (size_t i = 0; i < access->n_headers; i++) {
+		field_name_check(conf, &access->headers[i].name);
+		header_wildcard_check(conf, &access->headers[i]);
+	}
+}

@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * maps: the keys of this section, and their validation.
+ */
+#include <ctype.h>
+
+#include "edge/conf/conf_priv.h"
+#include "edge/http/header_validation.h"
+#include "edge/log/variables.h"
+
+/* clang-format off */
+static const struct conf_key entry_keys[] = {
+	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct map_entry_conf, value), .help = "The result, which may use variables and earlier maps. In `regex`, `$1` to `$9`, `${10}` and `$NAME` are the entry's groups." },
+	CONF_END
+};
+static const struct conf_section entry_section = {
+	.name = "maps[].exact", .struct_size = sizeof(struct map_entry_conf), .keys = entry_keys, .key_offset = offsetof(struct map_entry_conf, key),
+	.help = "A map from lookup keys to results.",
+};
+
+static const struct conf_key map_keys[] = {
+	CONF_STRING(struct map_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "Name of the map, in lower-case letters, digits and `_`. The result is the variable `$map_NAME`."),
+	CONF_STRING(struct map_conf, from, CONF_REQUIRED, CONF_NO_INITIAL, "Text to look up, with variables, such as `$host`. It may use only maps that are defined earlier."),
+	CONF_MAP   (struct map_conf, exact, n_exact, &entry_section, "Entries that match the whole text, such as `{de: eu, us: us}`. They are tried first."),
+	{ .name = "wildcard", .type = CONF_TYPE_MAP, .offset = offsetof(struct map_conf, wildcards), .n_offset = offsetof(struct map_conf, n_wildcards), .section = &entry_section,
+	  .help = "Entries that match subdomains, such as `{\"*.example.com\": a}`. They are tried after `exact`, and the longest match wins." },
+	{ .name = "prefix", .type = CONF_TYPE_MAP, .offset = offsetof(struct map_conf, prefixes), .n_offset = offsetof(struct map_conf, n_prefixes), .section = &entry_section,
+	  .help = "Entries that match the start of the text. They are tried after `wildcard`, and the longest match wins." },
+	{ .name = "regex", .type = CONF_TYPE_MAP, .offset = offsetof(struct map_conf, regexes), .n_offset = offsetof(struct map_conf, n_regexes), .section = &entry_section,
+	  .help = "Entries that match by regular expression. They are tried last, in file order." },
+	{ .name = "default", .type = CONF_TYPE_STRING, .offset = offsetof(struct map_conf, otherwise), .help = "Result when no entry matches, with variables. Without this key, the result is empty." },
+	CONF_END
+};
+const struct conf_section map_section = {
+	.name = "maps[]", .struct_size = sizeof(struct map_conf), .keys = map_keys,
+	.help = "A case-sensitive lookup table that defines the custom variable `$map_NAME`, like nginx's `map`.",
+};
+/* clang-format on */
+
+enum { NAME_MAX_BYTES = 48 };
+
+/* As the names of variables are read: a map that has another is never found. */
+static void map_name_check(struct conf *conf, const char *const *name)
+{
+	struct span text = span_str(*name);
+	bool is_good = text.len > 0 && text.len <= NAME_MAX_BYTES;
+
+	for (size_t i = 0; i < text.len; i++)
+		is_good &= islower(text.at[i]) || isdigit(text.at[i]) || text.at[i] == '_';
+	if (*name && !is_good)
+		conf_fault(conf, name,
+			   "\"%.64s\" is not a valid map name: expected at most %d lower-case "
+			   "letters, "
+			   "digits and \"_\"",
+			   *name, NAME_MAX_BYTES);
+}
+
+/* Empty: the variable has no value then. */
+static void value_check(struct conf *conf, const char *const *value)
+{
+	if (*value && !http_value_is_valid(span_str(*value)))
+		conf_fault(conf, value,
+			   "expected text without control characters or surrounding spaces");
+}
+
+static void entries_check(struct conf *conf, const struct map_entry_conf *entries, size_t n,
+			  struct span begin)
+{
+	for (size_t i = 0; i < n; i++) {
+		value_check(conf, &entries[i].value);
+		if (!span_starts(span_str(entries[i].key), begin))
+			conf_fault(conf, &entries[i].value,
+				   "expected a name that begins with \"%.*s\"", SPAN_FMT(begin));
+	}
+}
+
+void map_names_check(struct conf *conf, const struct var_template *template,
+		     const char *const *place, size_t n_known)
+{
+	const struct edge_conf *edge = conf_root(conf);
+	const struct var_def *def;
+	struct span rest;
+
+	for (size_t i = 0; (def = var_at(template, i, &rest)); i++) {
+		bool is_known = strcmp(def->name, "map_*") != 0;
+		for (size_t m = 0; !is_known && m < n_known; m++)
+			is_known = span_eq(span_str(edge->maps[m].name), rest);
+		if (!is_known)
+			conf_fault(conf, place, "there is no map \"%.*s\"%s", SPAN_FMT(rest),
+				   n_known < edge->n_maps ? " before this one" : "");
+	}
+	variables_warn(conf, template, place);
+}
+
+static void from_check(struct conf *conf, const struct edge_conf *edge, size_t i)
+{
+	const char *const *from = &edge->maps[i].from;
+	struct var_template *template = NULL;
+	char reterr[REGEX_TEXT] = "out of memory";
+
+	if (*from && var_compile(edge_vars, span_str(*from), &template, reterr) < 0) {
+		(void)unknown_variable_explain(reterr, false);
+		conf_fault(conf, from, "%s", reterr);
+	}
+	if (template)
+		map_names_check(conf, template, from, i);
+	var_free(template);
+}
+
+void maps_check(struct conf *conf, const struct edge_conf *edge)
+{
+	CLEANUP(names_free) struct name *names = NULL;
+
+	for (size_t i = 0; i < edge->n_maps; i++) {
+		const struct map_conf *map = &edge->maps[i];
+		name_check(conf, &names, &map->name, "map");
+		map_name_check(conf, &map->name);
+		from_check(conf, edge, i);
+		entries_check(conf, map->exact, map->n_exact, SPAN_LIT(""));
+		entries_check(conf, map->wildcards, map->n_wildcards, SPAN_LIT("*."));
+		entries_check(conf, map->prefixes, map->n_prefixes, SPAN_LIT(""));
+		entries_check(conf, map->regexes, map->n_regexes, SPAN_LIT(""));
+		value_check(conf, &map->otherwise);
+	}
+}

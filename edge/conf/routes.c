@@ -1,0 +1,588 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * routes: the keys of this section, and their validation.
+ */
+#include <ctype.h>
+
+#include "core/base/obj.h"
+#include "edge/conf/conf_priv.h"
+#include "edge/guard/load_shed.h"
+#include "edge/http/header_validation.h"
+
+/* clang-format off */
+static const struct conf_key path_keys[] = {
+	CONF_STRING(struct route_path_conf, exact, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches this whole path. `/über` also matches its percent-encoded form."),
+	CONF_STRING(struct route_path_conf, prefix, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches paths that begin with this text. Characters that need percent-encoding, such as `ü`, also match in their encoded form. `/api/*` is the same as `/api/`."),
+	CONF_STRING(struct route_path_conf, regex, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches paths by an unanchored PCRE2 regular expression, without decoding them. `(?i)` ignores case. With `prefix`, both must match. Groups become `$capture_1` and `$capture_NAME`."),
+	CONF_BOOL  (struct route_path_conf, before_regex, "false", "Gives this `prefix` precedence over routes with a `regex`, like nginx's `^~`."),
+	CONF_END
+};
+static const struct conf_section path_section = {
+	.name = "services[].routes[].path", .struct_size = sizeof(struct route_path_conf), .keys = path_keys,
+	.help = "The paths that a route matches: either `exact`, or one or both of `prefix` and `regex`. See docs/guides/proxy/routing.md for the order of precedence.",
+};
+
+static const struct conf_key match_value_keys[] = {
+	CONF_STRING(struct match_value_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "Name of the header, query parameter or cookie."),
+	CONF_STRING(struct match_value_conf, value, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches a value that equals this text, byte for byte."),
+	CONF_STRING(struct match_value_conf, prefix, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches a value that begins with this text."),
+	CONF_STRING(struct match_value_conf, regex, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches a value by an unanchored regular expression. Named groups become `$capture_NAME`."),
+	{ .name = "not", .type = CONF_TYPE_BOOL, .offset = offsetof(struct match_value_conf, invert), .initial = "false", .help = "Negates the condition, so that it matches the requests that it otherwise would not." },
+	CONF_END
+};
+const struct conf_section match_headers_section = {
+	.name = "services[].routes[].match.headers[]", .struct_size = sizeof(struct match_value_conf), .keys = match_value_keys,
+	.help = "A condition on a request header. One matching line of a repeated header is enough. With only `name`, the header must be present.",
+};
+static const struct conf_section match_query_section = {
+	.name = "services[].routes[].match.query[]", .struct_size = sizeof(struct match_value_conf), .keys = match_value_keys,
+	.help = "A condition on a query parameter, compared without percent-decoding. One matching occurrence is enough. With only `name`, the parameter must be present.",
+};
+static const struct conf_section match_cookies_section = {
+	.name = "services[].routes[].match.cookies[]", .struct_size = sizeof(struct match_value_conf), .keys = match_value_keys,
+	.help = "A condition on a request cookie. One matching occurrence is enough. With only `name`, the cookie must be present.",
+};
+
+static const struct conf_key match_keys[] = {
+	CONF_LIST_OF(struct match_conf, methods, n_methods, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches requests with one of these methods, such as `[GET, HEAD]`. Standard methods may be written in lower case."),
+	CONF_CHOICE (struct match_conf, scheme, schemes, "any", "Matches requests by their scheme. Behind a `forwarded.trusted` proxy, X-Forwarded-Proto gives the scheme."),
+	CONF_LIST_OF(struct match_conf, clients, n_clients, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Matches clients in one of these networks, such as `[10.0.0.0/8]`. Behind a `forwarded.trusted` proxy, the real client IP is used."),
+	CONF_LIST   (struct match_conf, headers, n_headers, &match_headers_section, CONF_OPTIONAL, "Conditions on request headers, all of which must match."),
+	CONF_LIST   (struct match_conf, query,   n_query,   &match_query_section,   CONF_OPTIONAL, "Conditions on query parameters, all of which must match."),
+	CONF_LIST   (struct match_conf, cookies, n_cookies, &match_cookies_section, CONF_OPTIONAL, "Conditions on cookies, all of which must match."),
+	CONF_END
+};
+static const struct conf_section match_section = {
+	.name = "services[].routes[].match", .struct_size = sizeof(struct match_conf), .keys = match_keys,
+	.help = "Conditions that a request must meet besides the path. If one fails, the next route is tried.",
+};
+
+static const struct conf_key proxy_keys[] = {
+	CONF_STRING(struct route_proxy_conf, pool, CONF_OPTIONAL, CONF_NO_INITIAL, "Name of the pool that receives the requests. Set either this or `split`."),
+	{ .name = "split", .type = CONF_TYPE_MAP, .offset = offsetof(struct route_proxy_conf, split.parts), .n_offset = offsetof(struct route_proxy_conf, split.n_parts), .section = &split_section,
+	  .help = "Splits traffic between pools by weight, such as `{app: 95, app-next: 5}`, for canary releases. A client gets the same pool on all edges. See docs/guides/proxy/canary.md." },
+	{ .name = "split_by", .type = CONF_TYPE_STRING, .offset = offsetof(struct route_proxy_conf, split.by), .help = "Text with variables, such as `$cookie_user`, whose hash selects the pool of a `split`. If it is absent or empty, the client's address is used." },
+	{ .name = "split_cookie", .type = CONF_TYPE_STRING, .offset = offsetof(struct route_proxy_conf, split.cookie), .help = "Name of a cookie that keeps a client in its pool of the `split` for 30 days. The cookie holds a six-digit number: `000000` selects the first pool with a non-zero weight, and `999999` the last." },
+	{ .name = "upgrade", .type = CONF_TYPE_LIST, .offset = offsetof(struct route_proxy_conf, upgrade), .n_offset = offsetof(struct route_proxy_conf, n_upgrade), .item = CONF_TYPE_STRING,
+	  .set_offset = offsetof(struct route_proxy_conf, upgrade_set), .max_items = 16, .help = "Protocols that clients may switch to with Upgrade or HTTP/2 extended CONNECT. The default is `websocket`. `[]` allows none." },
+	CONF_SIZE  (struct route_proxy_conf, "buffer_request", buffer_request_bytes, 0, 1 << 30, "0", "Buffers a whole request body of up to this size in memory before contacting an origin. A larger body gets 413. 0 streams the body."),
+	CONF_SIZE  (struct route_proxy_conf, "buffer_response", buffer_response_bytes, 0, 1ULL << 40, "0", "How much of a response is read ahead for a slow client, which frees the origin sooner. The edge still forwards data as soon as the client can take it. 0 means 64 KiB."),
+	CONF_END
+};
+static const struct conf_section proxy_section = {
+	.name = "services[].routes[].proxy", .struct_size = sizeof(struct route_proxy_conf), .keys = proxy_keys,
+	.help = "Forwards requests to the origins of a pool (nginx `proxy_pass`).",
+};
+
+static const struct conf_key respond_keys[] = {
+	CONF_COUNT (struct route_respond_conf, status, 200, 599, "200", "HTTP status code of the response."),
+	CONF_STRING(struct route_respond_conf, body, CONF_OPTIONAL, "", "Response body, with variables. Their values are escaped if `content_type` is HTML, XML, JSON or JavaScript."),
+	CONF_STRING(struct route_respond_conf, content_type, CONF_OPTIONAL, "text/plain; charset=utf-8", "Content-Type header of the response."),
+	CONF_END
+};
+static const struct conf_section respond_section = {
+	.name = "services[].routes[].respond", .struct_size = sizeof(struct route_respond_conf), .keys = respond_keys,
+	.help = "Sends a fixed response without contacting an origin (nginx `return`).",
+};
+
+static const struct conf_choice priorities[] = { { "low", OVERLOAD_LOW }, { "normal", OVERLOAD_NORMAL }, { "high", OVERLOAD_HIGH }, { NULL, 0 } };
+static const struct conf_key route_keys[] = {
+	CONF_SECTION(struct route_conf, path, &path_section, CONF_REQUIRED, "The paths that this route matches."),
+	CONF_SECTION(struct route_conf, match, &match_section, CONF_OPTIONAL, "Further conditions on the method, scheme, client, headers, query or cookies."),
+	CONF_SECTION_OPTIONAL(struct route_conf, proxy,   &proxy_section,   "Forwards requests to the origins of a pool."),
+	CONF_SECTION_OPTIONAL(struct route_conf, respond, &respond_section, "Sends a fixed response from the edge."),
+	CONF_SECTION_OPTIONAL(struct route_conf, files,   &files_section,   "Serves static files from a directory."),
+	CONF_SECTION_OPTIONAL(struct route_conf, redirect, &redirect_section, "Redirects clients to another URL."),
+	{ .name = "guards", .type = CONF_TYPE_LIST, CONF_AT(struct route_conf, guards), .n_offset = offsetof(struct route_conf, n_guards), .item = CONF_TYPE_STRING,
+	  .set_offset = offsetof(struct route_conf, guards_set), .help = "Names of `guards` that apply to this route, after those of the service." },
+	CONF_SECTION(struct route_conf, rewrite, &rewrite_section, CONF_OPTIONAL, "Rewrites the path and query for `proxy`, `files` or `redirect`."),
+	CONF_SECTION(struct route_conf, request_headers,  &request_headers_section,  CONF_OPTIONAL, "Changes request headers, after the service's changes."),
+	CONF_SECTION(struct route_conf, response_headers, &response_headers_section, CONF_OPTIONAL, "Changes response headers, after the service's changes."),
+	POLISH_KEYS(struct route_conf),
+	CONF_SECTION_OPTIONAL(struct route_conf, mirror,  &mirror_section,  "Sends copies of the proxied requests to another pool."),
+	CONF_SECTION_OPTIONAL(struct route_conf, cache,   &cache_section,   "Caches the responses of `proxy` in a cache store."),
+	CONF_SECTION_OPTIONAL(struct route_conf, compress, &compress_section, "Compresses responses. Give a list of encodings, such as `[zstd, br, gzip]`, or a section with further options."),
+	CONF_CHOICE (struct route_conf, priority, priorities, "normal", "Load shedding priority of this route. Above `limits.max_queue_delay`, `low` requests are refused first and `high` requests last."),
+	{ .name = "max_body", .type = CONF_TYPE_SIZE, CONF_AT(struct route_conf, max_body_bytes), .has_range = true, .min = 0, .max = 1ULL << 50, .set_offset = offsetof(struct route_conf, max_body_set),
+	  .help = "Maximum request body (upload) size; a larger body gets 413. 0 means no limit. The default is the service's `max_body`." },
+	{ .name = "access_log", .type = CONF_TYPE_BOOL, .offset = offsetof(struct route_conf, access_log), .set_offset = offsetof(struct route_conf, access_log_set),
+	  .help = "Whether this route's requests are written to the access logs. The default is the service's setting." },
+	CONF_END
+};
+const struct conf_section route_section = {
+	.name = "services[].routes[]", .struct_size = sizeof(struct route_conf), .keys = route_keys,
+	.help = "A route matches requests and has one action: `proxy`, `files`, `respond` or `redirect`. With both `files` and `proxy`, requests for missing files are proxied.",
+};
+/* clang-format on */
+
+/* ---- which requests ----------------------------------------------------------------------------
+ */
+
+static void path_text_check(struct conf *conf, const char *const *text, const char *what)
+{
+	path_check(conf, text, what);
+	if (*text && strchr(*text, '?'))
+		conf_fault(conf, text,
+			   "a path cannot contain \"?\": use \"match.query\" for query parameters");
+}
+
+static void regex_check(struct conf *conf, const char *const *text)
+{
+	struct regex *regex = NULL;
+	char reterr[REGEX_TEXT] = "out of memory";
+
+	if (*text && regex_new(span_str(*text), &regex, reterr) < 0)
+		conf_fault(conf, text, "%s", reterr);
+	if (*text)
+		regex_syntax_warn(conf, text);
+	regex_free(regex);
+}
+
+static void route_path_check(struct conf *conf, const struct route_path_conf *path)
+{
+	path_text_check(conf, &path->exact, "path");
+	path_text_check(conf, &path->prefix, "prefix");
+	regex_check(conf, &path->regex);
+	if (path->exact ? path->prefix || path->regex : !path->prefix && !path->regex)
+		conf_fault(conf, path,
+			   "expected either \"exact\", or \"prefix\", \"regex\" or both");
+	if (path->before_regex && (!path->prefix || path->regex))
+		conf_fault(conf, &path->before_regex,
+			   "\"before_regex\" needs a \"prefix\" without a \"regex\"");
+}
+
+static void value_check(struct conf *conf, const struct match_value_conf *value)
+{
+	unsigned n = (value->value != NULL) + (value->prefix != NULL) + (value->regex != NULL);
+
+	if (n > 1)
+		conf_fault(conf, value,
+			   "expected at most one of \"value\", \"prefix\" and \"regex\"");
+	if (value->name && !value->name[0])
+		conf_fault(conf, &value->name, "expected a name");
+	regex_check(conf, &value->regex);
+}
+
+void match_values_check(struct conf *conf, const struct match_value_conf *values, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		value_check(conf, &values[i]);
+}
+
+static void match_check(struct conf *conf, const struct match_conf *match, bool trace)
+{
+	size_t n_refused = 0;
+
+	for (size_t i = 0; i < match->n_methods; i++) {
+		const char *const *method = &match->methods[i];
+		if (!*method)
+			continue;
+		if (!http_token_is_valid(span_str(*method)))
+			conf_fault(conf, method, "\"%s\" is not a valid method", *method);
+		n_refused += strcmp(*method, "CONNECT") == 0 ||
+			     (!trace && strcmp(*method, "TRACE") == 0);
+	}
+	if (n_refused && n_refused == match->n_methods)
+		conf_warn(conf, &match->methods,
+			  "this route can never match: CONNECT is always refused, and TRACE needs "
+			  "`trace: true` on the service");
+	match_values_check(conf, match->headers, match->n_headers);
+	match_values_check(conf, match->query, match->n_query);
+	match_values_check(conf, match->cookies, match->n_cookies);
+	for (size_t i = 0; i < match->n_headers; i++)
+		field_name_check(conf, &match->headers[i].name);
+}
+
+/* ---- what is done ------------------------------------------------------------------------------
+ */
+
+static void action_check(struct conf *conf, const struct route_conf *route)
+{
+	const struct route_respond_conf *respond = &route->respond;
+	const struct route_proxy_conf *proxy = &route->proxy;
+
+	for (size_t i = 0; i < proxy->n_upgrade; i++)
+		protocol_check(conf, &proxy->upgrade[i]);
+	if (respond->set) {
+		field_value_check(conf, &respond->content_type);
+		template_check(conf, &respond->body);
+	}
+	redirect_check(conf, route);
+	rewrite_check(conf, route);
+	if ((proxy->set || route->files.set) + respond->set + route->redirect.set != 1)
+		conf_fault(conf, route,
+			   "expected exactly one of \"proxy\", \"files\", \"respond\" and "
+			   "\"redirect\", "
+			   "or \"files\" and \"proxy\"");
+	if (respond->set && respond->body && respond->body[0] &&
+	    (respond->status == 204 || respond->status == 304))
+		conf_fault(conf, &respond->body, "a response with status %u has no body",
+			   respond->status);
+}
+
+void routes_check(struct conf *conf, const struct edge_conf *edge,
+		  const struct service_conf *service)
+{
+	for (size_t i = 0; i < service->n_routes; i++) {
+		struct route_conf *route = &service->routes[i];
+		spelling_fix_prefix(conf, &route->path.prefix);
+		spelling_fix_methods(route->match.methods, route->match.n_methods);
+		route_path_check(conf, &route->path);
+		match_check(conf, &route->match, service->trace);
+		action_check(conf, route);
+		fields_check(conf, &route->request_headers, FIELDS_OF_REQUEST);
+		fields_check(conf, &route->response_headers, FIELDS_OF_RESPONSE);
+		polish_check(conf, &route->polish);
+		guard_names_check(conf, edge, route->guards, route->n_guards);
+		cache_check(conf, edge, route);
+		files_check(conf, route);
+		mirror_check(conf, edge, route);
+		redirect_warn(conf, edge, service, route);
+		compress_check(conf, &route->compress);
+		if (route->proxy.set)
+			proxy_pools_check(conf, edge, &route->proxy);
+	}
+	if (service->n_routes == 0)
+		conf_fault(conf, &service->routes, "expected at least one route");
+}
+
+static void on_shadow(void *arg, enum route_shadow shadow, const void *place,
+		      const struct route *by)
+{
+	struct conf *conf = arg;
+
+	switch (shadow) {
+	case ROUTE_SHADOW_COVERED:
+		conf_warn(conf, place,
+			  "this route can never match: the route on line %u takes precedence for "
+			  "all of its requests",
+			  conf_line(conf, route_place(by)));
+		return;
+	case ROUTE_SHADOW_CONTRADICTION:
+		conf_warn(conf, place,
+			  "this route can never match: its conditions contradict each other");
+		return;
+	case ROUTE_SHADOW_NO_PATH:
+		conf_warn(conf, place,
+			  "this route can never match: no path matches its regular expression "
+			  "(paths begin "
+			  "with \"/\")");
+		return;
+	}
+	UNREACHABLE();
+}
+
+void routes_warn(struct conf *conf, const struct route_table *table, struct regex_scratch *scratch)
+{
+	route_shadows_find(table, scratch, on_shadow, conf);
+}
+
+static bool is_ascii(const char *text)
+{
+	while (*text && isascii(*text))
+		text++;
+	return !*text;
+}
+
+/* A glob, a regular expression, or a placeholder such as "/{id}" or "/:id". */
+static bool looks_like_pattern(const char *path)
+{
+	const char *colon = strstr(path, "/:");
+
+	return strpbrk(path, "*\\") || strstr(path, "/{") || strstr(path, "/(") ||
+	       strstr(path, "/[") || span_ends(span_str(path), SPAN_LIT("$")) ||
+	       (colon && isalpha((unsigned char)colon[2]));
+}
+
+/* "\?" outside a character class. */
+static bool has_literal_question_mark(const char *regex)
+{
+	bool in_class = false;
+
+	for (const char *at = regex; *at; at++) {
+		if (*at == '[' || *at == ']')
+			in_class = *at == '[';
+		else if (*at == '\\' && at[1] && *++at == '?' && !in_class)
+			return true;
+	}
+	return false;
+}
+
+static bool has_nginx_operator(struct span regex)
+{
+	static const char *const operators[] = {
+		"~ ", "~*", "~^", "~/", "~\\.", "^~ ", "= /", "!~"
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(operators); i++) {
+		if (span_starts(regex, span_str(operators[i])))
+			return true;
+	}
+	return false;
+}
+
+/* A slash is also how paths begin and end, so it takes an anchor inside the delimiters, or a flag
+ * after an expression with escapes. */
+static bool has_delimiters(const char *regex)
+{
+	if (!regex[0] || !strchr("/#@!~\"'", regex[0]))
+		return false;
+	const char *last = strrchr(regex, regex[0]);
+	if (last == regex || last[1 + strspn(last + 1, "gimsux")])
+		return false;
+	return regex[1] == '^' || (last[-1] == '$' && last[-2] != '\\') ||
+	       (strcmp(last + 1, "i") == 0 && strchr(regex, '\\'));
+}
+
+void regex_syntax_warn(struct conf *conf, const char *const *regex)
+{
+	if (has_delimiters(*regex))
+		conf_warn(conf, regex,
+			  "the delimiters of \"%.80s\" are part of the regular expression: remove "
+			  "them and any flags; \"(?i)\" at the start ignores case",
+			  *regex);
+	else if (has_nginx_operator(span_str(*regex)))
+		conf_warn(conf, regex,
+			  "the nginx operator at the start of \"%.80s\" is part of the regular "
+			  "expression: remove it; nginx's \"~*\" is \"(?i)\"",
+			  *regex);
+}
+
+static bool serves_files(const struct service_conf *service)
+{
+	for (size_t i = 0; i < service->n_routes; i++) {
+		if (service->routes[i].files.set)
+			return true;
+	}
+	return false;
+}
+
+static void path_warn(struct conf *conf, const struct service_conf *service,
+		      const struct route_path_conf *path)
+{
+	const char *const *text = path->exact ? &path->exact : &path->prefix;
+
+	if (*text && looks_like_pattern(*text))
+		conf_warn(conf, text,
+			  "\"%.80s\" is compared literally, not as a pattern: use `prefix` for all "
+			  "paths below one, or `regex`",
+			  *text);
+	if (!path->regex)
+		return;
+	if (has_literal_question_mark(path->regex))
+		conf_warn(conf, &path->regex,
+			  "\"\\?\" never matches, because the path excludes the query: use "
+			  "`match.query`");
+	/* Paths of files are matched again after decoding. */
+	if (!is_ascii(path->regex) && !strchr(path->regex, '%') && !serves_files(service))
+		conf_warn(conf, &path->regex,
+			  "a regular expression sees the path percent-encoded, as clients send it: "
+			  "write non-ASCII characters as their UTF-8 escapes, such as %%C3%%BC");
+}
+
+static void query_warn(struct conf *conf, const struct match_value_conf *query)
+{
+	const char *const *value = query->value ? &query->value : &query->prefix;
+
+	if (strpbrk(query->name, "?&=# ") || !is_ascii(query->name))
+		conf_warn(conf, &query->name,
+			  "no query parameter is named \"%.80s\": write only the name, "
+			  "percent-encoded, and the value in `value`",
+			  query->name);
+	if (*value && (strpbrk(*value, "&# ") || !is_ascii(*value)))
+		conf_warn(conf, value,
+			  "the query is compared without decoding: percent-encode \"%.80s\" as "
+			  "clients do",
+			  *value);
+}
+
+static void match_warn(struct conf *conf, const struct match_conf *match)
+{
+	for (size_t i = 0; i < match->n_query; i++)
+		query_warn(conf, &match->query[i]);
+	for (size_t i = 0; i < match->n_cookies; i++) {
+		if (strpbrk(match->cookies[i].name, "=;"))
+			conf_warn(conf, &match->cookies[i].name,
+				  "no cookie name contains \"=\" or \";\": write only the name, "
+				  "and the value in `value`");
+	}
+	for (size_t i = 0; i < match->n_methods; i++) {
+		const char *method = match->methods[i];
+
+		if (strpbrk(method, "*|") || strcasecmp(method, "any") == 0 ||
+		    strcasecmp(method, "all") == 0)
+			conf_warn(conf, &match->methods[i],
+				  "\"%.80s\" is compared literally: list each method, or remove "
+				  "`methods` to match all",
+				  method);
+	}
+}
+
+static void scheme_warn(struct conf *conf, const struct listener_summary *listeners,
+			const struct service_conf *service, const struct route_conf *route)
+{
+	const char *path = route->path.exact ?: route->path.prefix ?: route->path.regex ?: "";
+
+	if (route->match.scheme == SCHEME_HTTPS && !listeners->may_be_secure)
+		conf_warn(conf, &route->match.scheme,
+			  "this route can never match: no request arrives by HTTPS; add `tls` to a "
+			  "listener, or list the TLS proxy in `forwarded.trusted`");
+	if (route->match.scheme == SCHEME_HTTP && service->https_only &&
+	    !strstr(path, "well-known"))
+		conf_warn(conf, &route->match.scheme,
+			  "`https_only` redirects HTTP requests before this route is tried: remove "
+			  "one of the two");
+}
+
+static void redirect_target_warn(struct conf *conf, const struct route_redirect_conf *redirect)
+{
+	uint16_t port;
+
+	if (redirect->host &&
+	    (strchr(redirect->host, '/') || (!strchr(redirect->host, '$') &&
+					     !authority_is_valid(span_str(redirect->host), &port))))
+		conf_warn(conf, &redirect->host,
+			  "`host` is not a host with an optional port, so requests get 400: use "
+			  "`location` for a URL");
+	if (span_starts(span_str(redirect->location), SPAN_LIT("www.")) ||
+	    span_starts(span_str(redirect->location), SPAN_LIT("$host")))
+		conf_warn(conf, &redirect->location,
+			  "clients read a location without a scheme as a relative path: begin it "
+			  "with \"https://\"");
+}
+
+static bool has_location(const struct field_conf *fields, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (strcasecmp(fields[i].name, "Location") == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool sets_location(const struct fields_conf *headers)
+{
+	return has_location(headers->set, headers->n_set) ||
+	       has_location(headers->add, headers->n_add) ||
+	       has_location(headers->append, headers->n_append);
+}
+
+static void respond_warn(struct conf *conf, const struct service_conf *service,
+			 const struct route_conf *route)
+{
+	uint32_t status = route->respond.status;
+	bool is_redirect = (status >= 301 && status <= 303) || status == 307 || status == 308;
+
+	if (route->respond.set && is_redirect && !sets_location(&route->response_headers) &&
+	    !sets_location(&service->response_headers))
+		conf_warn(conf, &route->respond.status,
+			  "`respond` sends status %u without a Location header, so clients are not "
+			  "redirected: use `redirect: {status: %u, location: URL}`",
+			  status, status);
+}
+
+static void file_types_warn(struct conf *conf, const struct files_conf *files)
+{
+	for (size_t i = 0; i < files->n_types; i++) {
+		const char *const *extension = &files->types[i].extension;
+
+		if (strpbrk(*extension, "./*, "))
+			conf_warn(conf, extension,
+				  "\"%.80s\" can never match: write one extension, the text after "
+				  "the last dot of a file name",
+				  *extension);
+		for (size_t k = 0; k < i; k++) {
+			if (strcasecmp(*extension, files->types[k].extension) == 0)
+				conf_warn(conf, extension,
+					  "\"%.80s\" is listed twice, because extensions are "
+					  "case-insensitive: remove one",
+					  *extension);
+		}
+	}
+}
+
+static void files_warn(struct conf *conf, const struct route_conf *route)
+{
+	const struct files_conf *files = &route->files;
+	bool tries_directory = files->n_try == 0;
+
+	seconds_warn(conf, &files->expires_ms);
+	file_types_warn(conf, files);
+	if (files->expires_ms && files->cache_control &&
+	    strcasestr(files->cache_control, "max-age"))
+		conf_warn(conf, &files->cache_control,
+			  "`expires` adds a second max-age to Cache-Control: remove one of them");
+	for (size_t i = 0; i < files->n_try; i++) {
+		tries_directory |= span_ends(span_str(files->try[i]), SPAN_LIT("/"));
+		if (route->proxy.set && isdigit((unsigned char)files->try[i][0]))
+			conf_warn(conf, &files->try[i],
+				  "this status is never sent, because `proxy` answers for missing "
+				  "files: remove it");
+	}
+	if (files->n_index && !tries_directory)
+		conf_warn(conf, &files->index,
+			  "`index` has no effect, because `try` has no directory: add \"$path/\"");
+}
+
+static void compress_warn(struct conf *conf, const struct compress_conf *compress)
+{
+	const struct compress_levels_conf *levels = &compress->levels;
+	const uint32_t *const places[N_CODINGS] = {
+		[CODING_ZSTD] = &levels->zstd,
+		[CODING_BR] = &levels->br,
+		[CODING_GZIP] = &levels->gzip,
+	};
+	bool is_used[N_CODINGS] = { false };
+
+	for (size_t i = 0; i < compress->n_codings; i++)
+		is_used[compress->codings[i]] = true;
+	for (size_t i = 0; i < N_CODINGS; i++) {
+		if (levels->is_set[i] && !is_used[i])
+			conf_warn(conf, places[i],
+				  "this level has no effect, because its encoding is not in "
+				  "`encodings`: add it there, or remove the level");
+	}
+	if (compress->types_set && compress->n_types == 0)
+		conf_warn(conf, &compress->types,
+			  "nothing is compressed, because `types` is empty: remove it to use the "
+			  "default types");
+	for (size_t i = 0; i < compress->n_types; i++) {
+		if (strncasecmp(compress->types[i], "application/grpc",
+				strlen("application/grpc")) == 0)
+			conf_warn(conf, &compress->types[i],
+				  "gRPC responses are never compressed by the edge: remove this "
+				  "type, and use gRPC's own compression");
+	}
+}
+
+void route_warn(struct conf *conf, const struct listener_summary *listeners,
+		const struct service_conf *service, const struct route_conf *route)
+{
+	uint64_t buffer_bytes = route->proxy.buffer_request_bytes;
+
+	path_warn(conf, service, &route->path);
+	match_warn(conf, &route->match);
+	scheme_warn(conf, listeners, service, route);
+	redirect_target_warn(conf, &route->redirect);
+	respond_warn(conf, service, route);
+	wildcards_warn(conf, route->rewrite.query.remove, route->rewrite.query.n_remove);
+	headers_warn(conf, &route->request_headers);
+	headers_warn(conf, &route->response_headers);
+	polish_warn(conf, listeners, &route->polish);
+	route_variables_warn(conf, route);
+	if (route->files.set)
+		files_warn(conf, route);
+	if (route->cache.set)
+		cache_warn(conf, route);
+	if (route->compress.set)
+		compress_warn(conf, &route->compress);
+	if (route->guards_set && route->n_guards == 0 && service->n_guards)
+		conf_warn(conf, &route->guards,
+			  "an empty list does not turn off the service's guards: move those to the "
+			  "routes that need them");
+	if (route->max_body_set && buffer_bytes &&
+	    (route->max_body_bytes == 0 || route->max_body_bytes > buffer_bytes))
+		conf_warn(conf, &route->max_body_bytes,
+			  "bodies larger than `proxy.buffer_request` get 413 despite `max_body`: "
+			  "raise `buffer_request`, or remove it");
+}

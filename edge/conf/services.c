@@ -1,0 +1,375 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * services: the keys of this section, and their validation.
+ */
+#include "cluster/model/service_limits.h"
+#include "core/base/clock.h"
+#include "core/base/obj.h"
+#include "edge/conf/conf_priv.h"
+#include "edge/http/host.h"
+
+/* clang-format off */
+static const struct conf_key hsts_keys[] = {
+	CONF_DURATION(struct hsts_conf, "max_age", max_age_ms, 0, 3 * 366LL * DAY_MS, "365d", "How long browsers use only HTTPS for the host. 0s makes them forget the policy."),
+	CONF_BOOL    (struct hsts_conf, include_subdomains, "false", "Applies the HSTS policy to all subdomains as well."),
+	CONF_BOOL    (struct hsts_conf, preload, "false", "Adds the `preload` directive, which permits inclusion in the browsers' HSTS preload list."),
+	CONF_END
+};
+static const struct conf_section hsts_section = {
+	.name = "services[].hsts", .struct_size = sizeof(struct hsts_conf), .keys = hsts_keys,
+	.help = "Adds Strict-Transport-Security (HSTS, RFC 6797) to every response over TLS, replacing the origin's header.",
+};
+
+static const struct conf_key capacity_keys[] = {
+	CONF_COUNT(struct service_capacity, requests_per_second, 0, 100000000, "0", "Requests per second that the service can handle through this edge. A region's capacity is the sum over its edges. With 0, only `node.capacity` applies."),
+	CONF_END
+};
+static const struct conf_section capacity_section = {
+	.name = "services[].capacity", .struct_size = sizeof(struct service_capacity), .keys = capacity_keys,
+	.help = "Capacity of a service whose origins saturate before the edge does. See docs/guides/dns/capacity.md.",
+};
+
+static const struct conf_key error_page_keys[] = {
+	{ .name = "status", .type = CONF_TYPE_LIST, .offset = offsetof(struct error_page_conf, status), .n_offset = offsetof(struct error_page_conf, n_status),
+	  .item = CONF_TYPE_COUNT, .has_range = true, .min = 400, .max = 599, .max_items = 64, .required = true, .help = "The HTTP status codes that use this page." },
+	CONF_PATH  (struct error_page_conf, file, CONF_OPTIONAL, CONF_NO_INITIAL, "File with the page, read at start and at each reload. Variables in it are expanded and HTML-escaped. Write `$$` for a dollar sign."),
+	CONF_STRING(struct error_page_conf, body, CONF_OPTIONAL, CONF_NO_INITIAL, "Text of the page, with variables, as an alternative to `file`."),
+	CONF_STRING(struct error_page_conf, content_type, CONF_OPTIONAL, "text/html; charset=utf-8", "Content-Type header of the page."),
+	CONF_BOOL  (struct error_page_conf, intercept, "false", "Also replaces an origin's response with this status, except for gRPC (nginx `proxy_intercept_errors`). The origin's WWW-Authenticate, Allow and Retry-After headers are kept."),
+	CONF_END
+};
+const struct conf_section error_page_section = {
+	.name = "error_pages[]", .struct_size = sizeof(struct error_page_conf), .keys = error_page_keys,
+	.help = "A custom error page. A service's pages take precedence over the top-level ones. Without a page, the body is one line of text.",
+};
+
+static const struct conf_key service_keys[] = {
+	CONF_STRING (struct service_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "Unique name of the service. Use the same name on all edges, because GTMs steer by it."),
+	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "Host names of the service, without a port. `*.example.com` matches all subdomains, and `.example.com` also the domain itself. `*` or `_` matches all other hosts."),
+	CONF_LIST   (struct service_conf, routes, n_routes, &route_section, CONF_OPTIONAL, "The routes of the service. At least one is required, unless the service only has `pools`."),
+	CONF_LIST_OF(struct service_conf, pools, n_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "Pools of TCP listeners whose health determines this service's health for GTMs. Such a service needs no hosts or routes."),
+	CONF_SECTION(struct service_conf, capacity, &capacity_section, CONF_OPTIONAL, "The request rate that the service can handle. Above it, DNS moves clients to other regions (spillover)."),
+	CONF_SIZE   (struct service_conf, "max_body", max_body_bytes, 0, 1ULL << 50, "0", "Maximum request body (upload) size; a larger body gets 413. 0 means no limit. Like nginx's `client_max_body_size`."),
+	CONF_LIST_OF(struct service_conf, guards, n_guards, CONF_TYPE_STRING, CONF_OPTIONAL, "Names of `guards` that apply to all routes of the service."),
+	CONF_SECTION_OPTIONAL(struct service_conf, hsts, &hsts_section, "Sends the Strict-Transport-Security (HSTS) header over TLS."),
+	CONF_BOOL   (struct service_conf, https_only, "false", "Redirects HTTP requests to the same URL over HTTPS, with status 308. ACME challenges under `/.well-known/acme-challenge/` are exempt."),
+	CONF_SECTION(struct service_conf, request_headers,  &request_headers_section,  CONF_OPTIONAL, "Changes request headers on all routes of the service."),
+	CONF_SECTION(struct service_conf, response_headers, &response_headers_section, CONF_OPTIONAL, "Changes response headers on all routes of the service."),
+	POLISH_KEYS(struct service_conf),
+	CONF_LIST   (struct service_conf, error_pages, n_error_pages, &error_page_section, CONF_OPTIONAL, "Custom error pages for this service."),
+	CONF_BOOL   (struct service_conf, access_log, "true", "Whether the service's requests are written to the access logs. A route can override it."),
+	CONF_BOOL   (struct service_conf, rescue, "true", "Lets this service use rescue (cross-region request forwarding), both to and from other regions. It needs a listener with `rescue`."),
+	CONF_BOOL   (struct service_conf, error_steering, "true", "Reports failed requests to the cluster, so that GTMs move clients away from a region that fails while others work. See docs/guides/dns/error-steering.md."),
+	{ .name = "stall_timeout", .type = CONF_TYPE_DURATION, CONF_AT(struct service_conf, stall_timeout_ms), .has_range = true, .min = 0, .max = DAY_MS, .initial = "3s",
+	  .set_offset = offsetof(struct service_conf, stall_timeout_set), .help = "How long a request may wait for a response before `error_steering` counts it as failed. The wait must also be twice as long as the slowest recent response for that path. The request is not aborted. 0s turns this off." },
+	CONF_BOOL   (struct service_conf, ignore_client_abort, "false", "Lets the origin request continue when an HTTP/1 client closes its connection, instead of cancelling it. Like nginx's `proxy_ignore_client_abort on`."),
+	CONF_BOOL   (struct service_conf, trace, "false", "Forwards TRACE requests to origins, which may echo their headers. Otherwise TRACE gets 405."),
+	{ .name = "degraded_below", .type = CONF_TYPE_COUNT, .offset = offsetof(struct service_conf, degraded_below_pct), .suffix = "%", .has_range = true, .min = 0, .max = 100,
+	  .initial = "50", .set_offset = offsetof(struct service_conf, degraded_below_set), .help = "The service is reported as degraded when its healthy origins make up less than this percentage of the total origin weight." },
+	{ .name = "down_below", .type = CONF_TYPE_COUNT, .offset = offsetof(struct service_conf, down_below_pct), .suffix = "%", .has_range = true, .min = 1, .max = 100,
+	  .initial = "1", .help = "The service is reported as down when its healthy origins make up less than this percentage of the total origin weight. DNS then fails over, but requests that still arrive are served." },
+	CONF_END
+};
+const struct conf_section service_section = {
+	.name = "services[]", .struct_size = sizeof(struct service_conf), .keys = service_keys,
+	.help = "A virtual host: host names and their routes, under the name by which the cluster tracks its health.",
+};
+
+void error_pages_check(struct conf *conf, const struct error_page_conf *pages, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (!pages[i].file == !pages[i].body)
+			conf_fault(conf, &pages[i].status, "expected either \"file\" or \"body\"");
+		field_value_check(conf, &pages[i].content_type);
+		template_check(conf, &pages[i].body);
+	}
+}
+
+/* A name, an IP, "*.name" or "*". */
+static bool host_ok(struct span host)
+{
+	return span_eq(host, SPAN_LIT("*")) || is_host_pattern(host);
+}
+
+static void hosts_check(struct conf *conf, const struct service_conf *service, struct name **hosts)
+{
+	for (size_t i = 0; i < service->n_hosts; i++) {
+		const char **host = &service->hosts[i];
+		if (!*host)
+			continue;
+		spelling_fix_host(conf, host);
+		if (!host_ok(span_str(*host)))
+			conf_fault(conf, host, "\"%s\" is not a valid host: %s", *host,
+				   spelling_host_advice(*host)
+					   ?: "expected a name without port, \"*.example.com\" or "
+					      "\"*\"");
+		else if (!name_add(conf, hosts, span_str(*host)))
+			conf_fault(
+				conf, host,
+				"the host \"%s\" is listed already: a host belongs to one service",
+				*host);
+	}
+	if (service->n_hosts == 0 && (service->n_routes || service->n_pools == 0))
+		conf_fault(conf, &service->hosts, "expected at least one host");
+}
+
+static bool serves_http(const struct edge_conf *edge)
+{
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		if (!edge->listeners[i].tcp.set)
+			return true;
+	}
+	return false;
+}
+
+/* A cluster member must be able to report all of its services. */
+static void report_limits_check(struct conf *conf, const struct edge_conf *edge)
+{
+	size_t n_bytes = 0;
+
+	for (size_t i = 0; i < edge->n_services; i++) {
+		const char *const *name = &edge->services[i].name;
+
+		if (!*name || !(*name)[0])
+			continue;
+		n_bytes += service_report_bytes(*name);
+		if (!service_report_name_is_valid(*name))
+			conf_fault(conf, name,
+				   "in a cluster, a service name is limited to %d printable ASCII "
+				   "characters; this one has %zu bytes: rename the service",
+				   SERVICE_REPORT_MAX_NAME_BYTES, strlen(*name));
+	}
+	if (edge->n_services > SERVICE_REPORT_MAX_SERVICES)
+		conf_fault(conf, &edge->services,
+			   "%zu services exceed the limit of %d for an edge in a cluster: merge "
+			   "services, or spread them over more edges",
+			   edge->n_services, SERVICE_REPORT_MAX_SERVICES);
+	else if (n_bytes > SERVICE_REPORT_MAX_BYTES)
+		conf_fault(
+			conf, &edge->services,
+			"the health report of %zu services takes %zu bytes (each name plus %d), "
+			"and the limit is %d: shorten the names, or spread the services over more "
+			"edges",
+			edge->n_services, n_bytes, SERVICE_REPORT_ROW_BYTES,
+			SERVICE_REPORT_MAX_BYTES);
+}
+
+void services_check(struct conf *conf, const struct edge_conf *edge)
+{
+	CLEANUP(names_free) struct name *names = NULL;
+	CLEANUP(names_free) struct name *hosts = NULL;
+
+	for (size_t i = 0; i < edge->n_services; i++) {
+		const struct service_conf *service = &edge->services[i];
+		name_check(conf, &names, &service->name, "service");
+		hosts_check(conf, service, &hosts);
+		fields_check(conf, &service->request_headers, FIELDS_OF_REQUEST);
+		fields_check(conf, &service->response_headers, FIELDS_OF_RESPONSE);
+		polish_check(conf, &service->polish);
+		guard_names_check(conf, edge, service->guards, service->n_guards);
+		if (service->n_routes || service->n_hosts)
+			routes_check(conf, edge, service);
+		for (size_t j = 0; j < service->n_pools; j++)
+			pool_name_check(conf, edge, &service->pools[j]);
+	}
+	if (edge->cluster.set)
+		report_limits_check(conf, edge);
+	if (edge->n_services == 0 && serves_http(edge))
+		conf_fault(conf, &edge->services,
+			   "expected at least one service, because there is an HTTP listener");
+}
+
+enum { HOST_ARENA_BYTES = 64 << 10, MAX_STATUS = 599, PRELOAD_MIN_S = 365 * 86400 };
+
+void seconds_warn(struct conf *conf, const int64_t *value_ms)
+{
+	if (*value_ms % MS_PER_S)
+		conf_warn(conf, value_ms,
+			  "this setting counts whole seconds, so %lldms is rounded: write %llds",
+			  (long long)*value_ms, (long long)MAX(*value_ms / MS_PER_S, 1));
+}
+
+bool authority_is_valid(struct span text, uint16_t *ret_port)
+{
+	CLEANUP(arena_fini) struct arena arena;
+	struct http_host host = { .port = 0 };
+
+	arena_init(&arena, HOST_ARENA_BYTES);
+	int r = http_host_parse(text, &arena, &host);
+	*ret_port = host.port;
+	return r != HTTP_HOST_BAD;
+}
+
+/* `wildcards` has the hosts that begin with an asterisk, without it. */
+static void host_warn(struct conf *conf, const char *const *host, struct name *wildcards)
+{
+	struct span text = span_str(*host);
+	uint16_t port;
+
+	if (!authority_is_valid(span_from(text, text.at[0] == '.'), &port))
+		conf_warn(conf, host,
+			  "the host \"%s\" can never match: write a DNS name, an IPv4 address, or "
+			  "an IPv6 address in brackets",
+			  *host);
+	else if (port || span_ends(text, SPAN_LIT(":")))
+		conf_warn(conf, host,
+			  "the host \"%s\" can never match: hosts are compared without the port, "
+			  "on all listeners; remove the port",
+			  *host);
+	else if (span_eq(text, SPAN_LIT("_")) && name_known(wildcards, SPAN_LIT("")))
+		conf_warn(conf, host,
+			  "the host \"_\" has no effect, because \"*\" takes all other hosts: "
+			  "remove one of them");
+	else if (text.at[0] == '.' && name_known(wildcards, text))
+		conf_warn(
+			conf, host,
+			"the host \"%s\" matches no subdomain, because \"*%s\" takes them: remove "
+			"the leading dot",
+			*host, *host);
+}
+
+static void error_pages_warn(struct conf *conf, const struct error_page_conf *pages, size_t n)
+{
+	bool seen[MAX_STATUS + 1] = { false };
+
+	for (size_t i = 0; i < n; i++) {
+		if (pages[i].n_status == 0)
+			conf_warn(conf, &pages[i].status,
+				  "this page is never used, because `status` is empty: list one");
+		for (size_t k = 0; k < pages[i].n_status; k++) {
+			if (seen[pages[i].status[k]])
+				conf_warn(conf, &pages[i].status[k],
+					  "status %u is listed already, and its first page is "
+					  "used: remove one",
+					  pages[i].status[k]);
+			seen[pages[i].status[k]] = true;
+		}
+	}
+}
+
+static void hsts_warn(struct conf *conf, const struct listener_summary *listeners,
+		      const struct hsts_conf *hsts)
+{
+	if (!hsts->set)
+		return;
+	seconds_warn(conf, &hsts->max_age_ms);
+	if (!listeners->has_https)
+		conf_warn(conf, hsts,
+			  "`hsts` is sent only over TLS, and no HTTP listener has `tls`: behind a "
+			  "TLS proxy, set Strict-Transport-Security in `response_headers`");
+	if (hsts->preload &&
+	    (!hsts->include_subdomains || hsts->max_age_ms / MS_PER_S < PRELOAD_MIN_S))
+		conf_warn(conf, &hsts->preload,
+			  "the HSTS preload list refuses this policy: set `include_subdomains: "
+			  "true` and a `max_age` of at least 365d");
+}
+
+static bool has_changes(const struct fields_conf *fields)
+{
+	return fields->n_remove || fields->n_set || fields->n_append || fields->n_add;
+}
+
+/* For a service that has only `pools`. */
+static void http_keys_warn(struct conf *conf, const struct service_conf *service)
+{
+	const struct polish_conf *polish = &service->polish;
+	const struct {
+		bool is_set;
+		const void *place;
+		const char *key;
+	} keys[] = {
+		{ service->n_guards, &service->guards, "guards" },
+		{ service->max_body_bytes, &service->max_body_bytes, "max_body" },
+		{ service->hsts.set, &service->hsts, "hsts" },
+		{ service->https_only, &service->https_only, "https_only" },
+		{ service->trace, &service->trace, "trace" },
+		{ service->n_error_pages, &service->error_pages, "error_pages" },
+		{ has_changes(&service->request_headers), &service->request_headers,
+		  "request_headers" },
+		{ has_changes(&service->response_headers), &service->response_headers,
+		  "response_headers" },
+		{ polish->security_headers, &polish->security_headers, "security_headers" },
+		{ polish->cors.set, &polish->cors, "cors" },
+		{ polish->cookies.set, &polish->cookies, "cookies" },
+		{ polish->hide_server, &polish->hide_server, "hide_server" },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+		if (keys[i].is_set)
+			conf_warn(conf, keys[i].place,
+				  "`%s` applies only to HTTP, and this service has no routes: %s",
+				  keys[i].key,
+				  keys[i].place == &service->guards
+					  ? "set `guards` on the TCP listener"
+					  : "remove it");
+	}
+}
+
+static void steering_warn(struct conf *conf, const struct service_conf *service)
+{
+	if (service->stall_timeout_set && service->stall_timeout_ms && !service->error_steering)
+		conf_warn(conf, &service->stall_timeout_ms,
+			  "`stall_timeout` has no effect with `error_steering: false`: remove it");
+	if (service->degraded_below_set && service->degraded_below_pct &&
+	    service->degraded_below_pct <= service->down_below_pct)
+		conf_warn(conf, &service->degraded_below_pct,
+			  "the service is down before it is degraded: set `degraded_below` above "
+			  "`down_below` (%u)",
+			  service->down_below_pct);
+}
+
+static void service_warn(struct conf *conf, const struct listener_summary *listeners,
+			 const struct service_conf *service)
+{
+	bool proxies = false;
+
+	steering_warn(conf, service);
+	if (service->n_routes == 0) {
+		http_keys_warn(conf, service);
+		return;
+	}
+	if (!listeners->has_http)
+		conf_warn(conf, &service->routes,
+			  "these routes are never used, because every listener has `tcp`: add an "
+			  "HTTP listener");
+	hsts_warn(conf, listeners, &service->hsts);
+	headers_warn(conf, &service->request_headers);
+	headers_warn(conf, &service->response_headers);
+	polish_warn(conf, listeners, &service->polish);
+	error_pages_warn(conf, service->error_pages, service->n_error_pages);
+	for (size_t i = 0; i < service->n_routes; i++) {
+		const struct route_conf *route = &service->routes[i];
+
+		route_warn(conf, listeners, service, route);
+		proxies |= route->proxy.set;
+		if (!route->proxy.set && has_changes(&route->request_headers))
+			conf_warn(conf, &route->request_headers,
+				  "`request_headers` has no effect without `proxy`: use "
+				  "`response_headers` for what the client receives");
+	}
+	if (!proxies && has_changes(&service->request_headers))
+		conf_warn(conf, &service->request_headers,
+			  "`request_headers` has no effect, because no route has `proxy`: use "
+			  "`response_headers` for what the client receives");
+}
+
+void services_warn_ignored(struct conf *conf, const struct edge_conf *edge)
+{
+	const struct listener_summary listeners = listeners_summarize(edge);
+	CLEANUP(names_free) struct name *wildcards = NULL;
+
+	for (size_t i = 0; i < edge->n_services; i++) {
+		for (size_t k = 0; k < edge->services[i].n_hosts; k++) {
+			const char *host = edge->services[i].hosts[k];
+
+			if (host[0] == '*')
+				(void)name_add(conf, &wildcards, span_str(host + 1));
+		}
+	}
+	for (size_t i = 0; i < edge->n_services; i++) {
+		service_warn(conf, &listeners, &edge->services[i]);
+		for (size_t k = 0; k < edge->services[i].n_hosts; k++)
+			host_warn(conf, &edge->services[i].hosts[k], wildcards);
+	}
+	error_pages_warn(conf, edge->error_pages, edge->n_error_pages);
+}
