@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * access_log: the keys of this section, and their validation.
+ * access_log: keys and validation of `access_log`: destination, format, sampling and redaction.
  */
 #include "core/conf/path_check.h"
 #include "core/conf/status_set.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * acme: the keys of this section, and their validation.
+ * acme: keys and validation of `acme`. Also derives each certificate's ID and file paths.
  */
 #include <stdio.h>
 #include <unistd.h>
@@ -94,7 +94,7 @@ static void host_warn(struct conf *conf, const struct acme_certificate_conf *wan
 	}
 }
 
-/* A hash of them, whatever their order. */
+/* Returns a hash of the hosts that does not depend on their order. */
 static uint64_t hosts_check(struct conf *conf, const struct acme_certificate_conf *wanted)
 {
 	struct name *seen = NULL;
@@ -119,7 +119,7 @@ static uint64_t hosts_check(struct conf *conf, const struct acme_certificate_con
 	return hash;
 }
 
-/* False: none names it. */
+/* Sets the file in each listener that names the certificate. Returns false if none does. */
 static bool listeners_give(const struct edge_conf *edge, const struct acme_certificate_conf *wanted)
 {
 	bool is_served = false;

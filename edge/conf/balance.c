@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * balance: the keys of this section, and their validation.
+ * balance: keys and validation of a pool's load balancing policy, `hash` and `sticky`.
  */
 #include "edge/balance/pool.h"
 #include "edge/conf/conf_priv.h"
@@ -56,7 +56,7 @@ static void hash_check(struct conf *conf, const struct pool_conf *pool)
 			   "expected a percentage above 100, or 0 for no load bound");
 }
 
-/* What would end the cookie, or the field. */
+/* Rejects bytes that would end the cookie attribute or the header. */
 static bool is_attribute(struct span text)
 {
 	for (size_t i = 0; i < text.len; i++) {
@@ -99,7 +99,7 @@ static void origins_check(struct conf *conf, const struct pool_conf *pool, const
 				   "zone");
 	}
 	if (pool->discover.set)
-		return; /* who can tell? */
+		return; /* discovery may add such origins */
 	if (pool->n_origins && !any_weight)
 		conf_fault(conf, &pool->origins, "expected an origin with a weight above 0");
 	if (pool->n_origins && !any_first)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cache: the keys of this section, and their validation.
+ * cache: keys, validation and warnings for `stores` and for a route's `cache`.
  */
 #include "core/base/obj.h"
 #include "edge/conf/conf_priv.h"
@@ -147,7 +147,7 @@ void stores_check(struct conf *conf, const struct edge_conf *edge)
 		name_check(conf, &names, &edge->stores[i].name, "store");
 }
 
-/* Whether the entry `wide` takes every response that `narrow` would. */
+/* Whether the entry `wide` matches every status that `narrow` matches. */
 static bool status_covers(const char *wide, const char *narrow)
 {
 	uint64_t status;
@@ -241,7 +241,7 @@ static void key_warn(struct conf *conf, const struct cache_key_conf *key)
 	}
 }
 
-/* "1" is the way to say "always". */
+/* A single character is exempt, because "1" is the way to write "always". */
 static void conditions_warn(struct conf *conf, const char *const *conditions, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * compiled: a file becomes a document, structs, and what is made of them. What goes wrong on the
- * way is said at its place in the file, all of it at once.
+ * compiled: builds the runtime objects of a configuration: TLS contexts, caches, guards, routes.
+ * Errors are collected with their positions in the file and reported together.
  */
 #include "edge/conf/compiled.h"
 
@@ -104,7 +104,7 @@ struct known_tls {
 	char *settings;          /* owned */
 };
 
-/* All that pool_tls_make() uses. NULL: out of memory. */
+/* Serializes every setting that pool_tls_create() uses. Returns NULL if out of memory. */
 static char *pool_tls_settings(const struct pool_conf *pool)
 {
 	const struct span ca = span_str(pool->tls.ca), key = span_str(pool->tls.key);
@@ -126,7 +126,7 @@ static const struct known_tls *known_tls_find(struct known_tls *table, const cha
 	return known;
 }
 
-/* `entry`: zeroed room for pool i in the table. */
+/* `entry` is zeroed storage for the table entry of pool i. */
 static int pool_tls_share(struct edge_plan *plan, size_t i, struct known_tls **table,
 			  struct known_tls *entry)
 {
@@ -175,7 +175,7 @@ static int pool_keys_make(struct edge_plan *plan)
 		char text[RETERR_BYTES] = "";
 		int r = *key ? var_compile(edge_vars, span_str(*key), &plan->pool_keys[i], text)
 			     : 0;
-		if (r == -ENOMEM) /* what is wrong with it, edge_conf_check() has said */
+		if (r == -ENOMEM) /* edge_conf_check() has reported other errors */
 			return err_pass(r);
 	}
 	return 0;
@@ -197,7 +197,7 @@ static int tcp_make(struct edge_plan *plan)
 	return err_pass(r);
 }
 
-/* Pools mostly keep their order: the search starts at *from, and leaves it behind the match. */
+/* Pools rarely change order, so the search starts at *from, which is set to follow the match. */
 static struct queue_hall *hall_before(const struct edge_plan *before, const char *pool,
 				      size_t *from)
 {
@@ -214,7 +214,7 @@ static struct queue_hall *hall_before(const struct edge_plan *before, const char
 	return NULL;
 }
 
-/* Who waits since before a reload and who came after it wait for the same seats. */
+/* A queue survives a reload, because old and new requests wait for the same origin slots. */
 static int pool_halls_make(struct edge_plan *plan, const struct edge_plan *before)
 {
 	size_t from = 0;
@@ -270,7 +270,7 @@ static int logs_make(struct edge_plan *plan)
 	return err_pass(r);
 }
 
-/* Only when nothing was wrong: the map takes names and prefixes for checked. */
+/* Requires a configuration without errors: the service map trusts host names and prefixes. */
 static int services_make(struct edge_plan *plan)
 {
 	const struct edge_conf *edge = plan->edge;
@@ -359,8 +359,8 @@ static struct cache *cache_before(const struct edge_plan *before, const char *na
 	return NULL;
 }
 
-/* Those that were there stay, with what is stored. They take on their new size when the plan is
- * taken: it may be refused yet. */
+/* Existing stores are kept with their contents. A new size takes effect only when the configuration
+ * is applied, because it may still be rejected. */
 static int caches_make(struct edge_plan *plan, const struct edge_plan *before)
 {
 	plan->caches = calloc(plan->edge->n_stores + 1, sizeof(struct cache *));
@@ -510,7 +510,7 @@ static int tickets_make(struct edge_plan *plan, const struct edge_plan *before)
 	return 0;
 }
 
-/* Before any context is made. */
+/* Must run before any TLS context is created. */
 static void key_log_open(struct edge_plan *plan)
 {
 	const char *const *file = &plan->edge->tls.key_log;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * compiled: a configuration that was read, checked and made ready for use: the snapshot that the
- * control thread hands to the workers. Immutable; freed with its last reference, on any thread.
+ * compiled: the validated and compiled configuration, which the control thread publishes to the
+ * workers as a snapshot. It is immutable. Any thread may release the last reference, which frees
+ * it.
  */
 #pragma once
 
@@ -14,43 +15,43 @@
 
 struct edge_plan {
 	struct snapshot snapshot;
-	struct conf *conf; /* owned; all that `edge` points to */
+	struct conf *conf; /* owned; holds all memory that `edge` points to */
 	const struct edge_conf *edge;
-	struct cache **caches;         /* references: one for each of edge->stores */
-	struct country_map *countries; /* a reference; NULL: nobody knows them */
-	struct guard **guards;         /* of each of edge->guards */
-	struct guard_chain **doors;    /* of each listener; NULL: all may come */
+	struct cache **caches;         /* references, one per entry of edge->stores */
+	struct country_map *countries; /* a reference; NULL without a GeoIP database */
+	struct guard **guards;         /* one per entry of edge->guards */
+	struct guard_chain **doors;    /* per listener; NULL: no guards */
 	struct service_map *services;
-	struct brownout *brownouts;       /* for its services: what a drill does to them */
-	struct demand *demand;            /* for its services: what workers count */
-	struct map_set *maps;             /* NULL: none */
-	struct error_pages **error_pages; /* of the edge, then of each service; NULL: none */
-	struct access_log_rules *logs;    /* of each access log */
-	struct tls_context **pool_tls;    /* of each pool; NULL: plain */
-	struct var_template **pool_keys;  /* of each pool: what it hashes; NULL: nothing */
-	struct tcp_routes **tcp;          /* of each listener; NULL: it speaks HTTP */
-	struct queue_hall **pool_halls;   /* references: where each pool's requests wait */
+	struct brownout *brownouts;       /* per service: faults that a drill injects */
+	struct demand *demand;            /* per service: the workers' request counts */
+	struct map_set *maps;             /* NULL without `maps` */
+	struct error_pages **error_pages; /* global, then per service; NULL: none */
+	struct access_log_rules *logs;    /* per access log */
+	struct tls_context **pool_tls;    /* per pool; NULL: no TLS */
+	struct var_template **pool_keys;  /* per pool: `hash.key`, or NULL */
+	struct tcp_routes **tcp;          /* per listener; NULL for HTTP */
+	struct queue_hall **pool_halls;   /* references to each pool's wait queue */
 	struct edge_certs *certs;         /* a reference */
-	struct tls_tickets *tickets;      /* a reference; the same for all plans of a process */
-	/* The control thread adds it before workers see the plan; all NULL: no listener has it. */
+	struct tls_tickets *tickets;      /* a reference, kept across reloads */
+	/* Set by the control thread before publishing. All NULL without a `rescue` listener. */
 	struct plan_rescue {
 		struct tls_context *server, *client; /* references */
 		struct budget *budget;
 	} rescue;
-	struct tracer tracer; /* likewise */
+	struct tracer tracer; /* also set before publishing */
 };
 
 enum edge_plan_outcome {
-	EDGE_PLAN_MADE = 0,  /* `errors` says what is odd, a line each */
-	EDGE_PLAN_WRONG = 1, /* the file is: `errors` says it, likewise */
+	EDGE_PLAN_MADE = 0,  /* `errors` has the warnings, one per line */
+	EDGE_PLAN_WRONG = 1, /* `errors` has the warnings and the errors */
 };
 
-/* Reads the file and every other that it names. What outlives a configuration is taken over from
- * the one `before` (NULL: there is none). One reference is the caller's. Errors: -ENOMEM. */
+/* Reads the file and all files that it names. State that survives a reload is taken from `before`,
+ * which may be NULL. Returns an outcome or -ENOMEM. The caller owns one reference. */
 int edge_plan_read(const char *path, const struct edge_plan *before, struct buf *errors,
 		   struct edge_plan **ret_plan);
-/* The same of a file that was read, with or without errors. `conf` is moved. Any thread, one at a
- * time; `before` may be in use. Also -ECANCELED. */
+/* The same for a parsed file, which may have errors. Takes ownership of `conf`. Runs on any thread,
+ * one call at a time, even while `before` is in use. May also return -ECANCELED. */
 int edge_plan_make(struct conf *conf, const struct edge_plan *before,
 		   struct edge_certs_reload certs, struct buf *errors, struct edge_plan **ret_plan);
 static inline struct edge_plan *edge_plan_ref(struct edge_plan *plan)

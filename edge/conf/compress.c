@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * compress: the keys of this section, and their validation.
+ * compress: keys and validation of a route's `compress`.
  */
 #include "edge/conf/conf_priv.h"
 
@@ -20,7 +20,7 @@ static const struct conf_section compress_levels_section = {
 };
 
 static const struct conf_choice codings[] = { { "zstd", CODING_ZSTD }, { "br", CODING_BR }, { "gzip", CODING_GZIP }, { NULL, 0 } };
-/* All of it, or the codings alone, as a list in its place. */
+/* `compress` is either a section or only the list of encodings. */
 #define CODINGS_KEY(name_, help_) \
 	{ .name = (name_), .type = CONF_TYPE_LIST, CONF_AT(struct compress_conf, codings), .n_offset = offsetof(struct compress_conf, n_codings), .item = CONF_TYPE_CHOICE, .choices = codings, .max_items = N_CODINGS, .help = (help_) }
 static const struct conf_key compress_keys[] = {
@@ -39,7 +39,7 @@ const struct conf_section compress_section = {
 };
 /* clang-format on */
 
-/* "*", or a type and a subtype with one star at most between them. */
+/* Accepts "*", or a type and a subtype that together have at most one asterisk. */
 static bool is_type(const char *text)
 {
 	const char *star = strchr(text, '*');

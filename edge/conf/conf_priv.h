@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_priv: the sections that the tables in edge/conf/ take from one another.
+ * conf_priv: the key tables and checks that the files in edge/conf share.
+ *
+ * A *_check() function adds errors and warnings to `conf`. The address of a value identifies its
+ * position in the file. A *_warn() function reports settings that are valid but have no effect, or
+ * not the intended one, with the cause and the remedy. Most of those that take a whole section
+ * require a configuration without errors.
  */
 #pragma once
 
@@ -21,7 +26,7 @@ extern const struct conf_section access_log_section, tracing_section, listener_s
 	request_headers_section, response_headers_section, rewrite_section, split_section,
 	mirror_section, redirect_section;
 
-/* Of a struct with a `struct polish_conf polish`. */
+/* The keys of a service or route that are bound to its security header settings. */
 /* clang-format off */
 #define POLISH_KEYS(type_)                                                                                                                                              \
 	{ .name = "security_headers", .type = CONF_TYPE_CHOICE, .offset = offsetof(type_, polish.security_headers), .choices = security_sets,                           \
@@ -35,43 +40,43 @@ extern const struct conf_section access_log_section, tracing_section, listener_s
 	  .help = "Removes `Server`, `X-Powered-By`, `X-AspNet-Version` and `X-AspNetMvc-Version` from responses. A route's setting overrides its service's." }
 /* clang-format on */
 
-/* Names seen: each may come once. */
+/* A set of names, used to find duplicates and unused entries. */
 struct name;
 void names_free(struct name **names);
 bool name_known(struct name *names, struct span text);
-/* In the document's memory. False: it was there already. Without memory it passes. */
+/* Allocates from `conf`. Returns false for a duplicate, and true if out of memory. */
 bool name_add(struct conf *conf, struct name **names, struct span text);
 void name_check(struct conf *conf, struct name **names, const char *const *value, const char *what);
 
-/* What stands in messages: none may end a line that it is part of. */
+/* These values are written into HTTP messages, so none may contain a line break. */
 void field_value_check(struct conf *conf, const char *const *value);
 bool is_host(struct span host); /* with or without a port */
 void path_check(struct conf *conf, const char *const *path, const char *what);
 void protocol_check(struct conf *conf, const char *const *protocol); /* RFC 9110 7.8 */
 void versions_check(struct conf *conf, const int *min_version, const int *max_version);
 
-bool is_host_pattern(struct span host); /* also "*.name" */
-/* Names a pool that there is. */
+bool is_host_pattern(struct span host); /* also accepts "*.name" */
+/* Reports an error unless the pool exists. */
 void pool_name_check(struct conf *conf, const struct edge_conf *edge, const char *const *name);
 
 void tcp_check(struct conf *conf, const struct edge_conf *edge, const struct tcp_conf *tcp);
-/* A template of the edge's variables. */
+/* Checks text that may contain variables. */
 void template_check(struct conf *conf, const char *const *text);
-/* Of maps it names only the first `n_known`. */
+/* The template may refer only to the first `n_known` maps. */
 void map_names_check(struct conf *conf, const struct var_template *template,
 		     const char *const *place, size_t n_known);
 void maps_check(struct conf *conf, const struct edge_conf *edge);
-/* A name that a request's fields can have here. */
+/* Rejects invalid names, and hop-by-hop and framing headers other than Upgrade. */
 void field_name_check(struct conf *conf, const char *const *name);
 enum fields_side { FIELDS_OF_REQUEST, FIELDS_OF_RESPONSE };
 void fields_check(struct conf *conf, const struct fields_conf *fields, enum fields_side side);
 void redirect_check(struct conf *conf, const struct route_conf *route);
-/* Of one that leads to itself. */
+/* Warns of a redirect loop. */
 void redirect_warn(struct conf *conf, const struct edge_conf *edge,
 		   const struct service_conf *service, const struct route_conf *route);
 void rewrite_check(struct conf *conf, const struct route_conf *route);
 void mirror_check(struct conf *conf, const struct edge_conf *edge, const struct route_conf *route);
-/* One pool, or several. */
+/* Checks `pool` and `split`. */
 void proxy_pools_check(struct conf *conf, const struct edge_conf *edge,
 		       const struct route_proxy_conf *proxy);
 
@@ -79,7 +84,7 @@ void access_logs_check(struct conf *conf, const struct edge_conf *edge);
 void tracing_check(struct conf *conf, const struct edge_conf *edge);
 void public_ports_check(struct conf *conf, const struct edge_conf *edge);
 void listeners_check(struct conf *conf, const struct edge_conf *edge);
-void acme_check(struct conf *conf, const struct edge_conf *edge); /* after the listeners' */
+void acme_check(struct conf *conf, const struct edge_conf *edge); /* after listeners_check() */
 void acme_name_check(struct conf *conf, const struct edge_conf *edge, const char *const *name);
 void pools_check(struct conf *conf, const struct edge_conf *edge);
 void health_check_check(struct conf *conf, const struct pool_conf *pool);
@@ -89,7 +94,7 @@ void balance_check(struct conf *conf, const struct pool_conf *pool, const char *
 void retry_check(struct conf *conf, const struct pool_retry_conf *retry);
 void stores_check(struct conf *conf, const struct edge_conf *edge);
 void cache_check(struct conf *conf, const struct edge_conf *edge, const struct route_conf *route);
-/* Conditions of a route's `match`, or of a rule's. */
+/* Checks the conditions of a route's `match` or of an access rule. */
 void match_values_check(struct conf *conf, const struct match_value_conf *values, size_t n);
 void files_check(struct conf *conf, const struct route_conf *route);
 void compress_check(struct conf *conf, const struct compress_conf *compress);
@@ -101,30 +106,29 @@ void guard_limit_check(struct conf *conf, const struct edge_conf *edge,
 		       const struct limit_conf *limit);
 /* Warns if the file sets `key`, which is bound to `value` and has no effect without `needs`. */
 void guard_ignored_warn(struct conf *conf, const void *value, const char *key, const char *needs);
-/* Gives every `jwt.header` to the caches, the access logs and the WAFs. */
+/* Passes every `jwt.header` to the caches, the access logs and the WAFs. */
 void guard_token_headers_derive(struct conf *conf, const struct edge_conf *edge);
-/* Rules that cannot work in the place where listeners, services and routes use them. */
+/* Warns of rules that cannot work on the listeners, services or routes that use them. */
 void guard_uses_check(struct conf *conf, const struct edge_conf *edge);
 void guard_jwt_check(struct conf *conf, const struct jwt_conf *jwt);
-/* Of a service or of a route. */
 void polish_check(struct conf *conf, const struct polish_conf *polish);
 void guards_check(struct conf *conf, const struct edge_conf *edge);
 void guard_ask_check(struct conf *conf, const struct edge_conf *edge, const struct ask_conf *ask,
 		     struct name **rules);
 void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name **rules);
-/* Names guards that there are. */
+/* Reports unknown guards, and a list that is too long. */
 void guard_names_check(struct conf *conf, const struct edge_conf *edge, const char *const *names,
 		       size_t n);
 void services_check(struct conf *conf, const struct edge_conf *edge);
 void error_pages_check(struct conf *conf, const struct error_page_conf *pages, size_t n);
 
-/* Lower case, without a final dot. */
+/* Converts to lower case and removes a final dot. The new string is allocated from `conf`. */
 void spelling_fix_host(struct conf *conf, const char **host);
-/* "/api/" for "/api/" followed by asterisks. *prefix may be NULL. */
+/* Removes trailing asterisks, so that "/api/" results. *prefix may be NULL. */
 void spelling_fix_prefix(struct conf *conf, const char **prefix);
-/* Upper case, for the standard methods. */
+/* Converts the standard methods to upper case. */
 void spelling_fix_methods(const char **methods, size_t n);
-/* The remedy for an invalid host; NULL if the mistake is not a common one. */
+/* Returns the remedy for an invalid host, or NULL if the mistake is not a common one. */
 const char *spelling_host_advice(const char *host);
 
 /* What the listeners together can receive. */
@@ -145,22 +149,22 @@ void headers_warn(struct conf *conf, const struct fields_conf *headers);
 void polish_warn(struct conf *conf, const struct listener_summary *listeners,
 		 const struct polish_conf *polish);
 void maps_warn(struct conf *conf, const struct edge_conf *edge);
-/* Variables that are always empty. Also marks the maps that the template uses. */
+/* Warns of misspelt and always empty variables. Also marks the maps that the template uses. */
 void variables_warn(struct conf *conf, const struct var_template *template,
 		    const char *const *text);
 /* If this error of var_compile() is about one of nginx's variables, adds the remedy to it.
  * `has_captures`: $1 stands for a group of the route's path. */
 bool unknown_variable_explain(char *error, bool has_captures);
-/* A regular expression with nginx's operator, or with the delimiters of Perl or JavaScript. */
+/* Warns of a regular expression with an nginx operator, or Perl or JavaScript delimiters. */
 void regex_syntax_warn(struct conf *conf, const char *const *regex);
-/* The same for the variables that depend on the route. */
+/* Warns of captures that the route lacks, and of response variables that are used too early. */
 void route_variables_warn(struct conf *conf, const struct route_conf *route);
-/* Pools, stores and maps that nothing refers to. After maps_warn(). */
+/* Warns of pools, stores and maps that nothing refers to. Must run after maps_warn(). */
 void unused_warn(struct conf *conf, const struct edge_conf *edge);
 
-/* For a duration that is used in whole seconds. */
+/* Warns if a duration that is used in whole seconds has a fraction. */
 void seconds_warn(struct conf *conf, const int64_t *value_ms);
-/* For names in which only a final asterisk is a wildcard. */
+/* Warns of an asterisk that is not at the end of a name, where alone it is a wildcard. */
 void wildcards_warn(struct conf *conf, const char *const *names, size_t n);
 /* Whether a client could send this text as its Host. *ret_port is 0 if it has none. */
 bool authority_is_valid(struct span text, uint16_t *ret_port);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * discover: the keys of this section, and their validation.
+ * discover: keys and validation of a pool's service discovery: file, DNS SRV, etcd, Kubernetes.
  */
 #include <unistd.h>
 
@@ -124,7 +124,7 @@ static void etcd_check(struct conf *conf, const struct etcd_conf *etcd)
 	registry_tls_check(conf, &etcd->tls, etcd->endpoints, etcd->n_endpoints);
 }
 
-/* They become parts of an URL. */
+/* These names become parts of a URL. */
 static void label_check(struct conf *conf, const char *const *name)
 {
 	size_t len = *name ? strlen(*name) : 1;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * edge_conf: the keys of this section, and their validation.
+ * edge_conf: the top-level keys, the small global sections, and the order of all checks. The key
+ * tables in this directory are the only source of each key's unit, range, default and help text.
+ * The reference page is generated from them.
  */
 #include "edge/conf/edge_conf.h"
 
@@ -170,7 +172,7 @@ static void via_check(struct conf *conf, const struct forward_conf *forwarded)
 	}
 }
 
-/* Names that mean something else here would be taken out and put in by two. */
+/* A header with another meaning would be removed and added by two parts of the edge. */
 static void request_id_check(struct conf *conf, const struct forward_conf *forwarded)
 {
 	const char *const *header = &forwarded->client.request_id_header;

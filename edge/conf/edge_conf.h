@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * edge_conf: the configuration file of meridian-edge, bound to structs. What one table cannot say
- * is checked by edge_conf_check(); what needs files read, by compiled.h.
+ * edge_conf: the structs that the configuration file of meridian-edge is parsed into.
+ * edge_conf_check() validates what involves several keys. compiled.h loads the files that they
+ * name.
  */
 #pragma once
 
@@ -21,24 +22,24 @@
 #include "edge/trace/trace_conf.h"
 
 struct certificate_conf {
-	const char *certificate, *key; /* key: NULL: it stands beside the certificate */
+	const char *certificate, *key; /* NULL `key`: it is in the certificate file */
 	const char
-		*acme; /* instead; the check then adds `certificate`, which may not be there yet */
+		*acme; /* if set, the check sets `certificate` to a file that may not exist yet */
 };
 
 enum client_verify { CLIENT_VERIFY_REQUIRED, CLIENT_VERIFY_OPTIONAL };
 
-/* What is the same for all listeners. */
+/* TLS settings that all listeners share. */
 struct tls_section_conf {
 	int64_t session_timeout_ms, ticket_rotation_ms;
-	const char *key_log; /* NULL: none */
+	const char *key_log; /* may be NULL */
 };
 
 struct listener_section {
 	const char *name;
 	struct addr address;
 	int http;            /* enum listener_http */
-	const char **guards; /* by name: whom they refuse does not get in */
+	const char **guards; /* names of the guards that check each new connection */
 	size_t n_guards;
 	bool measure_latency, probe;
 	uint32_t public_port; /* 0: the port of `address` */
@@ -52,18 +53,18 @@ struct listener_section {
 		struct certificate_conf *certificates;
 		size_t n_certificates;
 		int min_version, max_version;                 /* 0x0303, 0x0304 */
-		const char *ciphers, *cipher_suites, *groups; /* NULL: the usual ones */
+		const char *ciphers, *cipher_suites, *groups; /* NULL: the defaults */
 		bool strict_sni, ocsp_stapling;
 		struct client_certificate_conf {
 			bool set;
-			const char *ca, *crl; /* crl: NULL: none */
+			const char *ca, *crl; /* `crl` may be NULL */
 			int verify;           /* enum client_verify */
 			uint32_t depth;
 		} client_certificate;
 	} tls;
 	struct tcp_conf tcp;
-	bool rescue;           /* it is for other edges */
-	struct addr advertise; /* to them; len 0: not given */
+	bool rescue;           /* accepts requests from other edges */
+	struct addr advertise; /* the address for other edges; len 0: not set */
 };
 
 struct purge_section_conf {
@@ -72,7 +73,7 @@ struct purge_section_conf {
 struct timeouts_conf {
 	int64_t client_header_ms, client_body_ms, client_write_ms, keep_alive_ms;
 	int64_t tls_handshake_ms, linger_ms;
-	int64_t total_ms; /* 0: none */
+	int64_t total_ms; /* 0: no limit */
 	int64_t tunnel_idle_ms;
 	int64_t drain_notice_ms, drain_ms;
 };
@@ -80,15 +81,14 @@ struct timeouts_conf {
 struct limits_conf {
 	uint64_t request_line_bytes, request_head_bytes, response_head_bytes;
 	uint32_t request_fields, response_fields;
-	uint32_t connections;                    /* of clients, in all */
-	uint32_t client_connections;             /* of one; 0: any number */
-	uint32_t client_v4_bits, client_v6_bits; /* whose address begins alike is one */
-	uint64_t
-		client_rate_bytes; /* a second, of a body that we wait for or that waits to leave */
-	int64_t lag_ms;            /* of a worker; 0: any */
-	uint64_t buffers_bytes;    /* of one worker */
-	uint32_t splice_pipes;     /* likewise; 0: none */
-	uint64_t compression_bytes; /* likewise; 0: nothing is compressed as it passes */
+	uint32_t connections;                    /* from all clients together */
+	uint32_t client_connections;             /* per client; 0: no limit */
+	uint32_t client_v4_bits, client_v6_bits; /* prefix length that identifies a client */
+	uint64_t client_rate_bytes;              /* minimum per second, for uploads and downloads */
+	int64_t lag_ms;                          /* a worker's queue delay; 0: no limit */
+	uint64_t buffers_bytes;                  /* per worker */
+	uint32_t splice_pipes;                   /* per worker; 0: no splicing */
+	uint64_t compression_bytes;              /* per worker; 0: no streaming compression */
 };
 
 struct http2_section {
@@ -114,7 +114,7 @@ struct edge_conf {
 	struct admin_section admin;
 	struct log_section log;
 	struct process_section process;
-	uint32_t workers; /* 0: as many as there are processors */
+	uint32_t workers; /* 0: one per CPU */
 	struct listener_section *listeners;
 	size_t n_listeners;
 	struct acme_conf acme;
@@ -141,16 +141,16 @@ struct edge_conf {
 	size_t n_error_pages;
 	struct resolver_section resolver;
 	struct geography_conf geography;
-	const char *state_folder; /* NULL: none */
+	const char *state_folder; /* may be NULL */
 };
 
 extern const struct conf_section edge_section;
 
-/* Where other edges are to bring requests; len 0: no listener has `rescue`. */
+/* The address to which other edges forward requests. Its len is 0 if no listener has `rescue`. */
 struct addr edge_conf_rescue_addr(const struct edge_conf *edge);
 /* The ports that the default probe connects to. */
 struct public_ports edge_conf_public_ports(const struct edge_conf *edge);
-/* Adds what it finds to conf's errors. */
+/* Adds errors and warnings to `conf`. */
 void edge_conf_check(struct conf *conf, const struct edge_conf *edge);
-/* Warns of routes that no request can reach; the table was made of the same document. */
+/* Warns of unreachable routes. `table` must have been built from `conf`. */
 void routes_warn(struct conf *conf, const struct route_table *table, struct regex_scratch *scratch);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * files: the keys of this section, and their validation.
+ * files: keys and validation of a route's `files` (static file serving).
  */
 #include <errno.h>
 #include <unistd.h>
@@ -84,7 +84,7 @@ static void types_check(struct conf *conf, const struct files_conf *files)
 	field_value_check(conf, &files->cache_control);
 }
 
-/* It may come later, from a mount or a deployment. */
+/* A missing root is only a warning, because a mount or a deployment may create it later. */
 static void root_check(struct conf *conf, const struct files_conf *files)
 {
 	if (files->root && access(files->root, R_OK | X_OK) < 0)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guard_access: the keys of this section, and their validation.
+ * guard_access: keys and validation of a guard's access rules (allow and deny lists).
  */
 #include <ctype.h>
 
@@ -77,7 +77,7 @@ static bool is_fingerprint(const char *text)
 	return n_digits == 64;
 }
 
-/* An empty list is no condition at all, which is the opposite of what it looks like. */
+/* An empty list looks as if it matched no client, but it matches every client. */
 static void empty_list_check(struct conf *conf, const void *list, size_t n, const char *key)
 {
 	if (n == 0 && conf_is_given(conf, list))

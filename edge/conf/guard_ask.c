@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guard_ask: the keys of this section, and their validation.
+ * guard_forward_auth: keys and validation of a guard's `forward_auth`.
  */
 #include "edge/conf/conf_priv.h"
 

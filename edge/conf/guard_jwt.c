@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guard_jwt: the keys of this section, and their validation.
+ * guard_jwt: keys and validation of a guard's `jwt`.
  */
 #include <unistd.h>
 

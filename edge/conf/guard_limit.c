@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guard_limit: the keys of this section, and their validation.
+ * guard_limit: keys and validation of a guard's rate, concurrency and bandwidth limits.
  */
 #include "edge/conf/conf_priv.h"
 
@@ -33,7 +33,7 @@ const struct conf_section limit_section = {
 };
 /* clang-format on */
 
-/* A structured field says it between quotes. */
+/* The RateLimit headers carry the name as a quoted string of a structured field. */
 static bool is_plain(const char *name)
 {
 	for (; *name; name++) {

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guard_uses: rules whose effect depends on where their guard is used, and with which others.
+ * guard_uses: warns of rules that cannot work where their guard is used, or with other guards.
  */
 #include "edge/conf/conf_priv.h"
 #include "edge/log/variables.h"
 
-/* What the routes that use a guard have, in it or in their other guards. */
+/* Summarizes all guards of the routes that use one guard. */
 struct guard_use {
 	bool is_on_route, has_identity, has_basic;
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guard_waf: the keys of this section, and their validation.
+ * guard_waf: keys and validation of a guard's `waf`.
  */
 #include "core/conf/path_check.h"
 #include "edge/conf/conf_priv.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guards: the keys of this section, and their validation.
+ * guards: keys and validation of `guards`, including `basic` and `signed_url`.
  */
 #include "edge/conf/conf_priv.h"
 
@@ -59,7 +59,7 @@ const struct conf_section guard_section = {
 };
 /* clang-format on */
 
-/* What stands in quotes in a field. */
+/* The realm is sent as a quoted string in WWW-Authenticate. */
 static void quoted_check(struct conf *conf, const char *const *value)
 {
 	field_value_check(conf, value);
@@ -135,7 +135,7 @@ static bool is_named(const struct edge_conf *edge, const char *name)
 	return false;
 }
 
-/* What looks like protection, and is none. */
+/* Warns of an unused guard or a final `allow` rule: both look like protection and give none. */
 static void idle_check(struct conf *conf, const struct edge_conf *edge,
 		       const struct guard_conf *guard)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * headers: the keys of this section, and their validation.
+ * headers: keys, validation and warnings for `request_headers` and `response_headers`.
  */
 #include "edge/conf/conf_priv.h"
 #include "edge/http/header_validation.h"
@@ -43,7 +43,7 @@ const struct conf_section response_headers_section = {
 };
 /* clang-format on */
 
-/* What says how a message is framed, or speaks of the connection, has left the fields. */
+/* Framing and hop-by-hop headers are not in the header list that rules see. */
 void field_name_check(struct conf *conf, const char *const *name)
 {
 	struct span text = span_str(*name);
@@ -62,7 +62,7 @@ void field_name_check(struct conf *conf, const char *const *name)
 			   *name);
 }
 
-/* Those that the message's own form decides, too: they would say what is not so. */
+/* These headers also depend on the form of the message, so a changed value would be false. */
 static bool is_ours(enum http_name id)
 {
 	return id == HTTP_NAME_UPGRADE || id == HTTP_NAME_TRAILER || id == HTTP_NAME_EXPECT;
@@ -80,7 +80,7 @@ static void changed_check(struct conf *conf, const char *const *name)
 		field_name_check(conf, name);
 }
 
-/* What is wrong with a template is told by its words: of a password with a dollar sign, a part. */
+/* A template error quotes the template, which could reveal part of a password that has a "$". */
 static void value_template_check(struct conf *conf, const struct field_conf *field)
 {
 	const struct scrub scrub = scrub_of(&(struct scrub_conf){ 0 });
@@ -114,7 +114,7 @@ static void values_check(struct conf *conf, const struct field_conf *values, siz
 	}
 }
 
-/* Host can be set, and no more. */
+/* Host can be set, but not appended to, added or removed. */
 static void host_check(struct conf *conf, const struct field_conf *values, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {

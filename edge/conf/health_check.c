@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * health_check: the keys of this section, and their validation.
+ * health_check: keys and validation of a pool's active health checks.
  */
 #include "core/conf/status_set.h"
 #include "edge/conf/conf_priv.h"
@@ -79,7 +79,7 @@ const struct conf_section health_check_section = {
 	.help = "Active health checks. Each edge checks every origin address, and its workers share the result. Set exactly one of `http`, `grpc`, `tcp` and `tls`. See docs/guides/proxy/health-checks.md.",
 };
 
-/* What we or libcurl write ourselves. */
+/* The edge or libcurl sets these headers. */
 static bool is_ours(struct span name)
 {
 	static const char *const ours[] = { "host", "connection", "content-length",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * listener_certs: the keys of this section, and their validation.
+ * listener_certs: loads each listener's certificates, and compares them with the configured hosts.
  */
 #include "edge/conf/listener_certs.h"
 
@@ -26,7 +26,7 @@ static void certs_free(struct snapshot *snapshot)
 	free(certs);
 }
 
-/* Once. */
+/* Skips a protocol that is already in the list. */
 static void protocol_add(struct buf *list, struct span protocol)
 {
 	struct span rest = buf_span(list), known;
@@ -39,7 +39,7 @@ static void protocol_add(struct buf *list, struct span protocol)
 	buf_add(list, protocol);
 }
 
-/* What routes look for is what is agreed to. */
+/* A TCP listener negotiates the protocols that its routes match on. */
 static struct span tcp_alpn(const struct tcp_conf *tcp, struct buf *room)
 {
 	for (size_t i = 0; i < tcp->n_routes; i++) {
@@ -99,7 +99,7 @@ struct making {
 	void *arg;
 };
 
-/* Reports a fault at `place`. Only a lack of memory is an error. */
+/* Reports a failure at `place`. Only -ENOMEM is passed on to the caller. */
 static int report(const struct making *making, int r, const void *place, const char *text)
 {
 	if (r < 0 && r != -ENOMEM)
@@ -110,7 +110,7 @@ static int report(const struct making *making, int r, const void *place, const c
 static int set_fill(const struct making *making, const struct listener_tls_conf *tls,
 		    struct cert_set *set)
 {
-	const struct certificate_conf *awaited = NULL; /* edge/acme sees to it, and says so */
+	const struct certificate_conf *awaited = NULL; /* edge/acme orders it and logs that */
 	char text[CERT_ERROR_TEXT] = "";
 	int r = 0;
 
@@ -119,7 +119,7 @@ static int set_fill(const struct making *making, const struct listener_tls_conf 
 		if (making->reload.is_cancelled && *making->reload.is_cancelled)
 			return err_new(-ECANCELED);
 		if (!certificate->certificate)
-			continue; /* that was said */
+			continue; /* already reported */
 		int added = cert_set_add(set, certificate->certificate, certificate->key, text);
 		if (certificate->acme && (added == -ENOENT || added == -EINVAL))
 			awaited = certificate;
@@ -163,7 +163,7 @@ int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 		const struct listener_section *listener = &edge->listeners[i];
 		if (!listener->tls.set)
 			continue;
-		struct buf room; /* what conf points to */
+		struct buf room; /* `conf` points into it */
 		buf_init(&room, ALPN_MAX_BYTES);
 		const struct cert_set_conf conf = set_conf(edge, listener, tickets, &room);
 		int r = room.failed ? err_new(-ENOMEM)
@@ -217,7 +217,7 @@ enum { WILDCARD_BYTES = 258 }; /* an asterisk and the longest host */
 
 /* The hosts of ACME certificates, which may not have been issued yet. */
 struct ordered {
-	struct name *exact, *wildcards; /* the latter without their asterisk */
+	struct name *exact, *wildcards; /* wildcards are stored without the asterisk */
 };
 
 static bool is_https(const struct listener_section *listener)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * listener_certs: the certificates of all listeners at one moment: the snapshot that the control
- * thread hands to the workers when files have changed. Immutable; freed with its last reference.
+ * listener_certs: an immutable snapshot of all listeners' certificates. The control thread
+ * publishes a new one to the workers when files change. The last reference frees it.
  */
 #pragma once
 
@@ -11,22 +11,22 @@
 
 struct edge_certs {
 	struct snapshot snapshot;
-	uint64_t stamp;  /* of the files, as they were before they were read */
+	uint64_t stamp;  /* edge_certs_stamp(), taken before the files were read */
 	size_t n_loaded; /* certificates that could not be reused */
 	size_t n_sets;
-	struct cert_set *sets[]; /* of each listener, in order; NULL: plain */
+	struct cert_set *sets[]; /* per listener, in order; NULL: no TLS */
 };
 
-/* What is wrong: `place` is the member of the configuration that it is about. */
+/* Reports an error. `place` is the address of the configuration value that caused it. */
 typedef void (*edge_certs_fault_fn)(void *arg, const void *place, const char *text);
 
 struct edge_certs_reload {
 	const struct edge_certs *before; /* its unchanged certificates are reused; NULL: none */
-	const atomic_bool *is_cancelled; /* NULL: never */
+	const atomic_bool *is_cancelled; /* may be NULL */
 };
 
-/* Reads all files. After faults there may be sets without certificates: do not use it. Errors:
- * -ENOMEM, -ECANCELED. */
+/* Reads all files. After a reported error, sets may be empty and the result must not be used.
+ * Errors: -ENOMEM, -ECANCELED. */
 int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 		   struct edge_certs_reload reload, edge_certs_fault_fn fault, void *arg,
 		   struct edge_certs **ret_certs);
@@ -36,7 +36,7 @@ static inline void edge_certs_unref(struct edge_certs *certs)
 		snapshot_unref(&certs->snapshot);
 }
 /* Warns of hosts that no certificate covers, and of certificates and ciphers that are never used.
- * `certs` were made of this document, without faults. */
+ * `certs` must have been loaded from `conf` without errors. */
 void edge_certs_warn(struct conf *conf, const struct edge_certs *certs);
-/* Changes when one of the files does: inode, size, modification or status change time. */
+/* A hash of each file's inode, size, modification time and status change time. */
 uint64_t edge_certs_stamp(const struct edge_conf *edge);

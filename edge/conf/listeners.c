@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * listeners: the keys of this section, and their validation.
+ * listeners: keys, validation and warnings for `listeners` and `tls`. Also has the warnings for
+ * `forwarded` and `limits`.
  */
 #include "core/conf/path_check.h"
 #include "edge/conf/conf_priv.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * maps: the keys of this section, and their validation.
+ * maps: keys and validation of `maps`. Their warnings are in variables.c.
  */
 #include <ctype.h>
 
@@ -39,7 +39,7 @@ const struct conf_section map_section = {
 
 enum { NAME_MAX_BYTES = 48 };
 
-/* As the names of variables are read: a map that has another is never found. */
+/* A template could not refer to a map whose name has other characters. */
 static void map_name_check(struct conf *conf, const char *const *name)
 {
 	struct span text = span_str(*name);
@@ -55,7 +55,7 @@ static void map_name_check(struct conf *conf, const char *const *name)
 			   *name, NAME_MAX_BYTES);
 }
 
-/* Empty: the variable has no value then. */
+/* An empty result is valid. */
 static void value_check(struct conf *conf, const char *const *value)
 {
 	if (*value && !http_value_is_valid(span_str(*value)))

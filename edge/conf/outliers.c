@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * outliers: the keys of this section, and their validation.
+ * outlier_detection: keys and validation of a pool's `outlier_detection`.
  */
 #include "edge/conf/conf_priv.h"
 

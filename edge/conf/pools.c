@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * pools: the keys of this section, and their validation.
+ * pools: keys and validation of `pools`, and warnings for pool settings that have no effect.
  */
 #include "core/base/obj.h"
 #include "edge/balance/pool.h"
@@ -70,7 +70,7 @@ const struct conf_section pool_section = {
 struct audit {
 	struct conf *conf;
 	const struct pool_conf *pool, *defaults;
-	const char *why; /* the cause and the remedy, for the keys that follow; NULL: they work */
+	const char *why; /* cause and remedy for the next keys; NULL: they have an effect */
 };
 
 static void ignored_if(const struct audit *audit, bool is_set, const void *place, const char *key)

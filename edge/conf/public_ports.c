@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * public_ports: which listeners serve which of `node.addresses`. A listener serves the address that
- * it is bound to, and a wildcard listener serves all addresses of its family. An address without
- * such a listener is behind NAT or a load balancer, and is taken to lead to the listeners that are
- * bound to no public address.
+ * public_ports: determines which listeners serve which of `node.addresses`. A listener serves the
+ * address that it is bound to, and a wildcard listener serves all addresses of its family. An
+ * address without such a listener is behind NAT or a load balancer, and is assumed to lead to the
+ * listeners that are bound to no public address.
  */
 #include "edge/conf/conf_priv.h"
 
@@ -49,7 +49,7 @@ static bool serves(const struct edge_conf *edge, const struct listener_section *
 	return !addr_is_loopback(&listener->address) || addr_is_loopback(address);
 }
 
-/* Returns false if there is no room for the port. */
+/* Returns false if the port list is full. */
 static bool add_listener(const struct edge_conf *edge, const struct listener_section *listener,
 			 struct public_ports *ports)
 {

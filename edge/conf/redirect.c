@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * redirect: the keys of this section, and their validation.
+ * redirect: keys and validation of a route's `redirect`, and the redirect loop warning.
  */
 #include "edge/conf/conf_priv.h"
 #include "edge/http/header_validation.h"
@@ -49,7 +49,7 @@ static bool has_tls(const struct edge_conf *edge)
 	return false;
 }
 
-/* For some of those whom the route is for. */
+/* Whether some requests that match the route already have the target scheme. */
 static bool same_scheme(const struct edge_conf *edge, const struct route_conf *route)
 {
 	switch ((enum match_scheme)route->redirect.scheme) {

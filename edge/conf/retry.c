@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * retry: the keys of this section, and their validation.
+ * retry: keys and validation of a pool's `retry`, `hedge`, `queue` and `circuit_breaker`.
  */
 #include "edge/fetch/retry.h"
 #include "edge/conf/conf_priv.h"

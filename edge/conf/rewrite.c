@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rewrite: the keys of this section, and their validation.
+ * rewrite: keys and validation of a route's `rewrite`, `mirror` and `proxy.split`.
  */
 #include "edge/conf/conf_priv.h"
 #include "edge/http/header_validation.h"
@@ -57,7 +57,7 @@ const struct conf_section mirror_section = {
 };
 /* clang-format on */
 
-/* A variable may bring the slash. */
+/* A variable may supply the leading slash. */
 static void path_template_check(struct conf *conf, const char *const *text)
 {
 	if (!*text)
@@ -108,8 +108,7 @@ void rewrite_check(struct conf *conf, const struct route_conf *route)
 			   "\"location\"");
 }
 
-/* ---- other pools --------------------------------------------------------------------------------
- */
+/* ---- mirroring and traffic splitting ---- */
 
 void mirror_check(struct conf *conf, const struct edge_conf *edge, const struct route_conf *route)
 {

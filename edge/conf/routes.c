@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * routes: the keys of this section, and their validation.
+ * routes: keys, validation and warnings for a service's `routes`.
  */
 #include <ctype.h>
 
@@ -115,8 +115,7 @@ const struct conf_section route_section = {
 };
 /* clang-format on */
 
-/* ---- which requests ----------------------------------------------------------------------------
- */
+/* ---- matching ---- */
 
 static void path_text_check(struct conf *conf, const char *const *text, const char *what)
 {
@@ -193,8 +192,7 @@ static void match_check(struct conf *conf, const struct match_conf *match, bool 
 		field_name_check(conf, &match->headers[i].name);
 }
 
-/* ---- what is done ------------------------------------------------------------------------------
- */
+/* ---- actions ---- */
 
 static void action_check(struct conf *conf, const struct route_conf *route)
 {
@@ -321,8 +319,8 @@ static bool has_nginx_operator(struct span regex)
 	return false;
 }
 
-/* A slash is also how paths begin and end, so it takes an anchor inside the delimiters, or a flag
- * after an expression with escapes. */
+/* Paths also begin and end with a slash, so this requires an anchor inside the delimiters, or a
+ * flag after an expression with escapes. */
 static bool has_delimiters(const char *regex)
 {
 	if (!regex[0] || !strchr("/#@!~\"'", regex[0]))

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * security_headers: the keys of this section, and their validation.
+ * security_headers: keys, validation and warnings for `security_headers`, `cors` and `cookies`.
  */
 #include "edge/conf/conf_priv.h"
 #include "edge/http/header_validation.h"

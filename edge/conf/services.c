@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * services: the keys of this section, and their validation.
+ * services: keys, validation and warnings for `services` (virtual hosts) and `error_pages`.
  */
 #include "cluster/model/service_limits.h"
 #include "core/base/clock.h"
@@ -85,7 +85,7 @@ void error_pages_check(struct conf *conf, const struct error_page_conf *pages, s
 	}
 }
 
-/* A name, an IP, "*.name" or "*". */
+/* Accepts a name, an IP address, "*.name" or "*". */
 static bool host_ok(struct span host)
 {
 	return span_eq(host, SPAN_LIT("*")) || is_host_pattern(host);

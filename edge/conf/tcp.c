@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp: the keys of this section, and their validation.
+ * tcp: keys and validation of a listener's `tcp` (layer 4 proxying, routing by SNI and ALPN).
  */
 #include "edge/conf/conf_priv.h"
 #include "edge/tcp/sni_routes.h"
@@ -48,7 +48,7 @@ static bool alpn_covers(const struct tcp_route_conf *wide, const struct tcp_rout
 	return wide->n_alpn == 0 || narrow->n_alpn > 0;
 }
 
-/* One that takes all who ask for this name, before the last. NULL: there is none. */
+/* Returns a route before `last` that takes all its connections for this name, or NULL. */
 static const struct tcp_route_conf *earlier(const struct tcp_conf *tcp,
 					    const struct tcp_route_conf *last, struct span name)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tracing: the keys of this section, and their validation.
+ * tracing: keys and validation of `tracing` (OpenTelemetry).
  */
 #include <ctype.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * unused: pools, stores and maps that are defined and never used.
+ * unused: warns of pools, stores and maps that are defined and never used.
  */
 #include "core/base/obj.h"
 #include "core/conf/path_check.h"

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * values: the keys of this section, and their validation.
+ * values: checks for values that many sections have: unique names, hosts, paths and header values.
+ * Also normalizes common spellings of hosts, path prefixes and methods to the form that requests
+ * are compared with.
  */
 #include <ctype.h>
 
@@ -55,7 +57,7 @@ void name_check(struct conf *conf, struct name **names, const char *const *value
 		conf_fault(conf, value, "there is another %s with the name \"%s\"", what, *value);
 }
 
-/* ---- what stands in messages: none may end a line that it is part of ---- */
+/* ---- values that are written into HTTP messages ---- */
 
 void field_value_check(struct conf *conf, const char *const *value)
 {
@@ -100,7 +102,7 @@ void path_check(struct conf *conf, const char *const *path, const char *what)
 			   what);
 }
 
-/* A name, perhaps with a version. */
+/* Accepts a name with an optional version. */
 void protocol_check(struct conf *conf, const char *const *protocol)
 {
 	if (!*protocol)
@@ -121,7 +123,7 @@ void versions_check(struct conf *conf, const int *min_version, const int *max_ve
 			   "`min_version` is above `max_version`: change one of them");
 }
 
-/* NULL without memory, which the document records. */
+/* Returns NULL if out of memory, which `conf` records. */
 static char *text_copy(struct conf *conf, const char *text, size_t len)
 {
 	char *copy = conf_alloc(conf, len + 1);

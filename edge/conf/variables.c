@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * variables: the keys of this section, and their validation.
+ * variables: checks templates for unknown, misspelt and always empty variables, and `maps` for
+ * entries that cannot match or expand. Misspellings are nginx's names, and names that end at a
+ * hyphen or a dot. A compiled template no longer shows its braces, so those checks read the text.
  */
 #include <ctype.h>
 #include <stdio.h>
