@@ -39,6 +39,7 @@ const struct conf_section pool_sticky_section = {
 	.name = "pools[].sticky", .struct_size = sizeof(struct pool_sticky_conf), .keys = sticky_keys,
 	.help = "Sticky sessions (session affinity): a cookie returns each client to the same origin. The cookie does not reveal the origin's address.",
 };
+/* clang-format on */
 
 enum { MIN_SECRET_BYTES = 16 };
 

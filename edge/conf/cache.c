@@ -87,6 +87,7 @@ const struct conf_section cache_section = {
 	.aliases = CONF_ALIASES({ "status_field", "status_header" }, { "pass", "hit_for_pass" }, { "requests", "client_cache_control" }),
 	.help = "Caches the route's responses according to RFC 9111. See docs/guides/proxy/cache.md.",
 };
+/* clang-format on */
 
 static void store_name_check(struct conf *conf, const struct edge_conf *edge,
 			     const char *const *name)

@@ -63,6 +63,7 @@ const struct conf_section discover_section = {
 	.name = "pools[].discover", .struct_size = sizeof(struct discover_conf), .keys = discover_keys,
 	.help = "Service discovery adds origins to those in `origins`. Set exactly one source. If the source fails, the last list stays in use. See docs/guides/proxy/service-discovery.md.",
 };
+/* clang-format on */
 
 static void url_check(struct conf *conf, const char *const *url)
 {

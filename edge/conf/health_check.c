@@ -78,6 +78,7 @@ const struct conf_section health_check_section = {
 	.name = "pools[].health_check", .struct_size = sizeof(struct health_check_conf), .keys = health_check_keys,
 	.help = "Active health checks. Each edge checks every origin address, and its workers share the result. Set exactly one of `http`, `grpc`, `tcp` and `tls`. See docs/guides/proxy/health-checks.md.",
 };
+/* clang-format on */
 
 /* The edge or libcurl sets these headers. */
 static bool is_ours(struct span name)

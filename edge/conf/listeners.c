@@ -91,6 +91,7 @@ const struct conf_section tls_section = {
 	.name = "tls", .struct_size = sizeof(struct tls_section_conf), .keys = tls_keys,
 	.help = "TLS settings that all listeners share.",
 };
+/* clang-format on */
 
 static void certificates_check(struct conf *conf, const struct edge_conf *edge,
 			       const struct listener_section *listener)

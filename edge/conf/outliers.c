@@ -45,6 +45,7 @@ const struct conf_section outliers_section = {
 	.name = "pools[].outlier_detection", .struct_size = sizeof(struct outliers_conf), .keys = outliers_keys,
 	.help = "Outlier detection: passive health checks that temporarily eject origins, based on the requests of all workers. See docs/guides/proxy/health-checks.md.",
 };
+/* clang-format on */
 
 void outliers_check(struct conf *conf, const struct outliers_conf *outliers)
 {

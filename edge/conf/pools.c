@@ -66,6 +66,7 @@ const struct conf_section pool_section = {
 	.aliases = CONF_ALIASES({ "breaker", "circuit_breaker" }, { "outliers", "outlier_detection" }, { "panic_below", "panic_threshold" }),
 	.help = "A named group of interchangeable origins, like an nginx `upstream` or an HAProxy `backend`. See docs/guides/proxy/load-balancing.md.",
 };
+/* clang-format on */
 
 struct audit {
 	struct conf *conf;

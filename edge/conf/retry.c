@@ -53,6 +53,7 @@ const struct conf_section pool_breaker_section = {
 	.name = "pools[].circuit_breaker", .struct_size = sizeof(struct pool_breaker_conf), .keys = breaker_keys,
 	.help = "Circuit breaker limits for each origin, across all workers. An origin at a limit is skipped. If no origin is left, the request gets 503 at once.",
 };
+/* clang-format on */
 
 static void cause_check(struct conf *conf, const char *const *word, bool *ret_timeout)
 {

@@ -74,6 +74,7 @@ const struct conf_section service_section = {
 	.name = "services[]", .struct_size = sizeof(struct service_conf), .keys = service_keys,
 	.help = "A virtual host: host names and their routes, under the name by which the cluster tracks its health.",
 };
+/* clang-format on */
 
 void error_pages_check(struct conf *conf, const struct error_page_conf *pages, size_t n)
 {
