@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * compiled: the validated and compiled configuration, which the control thread publishes to the
- * workers as a snapshot. It is immutable. Any thread may release the last reference, which frees
- * it.
+ * workers as an immutable snapshot. The last reference frees it, on any thread.
  */
 #pragma once
 

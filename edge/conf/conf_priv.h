@@ -124,7 +124,7 @@ void error_pages_check(struct conf *conf, const struct error_page_conf *pages, s
 
 /* Converts to lower case and removes a final dot. The new string is allocated from `conf`. */
 void spelling_fix_host(struct conf *conf, const char **host);
-/* Removes trailing asterisks, so that "/api/" results. *prefix may be NULL. */
+/* Removes the asterisks at the end of a path prefix. *prefix may be NULL. */
 void spelling_fix_prefix(struct conf *conf, const char **prefix);
 /* Converts the standard methods to upper case. */
 void spelling_fix_methods(const char **methods, size_t n);
@@ -164,7 +164,7 @@ void unused_warn(struct conf *conf, const struct edge_conf *edge);
 
 /* Warns if a duration that is used in whole seconds has a fraction. */
 void seconds_warn(struct conf *conf, const int64_t *value_ms);
-/* Warns of an asterisk that is not at the end of a name, where alone it is a wildcard. */
+/* Warns of an asterisk inside a name, because only a final one is a wildcard. */
 void wildcards_warn(struct conf *conf, const char *const *names, size_t n);
 /* Whether a client could send this text as its Host. *ret_port is 0 if it has none. */
 bool authority_is_valid(struct span text, uint16_t *ret_port);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * edge_conf: the structs that the configuration file of meridian-edge is parsed into.
- * edge_conf_check() validates what involves several keys. compiled.h loads the files that they
- * name.
+ * edge_conf_check() validates combinations of keys, and compiled.h loads the files they name.
  */
 #pragma once
 
@@ -23,8 +22,7 @@
 
 struct certificate_conf {
 	const char *certificate, *key; /* NULL `key`: it is in the certificate file */
-	const char
-		*acme; /* if set, the check sets `certificate` to a file that may not exist yet */
+	const char *acme; /* the check then sets `certificate`, which may not exist yet */
 };
 
 enum client_verify { CLIENT_VERIFY_REQUIRED, CLIENT_VERIFY_OPTIONAL };
