@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * common_conf: the tables of `log`, `admin` and `process`, and what cannot be said in a table.
+ * common_conf: the keys of `log`, `admin` and `geography`, and the checks across keys.
  */
 #include "core/conf/common_conf.h"
 

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * common_conf: the sections that are the same in all programs and that core itself understands:
- * `log`, `admin` and `geography`. (`node` and `cluster` are in cluster/conf/cluster_conf.h.)
+ * common_conf: the configuration sections `log`, `admin` and `geography`, which all programs share.
+ * `node` and `cluster` are in cluster/conf/cluster_conf.h.
  */
 #pragma once
 
 #include "core/conf/conf.h"
 #include "core/log/log.h"
 
-/* Of whoever sends lines to a syslog server. */
 extern const struct conf_section syslog_section; /* struct syslog_conf */
 
 struct log_section {
@@ -20,11 +19,10 @@ struct log_section {
 	} syslog;
 	bool truncate_addresses;
 };
-/* Warns of a file with a secret that everybody may read. NULL, or no such file: nothing is said. */
+/* Warns if a secret's file is world-readable or writable by others. NULL or missing: no warning. */
 void secret_file_check(struct conf *conf, const char *const *path);
 
 extern const struct conf_section log_section;
-/* `log.file` is required with target file. */
 void syslog_section_check(struct conf *conf, const struct syslog_conf *syslog);
 void log_section_check(struct conf *conf, const struct log_section *log);
 int log_section_open(const struct log_section *log, const char *program);
@@ -44,11 +42,10 @@ struct admin_section {
 extern const struct conf_section admin_section;
 void admin_section_check(struct conf *conf, const struct admin_section *admin);
 
-/* Where clients are: a MaxMind database (core/geo/geo_db.h). */
+/* The GeoIP database, in MaxMind format (core/geo/geo_db.h). */
 struct geography_conf {
-	const char *database; /* NULL: nobody knows */
-	const char *
-		*country_path; /* where a record keeps its country's code; none: the usual places */
+	const char *database;      /* NULL: locations are unknown */
+	const char **country_path; /* to the country code in a record; empty: the defaults */
 	size_t n_country_path;
 };
 extern const struct conf_section geography_section;

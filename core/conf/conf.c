@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf: from a file to a bound struct. conf_yaml.c makes the tree, conf_bind.c binds it,
- * conf_scalar.c reads single values, conf_errors.c keeps what was wrong, conf_help.c prints the
- * reference.
+ * conf: loads a configuration file. conf_yaml.c builds the tree, conf_bind.c binds it,
+ * conf_scalar.c parses values, conf_errors.c collects errors, conf_help.c prints the reference.
  */
 #include "core/conf/conf_priv.h"
 
@@ -19,8 +18,8 @@ static void conf_drop(struct conf **conf)
 	conf_free(*conf);
 }
 
-/* Absolute, without a slash at the end (but for the root itself); as given when it is not there.
- * NULL: out of memory. */
+/* The absolute directory, with no final slash except for the root. If it cannot be resolved, it is
+ * returned as given. NULL: out of memory. */
 static char *folder_of(const char *path)
 {
 	char given[PATH_MAX];
@@ -152,8 +151,7 @@ int conf_read_saved(struct span text, const char *name, const struct conf_sectio
 	return err_pass(read_text(text, name, section, true, ret_conf, ret_root));
 }
 
-/* Reads until the end, or until it is certain that the file is too large. -errno of open or read.
- */
+/* Reads until EOF, or until the file is known to be too large. Errors: those of open and read. */
 static int file_read(const char *path, struct buf *text)
 {
 	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf: the one configuration reader. libyaml parses a file into a tree that knows where each node
- * stands; tables that stand beside our structs bind the tree to them. Reading goes on after an
- * error to find the rest; each error has file:line:column and says what was found, what was
- * expected and, for a misspelt key, the nearest one. A bound value keeps its place, so that later
- * checks (a route names a pool that is not there) point at the line too. The reference page of all
- * keys is printed from the same tables.
+ * conf: reads a YAML configuration file, and binds it to structs through tables of keys. Reading
+ * continues after an error. Each error has file:line:column, and states what was found, what was
+ * expected and, for a misspelt key, the nearest one. Bound values keep their positions, so later
+ * checks (a route names an unknown pool) also report a line. The same tables print the reference.
  *
- * Main or control thread. Everything bound lives in the document's memory until conf_free().
+ * Main or control thread. All bound values live in the document's memory until conf_free().
  */
 #pragma once
 
@@ -16,28 +14,28 @@
 #include "core/base/addr.h"
 #include "core/base/buf.h"
 
-struct conf; /* one document, its bound structs, the places of their values, and its errors */
+struct conf; /* one document, with its bound structs, their positions and its errors */
 
 enum conf_type {
 	CONF_TYPE_END,
 	CONF_TYPE_STRING,   /* const char * */
-	CONF_TYPE_PATH,     /* const char *: relative to the file's folder, made absolute */
+	CONF_TYPE_PATH,     /* const char *: made absolute from the file's directory */
 	CONF_TYPE_BOOL,     /* bool */
 	CONF_TYPE_COUNT,    /* uint32_t; if the default is "auto", that word is 0 */
 	CONF_TYPE_REAL,     /* double */
 	CONF_TYPE_DURATION, /* int64_t in ms: 250ms, 1.5s, 1m30s, 2h, 1d */
 	CONF_TYPE_SIZE,     /* uint64_t in bytes: 512, 16k, 512MB, 4GiB */
-	CONF_TYPE_RATE,     /* double a second: 100/s, 30/m */
+	CONF_TYPE_RATE,     /* double per second: 100/s, 30/m */
 	CONF_TYPE_ADDRESS,  /* struct addr with a port: 127.0.0.1:80, [::1]:443, unix:/run/x */
 	CONF_TYPE_LISTEN, /* as ADDRESS, and :443 is addr_all_interfaces(); in a list, two items */
 	CONF_TYPE_NAME_SERVER, /* as ADDRESS, with 53 as the default port */
 	CONF_TYPE_IP,          /* struct addr without a port */
 	CONF_TYPE_PREFIX,      /* struct prefix */
 	CONF_TYPE_ENDPOINT,    /* const char *: host:port or address:port, checked, not resolved */
-	CONF_TYPE_CHOICE,      /* int: an enum's value, by its word */
-	CONF_TYPE_SECTION,     /* a struct in place */
+	CONF_TYPE_CHOICE,      /* int: an enum value, selected by name */
+	CONF_TYPE_SECTION,     /* an embedded struct */
 	CONF_TYPE_LIST,        /* an array of structs or scalars, and its length */
-	CONF_TYPE_MAP, /* keys of the user's choosing: an array of structs with the key in it */
+	CONF_TYPE_MAP,         /* user-defined keys: an array of structs that each hold their key */
 };
 
 struct conf_choice {
@@ -63,7 +61,7 @@ struct conf_key {
 	enum conf_type type;
 	size_t offset; /* of the value in the struct; for LIST and MAP of the pointer */
 	bool required;
-	bool has_range;        /* min and max hold */
+	bool has_range;        /* min and max apply */
 	double min, max;       /* COUNT, REAL, DURATION (ms), SIZE (bytes), RATE */
 	const char *initial;   /* default, as a user would write it; NULL: zero */
 	const char *suffix;    /* the value's unit, which may be written after it: "%" */
@@ -75,7 +73,7 @@ struct conf_key {
 	size_t n_offset;     /* LIST, MAP: of the size_t count */
 	size_t set_offset;   /* of a bool that is set when the key was given; 0: none */
 	uint32_t max_items;  /* LIST, MAP; 0: 65536 */
-	bool one_will_do;    /* LIST: a mapping is one item, even if none of its keys is known */
+	bool one_will_do;    /* LIST: a mapping is one item, even if it has no known key */
 	const char *help;
 };
 
@@ -84,8 +82,7 @@ struct conf_section {
 	size_t struct_size;
 	const struct conf_key *keys;      /* ends with CONF_TYPE_END */
 	const struct conf_alias *aliases; /* CONF_ALIASES(), or NULL */
-	size_t key_offset; /* in the struct of a MAP's items: of the const char * that gets the key
-			    */
+	size_t key_offset; /* in a MAP's item: of the const char * that receives the key */
 	const char *help;
 };
 
@@ -114,14 +111,14 @@ struct conf_section {
 	{ .name = #field_, .type = CONF_TYPE_CHOICE, CONF_AT(type_, field_), .choices = (choices_), .initial = (initial_), .help = (help_) }
 #define CONF_SECTION(type_, field_, section_, required_, help_) \
 	{ .name = #field_, .type = CONF_TYPE_SECTION, CONF_AT(type_, field_), .section = (section_), .required = (required_), .help = (help_) }
-/* The section's struct has `bool set`: was it there at all? */
+/* The section's struct needs a `bool set`, which records that the file has the section. */
 #define CONF_SECTION_OPTIONAL(type_, field_, section_, help_) \
 	{ .name = #field_, .type = CONF_TYPE_SECTION, CONF_AT(type_, field_), .section = (section_), .set_offset = offsetof(type_, field_.set), .help = (help_) }
 #define CONF_LIST(type_, field_, count_, section_, required_, help_) \
 	{ .name = #field_, .type = CONF_TYPE_LIST, CONF_AT(type_, field_), .n_offset = offsetof(type_, count_), .item = CONF_TYPE_SECTION, .section = (section_), .required = (required_), .help = (help_) }
 #define CONF_LIST_OF(type_, field_, count_, item_, required_, help_) \
 	{ .name = #field_, .type = CONF_TYPE_LIST, CONF_AT(type_, field_), .n_offset = offsetof(type_, count_), .item = (item_), .required = (required_), .help = (help_) }
-/* {name: …}: section_'s struct takes the key; its single key named "" takes the value, if it is no mapping itself. */
+/* {name: …}: section_'s struct receives the name; its key named "" receives a value that is not a mapping. */
 #define CONF_MAP(type_, field_, count_, section_, help_) \
 	{ .name = #field_, .type = CONF_TYPE_MAP, CONF_AT(type_, field_), .n_offset = offsetof(type_, count_), .section = (section_), .help = (help_) }
 #define CONF_ALIASES(...) ((const struct conf_alias[]){ __VA_ARGS__, { NULL, NULL } })
@@ -132,15 +129,15 @@ struct conf_section {
 #define CONF_OPTIONAL   false
 #define CONF_NO_INITIAL NULL
 
-/* Reads a file and binds it to a new zeroed struct of the section's size: *ret_root is always set,
- * and as complete as it could be made. Errors: -ENOMEM; what is wrong with the file is no error
- * here: look at conf_n_errors(). */
+/* Reads a file into a new zeroed struct of the section's size. On success *ret_root is set, and
+ * filled as far as possible. An invalid or unreadable file is not a failure: check conf_n_errors().
+ * Errors: -ENOMEM. */
 int conf_read_file(const char *path, const struct conf_section *section, struct conf **ret_conf,
 		   void **ret_root);
-/* The same from memory; `name` stands for the file's name in errors. At most 8 MiB. */
+/* As conf_read_file(), from at most 8 MiB of memory. `name` is the file name in errors. */
 int conf_read_text(struct span text, const char *name, const struct conf_section *section,
 		   struct conf **ret_conf, void **ret_root);
-void conf_free(struct conf *conf); /* NULL is fine; all that was bound goes with it */
+void conf_free(struct conf *conf); /* NULL is fine; frees all bound values */
 
 struct conf_error {
 	char file[256];
@@ -154,34 +151,34 @@ const struct conf_error *conf_error_at(const struct conf *conf, size_t i);
 /* Both functions ignore a finding about a section with an unknown key or an invalid value, which
  * would only be a consequence of that error.
  *
- * Adds what a later check found, at the place of a bound value: `value` is the address of the field
- * (or of the list's element) in the bound struct. A key that was not given: its section's place. */
+ * Adds an error at the position of a bound value. `value` is the address of the field or list item
+ * in the bound struct. An absent key is reported at its section. */
 __attribute__((format(printf, 3, 4))) void conf_fault(struct conf *conf, const void *value,
 						      const char *fmt, ...);
-/* The same for what is odd and no error; it changes nothing but what is said. */
+/* As conf_error(), for a warning. The configuration stays valid. */
 __attribute__((format(printf, 3, 4))) void conf_warn(struct conf *conf, const void *value,
 						     const char *fmt, ...);
-/* Where a bound value stands; 0: not in the file. */
+/* The line of a bound value; 0: not in the file. */
 unsigned conf_line(const struct conf *conf, const void *value);
-/* Does the file set this scalar or list? False for a default. */
+/* Whether the file sets this scalar or list. False for a default. */
 bool conf_is_given(const struct conf *conf, const void *value);
 /* All errors as "file:line:column: text" lines, and a last line that counts them. */
 void conf_print_errors(const struct conf *conf, struct buf *out);
 /* All warnings as "file:line:column: warning: text" lines; nothing when there are none. */
 void conf_print_warnings(const struct conf *conf, struct buf *out);
-/* The nearest of `words` to a misspelt one, by edit distance; NULL when none is near. For "unknown
- * pool 'ap': did you mean 'app'?" */
+/* Returns the nearest of `words` by edit distance, or NULL if none is close. It serves messages
+ * such as "unknown pool 'ap': did you mean 'app'?" */
 const char *conf_nearest(const char *word, const char *const *words, size_t n_words);
-/* The file, and then all paths in it, in no order. */
+/* Calls `fn` for the file itself, then for each path in it, in no particular order. */
 void conf_each_path(const struct conf *conf, void (*fn)(const char *path));
-/* The struct that the whole file is bound to, for checks of a value that look elsewhere. */
+/* The root struct, for checks that need other sections. */
 const void *conf_root(const struct conf *conf);
-/* The struct of a section that the root has. */
+/* The struct of a top-level section, which the root must have. */
 const void *conf_part(const struct conf *conf, const struct conf_section *section);
-/* Memory of the document, for what checks derive. */
+/* Allocates zeroed memory that lives as long as the document. */
 void *conf_alloc(struct conf *conf, size_t len);
 
-/* Bare scalars, for other places where people write them (command lines): false when it is none. */
+/* Parsers for scalars outside a file, such as on a command line. False: invalid. */
 bool conf_parse_duration_ms(struct span text, int64_t *ret_ms);
 bool conf_parse_size(struct span text, uint64_t *ret_bytes);
 bool conf_parse_rate(struct span text, double *ret_per_s);
@@ -189,6 +186,5 @@ bool conf_parse_rate(struct span text, double *ret_per_s);
 /* The key's preferred name: its alias, if it has one. */
 const char *conf_key_name(const struct conf_section *section, const struct conf_key *key);
 
-/* The reference in Markdown: every key with its type, range, default and help, sections as
- * headings. */
+/* Prints the Markdown reference: each key's type, range, default and help, under its section. */
 void conf_print_reference(const struct conf_section *section, struct buf *out);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_bind: walks YAML's tree along the tables and fills the structs. The walk's depth is that of
- * the tables, not of the input; conf_yaml.c has bounded what aliases multiply. A value that is
- * wrong leaves the default in its place, and the walk goes on.
+ * conf_bind: fills the configuration structs from the YAML tree, guided by the key tables. The
+ * tables bound the recursion depth, and conf_yaml.c bounds alias expansion. An invalid value keeps
+ * its default, and binding continues.
  */
 #include "core/conf/conf_priv.h"
 
@@ -11,7 +11,7 @@
 
 #include "core/base/obj.h"
 
-/* A node with the place that stands for it: a container is told at its key. */
+/* A node and the position for its errors. A container is reported at its key. */
 struct spot {
 	yaml_node_t *node;
 	yaml_mark_t mark;
@@ -19,7 +19,7 @@ struct spot {
 
 static void bind_value(struct conf *conf, const struct conf_key *key, struct spot spot, void *base);
 
-/* What YAML reads as nothing: an empty value, ~ or null, if not in quotes. */
+/* YAML's null: an unquoted empty value, ~ or null. */
 static bool node_is_null(const yaml_node_t *node)
 {
 	struct span text;
@@ -32,7 +32,7 @@ static bool node_is_null(const yaml_node_t *node)
 	return text.len == 0 || span_eq(text, SPAN_LIT("~")) || span_ieq(text, SPAN_LIT("null"));
 }
 
-/* What was found, for an error. `out`: CONF_QUOTE_BYTES. */
+/* Describes the node for an error message. `out` has CONF_QUOTE_BYTES. */
 static const char *node_found(const yaml_node_t *node, char *out)
 {
 	if (node_is_null(node))
@@ -123,7 +123,7 @@ void conf_bind_defaults(struct conf *conf, const struct conf_section *section, v
 	}
 }
 
-/* "one of a, b or c", and the word that was meant, if one is near. */
+/* Lists the valid choices, and suggests the nearest. */
 static void fault_choice(struct conf *conf, const struct conf_key *key, struct spot spot)
 {
 	const char *words[CONF_MAX_KEYS];
@@ -173,7 +173,7 @@ static void fault_scalar(struct conf *conf, const struct conf_key *key, enum con
 		fault_kind(conf, spot, type);
 }
 
-/* False when the value is wrong, which was said; `at` is then as it was. */
+/* Returns false after reporting an invalid value, and leaves `at` unchanged. */
 static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
 			struct spot spot, void *at)
 {
@@ -291,7 +291,7 @@ static const struct conf_key *fault_unknown_key(struct conf *conf,
 	return meant;
 }
 
-/* The key's text, or nothing and an error. */
+/* Reports an error and returns false unless the key is a non-empty string. */
 static bool pair_name(struct conf *conf, const yaml_node_t *key_node, struct span *ret_name)
 {
 	if (key_node->type == YAML_SCALAR_NODE && key_node->data.scalar.length > 0 &&
@@ -308,13 +308,13 @@ static bool type_is_container(enum conf_type type)
 	return type == CONF_TYPE_SECTION || type == CONF_TYPE_LIST || type == CONF_TYPE_MAP;
 }
 
-/* A section under way. `given_at[i]`: the line of its i-th key, 0: not there. */
+/* A section being bound. `given_at[i]` is the line of its i-th key; 0: absent. */
 struct binding {
 	const struct conf_section *section;
 	void *at;
 	size_t given_at[CONF_MAX_KEYS];
 	const yaml_node_pair_t *misspelt[CONF_MAX_KEYS]; /* an unknown key that resembles it */
-	bool merging; /* another's keys, of which those that are there already do not count */
+	bool merging; /* in a `<<` mapping, whose keys do not override those already set */
 };
 
 static void bind_pair(struct conf *conf, struct binding *binding, const yaml_node_pair_t *pair)
@@ -352,7 +352,7 @@ static void bind_pair(struct conf *conf, struct binding *binding, const yaml_nod
 	bind_value(conf, key, spot, binding->at);
 }
 
-/* YAML's merge key: `<<: *other` gives a section what another has and it has not. */
+/* YAML's merge key: `<<: *other` supplies the keys that a section lacks. */
 static bool pair_is_merge(struct conf *conf, const yaml_node_pair_t *pair)
 {
 	const yaml_node_t *key = node_at(conf, pair->key);
@@ -361,7 +361,7 @@ static bool pair_is_merge(struct conf *conf, const yaml_node_pair_t *pair)
 	       span_eq(conf_node_text(key), SPAN_LIT("<<"));
 }
 
-/* Its own keys; returns where it merges another, NULL: nowhere. */
+/* Binds the mapping's own keys. Returns its merge pair, or NULL. */
 static const yaml_node_pair_t *bind_pairs(struct conf *conf, struct binding *binding,
 					  const yaml_node_t *node)
 {
@@ -391,7 +391,7 @@ static void bind_absent(struct conf *conf, struct binding *binding, const struct
 	} else if (!misspelt && key->required) {
 		const struct conf_place section = conf->current;
 
-		/* The keys that are there can still be checked. */
+		/* The keys that are present can still be checked. */
 		conf->current = (struct conf_place){ .at = section.at + key->offset, .len = 1 };
 		conf->lacks_names |= strcmp(key->name, "name") == 0;
 		fault_at(conf, mark, "\"%s\" is missing: %s", conf_key_name(binding->section, key),
@@ -478,7 +478,7 @@ static size_t item_size(const struct conf_key *key)
 	return key->section ? key->section->struct_size : conf_scalar_size(key->item);
 }
 
-/* The array for a list's or a map's items, put into its field. NULL: nothing can be bound. */
+/* Allocates the items of a list or map, and sets its field. NULL: nothing can be bound. */
 static uint8_t *items_new(struct conf *conf, const struct conf_key *key, struct spot spot,
 			  size_t n_items, void *base)
 {
@@ -604,7 +604,7 @@ static void fault_doubles(struct conf *conf, struct map_name *names, size_t n)
 	}
 }
 
-/* One name and its value. False when the name is none. */
+/* Binds one name and its value. False: the name is invalid. */
 static bool bind_map_item(struct conf *conf, const struct conf_section *section,
 			  const yaml_node_pair_t *pair, uint8_t *at, struct map_name *ret_name)
 {
@@ -680,11 +680,12 @@ void conf_bind_document(struct conf *conf, yaml_document_t *document,
 
 	conf->document = document;
 	if (!node || node_is_null(node))
-		node = &nothing; /* an empty file: all that is required is missing */
+		node = &nothing; /* an empty file: every required key is missing */
 	struct spot spot = { .node = node, .mark = node->start_mark };
 	bind_struct(conf, section, spot, root);
 	conf->document = NULL;
-	if (conf->is_too_large || conf->errors.more) { /* later checks must not walk half of it */
+	/* later checks must not see a partial result */
+	if (conf->is_too_large || conf->errors.more) {
 		conf->is_unread = true;
 		memset(root, 0, section->struct_size);
 		conf_bind_defaults(conf, section, root);

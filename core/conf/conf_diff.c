@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_diff: items of a list are known by their names. Where they have none, what is equal at both
- * ends is set aside and the rest is compared in turn: one route that is put in is one change. The
- * depth is that of the configuration's tables.
+ * conf_diff: matches list items by name. In a list without names, the common suffix is skipped and
+ * the rest is compared by index, so one inserted route is one change. The configuration's tables
+ * bound the recursion depth.
  */
 #include "core/conf/conf_diff.h"
 
 enum { MAX_KEY_BYTES = 16 << 20 };
 
 struct diff {
-	struct buf key; /* where we are; its `failed` stands for all */
+	struct buf key; /* the current path; its `failed` records any failure */
 	json_t *changes;
 };
 
@@ -36,7 +36,7 @@ static json_t *names_in_both(json_t *object, const json_t *other)
 	return names;
 }
 
-/* An item that comes or goes is one change, however much is in it. */
+/* An added or removed item is one change, whatever it contains. */
 static void compare_items(struct diff *diff, json_t *from, json_t *to)
 {
 	if (from && to)
@@ -81,7 +81,7 @@ static void compare_objects(struct diff *diff, json_t *from, json_t *to, bool ar
 	}
 }
 
-/* NULL: not each has a name of its own. */
+/* Indexes the items by name. NULL: not every item has a unique name. */
 static json_t *by_name(const json_t *list)
 {
 	CLEANUP(json_drop) json_t *named = json_object();

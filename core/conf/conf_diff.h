@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_diff: what differs between two configurations (core/conf/conf_json.h). Pure.
+ * conf_diff: compares two configurations in JSON form (core/conf/conf_json.h). Pure.
  */
 #pragma once
 
 #include "core/base/json.h"
 
-/* An array of {"key": "pools[app].origins[1].weight", "from": …, "to": …}. What is new has no
- * "from", what is gone no "to"; where names have changed places, both are lists of names, and
- * "order" is true. Owned by the caller; NULL: no memory. */
+/* Returns an array of {"key": "pools[app].origins[1].weight", "from": …, "to": …}. An addition has
+ * no "from", and a removal no "to". For a reordering, both are lists of names and "order" is true.
+ * The caller owns the array. NULL: out of memory. */
 json_t *diff_trees(json_t *from, json_t *to);
-/* Is the key this one, or below it? "[]" in the pattern stands for any item. */
+/* Whether `key` is `pattern` or lies below it. "[]" in the pattern matches any item. */
 bool diff_key_is_under(const char *key, const char *pattern);
-/* Of one of those: '+' new, '-' gone, '~' changed. */
+/* The sign of one change: '+' added, '-' removed, '~' modified. */
 char diff_sign(const json_t *change);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_errors: what is wrong and where. Places of bound values are kept as ranges of addresses, the
- * inner after the outer; a fault at a value is told at the smallest range that holds its address,
- * so a key that was not given is told at its section.
+ * conf_errors: configuration errors and warnings, their positions, and spelling suggestions.
+ * Positions are recorded for address ranges, inner after outer. An error uses the smallest range
+ * that contains its value, so an absent key is reported at its section.
  */
 #include "core/conf/conf_priv.h"
 
@@ -36,7 +36,7 @@ __attribute__((format(printf, 4, 0))) static void error_insert(const struct conf
 	*error = (struct conf_error){ .line = line, .column = column };
 	snprintf(error->file, sizeof(error->file), "%s", conf->file);
 	int len = vsnprintf(error->text, sizeof(error->text), fmt, args);
-	/* More people read it than may read the file. */
+	/* Hides URL credentials, because errors have a wider audience than the file. */
 	bool is_cut = len >= (int)sizeof(error->text);
 	error->text[url_users_hide(error->text, strlen(error->text), is_cut)] = 0;
 	errors->n++;
@@ -72,7 +72,7 @@ void conf_place_add(struct conf *conf, const void *at, size_t len, yaml_mark_t m
 	};
 }
 
-/* The smallest place around an address; of two alike the one bound later, which is the inner. */
+/* The smallest range that contains the address. On a tie the later, inner one wins. */
 static const struct conf_place *place_find(const struct conf *conf, const uint8_t *at)
 {
 	const struct conf_place *best = NULL;
@@ -86,7 +86,7 @@ static const struct conf_place *place_find(const struct conf *conf, const uint8_
 	return best;
 }
 
-/* NULL: there is no room for it anyway, and the search is long. */
+/* Skips the linear search, and returns NULL, if the list is full. */
 static const struct conf_place *error_place(const struct conf *conf,
 					    const struct conf_errors *errors, const void *value)
 {
@@ -184,7 +184,7 @@ void conf_print_warnings(const struct conf *conf, struct buf *out)
 
 const char *conf_quote(struct span text, char *out)
 {
-	enum { LAST = CONF_QUOTE_BYTES - 5 }; /* room for ..." and the end */
+	enum { LAST = CONF_QUOTE_BYTES - 5 }; /* space for ..." and the NUL */
 	size_t n = 0;
 	size_t i = 0;
 
@@ -199,7 +199,7 @@ const char *conf_quote(struct span text, char *out)
 		else
 			n += (size_t)snprintf(out + n, 5, "\\x%02x", byte);
 	}
-	/* Never end inside of a character. */
+	/* Do not cut a UTF-8 sequence. */
 	while (i < text.len && n > 1 && (text.at[i] & 0xc0) == 0x80) {
 		i--;
 		n--;
@@ -208,8 +208,7 @@ const char *conf_quote(struct span text, char *out)
 	return out;
 }
 
-/* Rows of the table of distances between the starts of two words: the one at hand and the two
- * before. */
+/* The current row of the edit distance matrix, and the two before it. */
 struct distance {
 	const char *a, *b;
 	unsigned rows[SWAP_ROWS][MAX_WORD + 1];
@@ -265,7 +264,7 @@ const char *conf_nearest(const char *word, const char *const *words, size_t n_wo
 
 	for (size_t i = 0; i < n_words; i++) {
 		unsigned distance = words[i] ? conf_distance(word, words[i]) : UINT_MAX;
-		/* As many edits as letters: nothing of the word would be left. */
+		/* With as many edits as letters, nothing of the word would remain. */
 		if (distance < best && distance < strlen(words[i])) {
 			best = distance;
 			nearest = words[i];

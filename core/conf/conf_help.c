@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_help: the reference of all keys, printed from the tables that bind them, so that it cannot
- * say anything else than what is done. A section that stands in several places is printed once.
+ * conf_help: prints the configuration reference from the tables that bind the keys, so that it
+ * matches the code. A section that is used in several places is printed once.
  */
 #include "core/conf/conf_priv.h"
 
@@ -27,7 +27,7 @@ static void section_note(struct reference *ref, const struct conf_section *secti
 	ref->sections[ref->n_sections++] = section;
 }
 
-/* A bar would end the table's cell. */
+/* Escapes `|`, which would end the table cell. */
 static void cell_print(struct buf *out, const char *text)
 {
 	for (; text && *text; text++) {
@@ -37,7 +37,7 @@ static void cell_print(struct buf *out, const char *text)
 	}
 }
 
-/* A link to the section's heading: Markdown's anchors keep letters, digits, - and _ alone. */
+/* Links to the section's heading. Markdown anchors keep only letters, digits, - and _. */
 static void section_link(struct buf *out, const struct conf_section *section)
 {
 	MUST(section);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_json: the text is parsed once more, and walked along the tables. It has been bound, so its
- * shape, depth and size are known to be right. The bound structs would not do: checks fill them up.
+ * conf_json: parses the text again, and walks it along the key tables. Binding has already
+ * validated its shape, depth and size. The bound structs are not used, because checks modify them.
  */
 #include "core/conf/conf_json.h"
 
@@ -11,13 +11,13 @@
 struct walk {
 	yaml_document_t *document;
 	const uint8_t *salt;
-	bool is_secret; /* texts from here down */
+	bool is_secret; /* strings in this subtree are hidden */
 };
 
 static json_t *value_tree(struct walk walk, const struct conf_key *key, const yaml_node_t *node);
 
-/* By name, so that a new key is safe without a thought. Credentials travel in headers and queries,
- * and in what a health check sends. */
+/* Matches by name, so that a new key is safe by default. Headers, queries and the payload of a
+ * health check can carry credentials. */
 static bool holds_secrets(const char *name)
 {
 	static const char *const ends[] = { "secret",  "password", "token", "headers",
@@ -29,7 +29,7 @@ static bool holds_secrets(const char *name)
 	return false;
 }
 
-/* Of what we ask for ourselves: keys, a collector, a health check. */
+/* For URLs that the daemon itself requests: key sets, a collector, a health check. */
 static bool has_url_query(const char *name, struct span text)
 {
 	return (span_ends(span_str(name), SPAN_LIT("url")) || strcmp(name, "endpoint") == 0 ||
@@ -68,7 +68,7 @@ static const yaml_node_t *node_at(struct walk walk, int index)
 	return yaml_document_get_node(walk.document, index);
 }
 
-/* In this mapping, or in what it merges. NULL: not given. */
+/* Searches the mapping and those that it merges. NULL: absent. */
 static const yaml_node_t *value_of(struct walk walk, const yaml_node_t *mapping, const char *name,
 				   const char *alias)
 {
@@ -108,7 +108,7 @@ static json_t *section_tree(struct walk walk, const struct conf_section *section
 
 static json_t *item_tree(struct walk walk, const struct conf_key *key, const yaml_node_t *node)
 {
-	walk.is_secret &= key->item == CONF_TYPE_SECTION; /* plain lists are of names */
+	walk.is_secret &= key->item == CONF_TYPE_SECTION; /* scalar lists hold only names */
 	return key->item == CONF_TYPE_SECTION ? section_tree(walk, key->section, node)
 					      : scalar_tree(walk, key, node);
 }

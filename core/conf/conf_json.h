@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_json: a configuration as JSON, to be shown and compared: the keys that were given, in the
- * order of the reference, with aliases and merges filled in.
+ * conf_json: converts a configuration to JSON, for display and comparison. It holds the keys that
+ * the file sets, in the order of the reference, with aliases and merges expanded.
  */
 #pragma once
 
@@ -9,6 +9,6 @@
 #include "core/base/siphash.h"
 #include "core/conf/conf.h"
 
-/* Of one that was read without errors. What may be a secret is replaced by a short hash under
- * `salt`, so that a change still shows. Owned by the caller; NULL: no memory. */
+/* `conf` must have no errors. A possible secret is replaced by a short hash under `salt`, so that a
+ * change still shows. The caller owns the result. NULL: out of memory. */
 json_t *conf_tree(const struct conf *conf, const uint8_t salt[SIPHASH_KEY_BYTES]);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_priv: what the files of conf share: the document, and the border between reading scalars,
- * binding the tree and telling errors.
+ * conf_priv: the document, and the functions shared by scalar parsing, binding and error reporting.
  */
 #pragma once
 
@@ -10,7 +9,7 @@
 
 #define CONF_KIND OBJ_KIND('c', 'o', 'n', 'f')
 
-/* How conf_tree() begins what stands for a secret. */
+/* The prefix of the placeholder that conf_to_json() writes for a secret. */
 #define CONF_HIDDEN "(hidden secret "
 
 enum {
@@ -21,7 +20,7 @@ enum {
 	CONF_QUOTE_BYTES = 64,
 };
 
-/* Where what is bound at [at, at + len) stands in the file. */
+/* The position in the file of the value bound at [at, at + len). */
 struct conf_place {
 	const uint8_t *at;
 	size_t len;
@@ -35,27 +34,27 @@ struct conf_path {
 };
 
 struct conf_errors {
-	struct conf_error at[CONF_MAX_ERRORS]; /* sorted by place */
+	struct conf_error at[CONF_MAX_ERRORS]; /* sorted by position */
 	size_t n;
-	bool more; /* than there is room for */
+	bool more; /* further errors were dropped */
 };
 
 struct conf {
 	uint32_t kind;
 	struct arena arena;
-	void *root;                         /* what is bound */
-	const struct conf_section *section; /* to which */
-	struct span text;                   /* from which; in the arena */
+	void *root;                         /* the bound struct */
+	const struct conf_section *section; /* the root's table */
+	struct span text;                   /* the source, in the arena */
 	char *folder;                       /* of the file, absolute; paths are relative to it */
 	char file[sizeof(((struct conf_error *)NULL)->file)];
 	struct conf_errors errors, warnings;
 	struct conf_place *places; /* owned; inner after outer */
 	size_t n_places, cap_places;
-	struct conf_path *paths; /* all that are bound */
-	bool no_memory;          /* sticks: the reading ends in -ENOMEM */
+	struct conf_path *paths; /* all bound paths */
+	bool no_memory;          /* sticky: reading ends with -ENOMEM */
 	bool skips_unknown_keys;
-	bool is_unread;   /* nothing is bound: what later checks find would mislead */
-	bool lacks_names; /* others may refer to what is missing: only findings about files count */
+	bool is_unread;   /* nothing is bound, so later findings would mislead */
+	bool lacks_names; /* a referenced name may be missing: only findings about paths count */
 	struct conf_place damaged[CONF_MAX_ERRORS]; /* sections with an error from binding */
 	size_t n_damaged;
 	/* While binding: */
@@ -74,24 +73,23 @@ int conf_read_saved(struct span text, const char *name, const struct conf_sectio
 __attribute__((format(printf, 4, 5))) void conf_error_add(struct conf *conf, unsigned line,
 							  unsigned column, const char *fmt, ...);
 void conf_place_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark);
-/* "text" in quotes, shortened, control characters escaped. Into `out` (CONF_QUOTE_BYTES); returns
- * it. */
+/* Writes `text` quoted, shortened and escaped to `out` (CONF_QUOTE_BYTES), and returns `out`. */
 const char *conf_quote(struct span text, char *out);
-/* The edit distance of two words, with a swap of neighbours as one edit; large for long words. */
+/* The edit distance, counting a transposition as one edit. UINT_MAX for long words. */
 unsigned conf_distance(const char *a, const char *b);
 /* The largest distance at which a word still counts as misspelt. */
 unsigned conf_max_distance(const char *word);
 
 /* conf_scalar.c */
-/* Reads text as the key's type (`type`: of a list's item) and stores it at `at`. False when it is
- * none; the range is not looked at. */
+/* Parses `text` as `type` (for a list, the item's type), and stores it at `at`. False: invalid. The
+ * range is not checked. */
 bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_type type,
 		       struct span text, void *at);
 bool conf_scalar_in_range(const struct conf_key *key, enum conf_type type, const void *at);
 size_t conf_scalar_size(enum conf_type type);
-/* "a duration such as 30s": what a value of this type looks like; not for CHOICE. */
+/* Describes the type for an error message: "a duration such as 30s". Not for CHOICE. */
 const char *conf_type_example(enum conf_type type);
-/* "duration": one word for the reference. */
+/* The type's name in the reference: "duration". */
 const char *conf_type_word(enum conf_type type);
 /* "72h", "64KiB", "3": a value as it would be written in the file. */
 void conf_number_print(enum conf_type type, double value, struct buf *out);
@@ -117,6 +115,6 @@ static inline struct span conf_node_text(const yaml_node_t *node)
 	return span_of(node->data.scalar.value, node->data.scalar.length);
 }
 void conf_bind_defaults(struct conf *conf, const struct conf_section *section, void *at);
-/* Binds the whole document to the root struct, whose defaults are set. */
+/* Binds the document to the root struct, whose defaults must already be set. */
 void conf_bind_document(struct conf *conf, yaml_document_t *document,
 			const struct conf_section *section, void *root);

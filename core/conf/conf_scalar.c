@@ -72,8 +72,7 @@ static size_t skip_digits(struct span text, size_t at)
 	return at;
 }
 
-/* -1, 2.5, 1e3: what JSON takes as a number. strtod() alone would take " 0x1p3", "inf" and "nan".
- */
+/* Accepts JSON's number syntax. strtod() alone would also accept " 0x1p3", "inf" and "nan". */
 bool conf_parse_number(struct span text, double *ret_value)
 {
 	char copy[64];
@@ -149,7 +148,7 @@ static bool label_is_good(struct span label)
 	return true;
 }
 
-/* A name of the DNS. One whose last label is a number is a mistyped IPv4 address. */
+/* A DNS name. One with a numeric last label is refused as a mistyped IPv4 address. */
 static bool host_is_good(struct span host)
 {
 	host.len -= span_ends(host, SPAN_LIT("."));
@@ -213,7 +212,7 @@ static bool listen_parse(struct span text, struct addr *ret_addr)
 	return port > 0;
 }
 
-/* Every product counts a TTL in seconds, so it needs no unit. */
+/* A TTL is conventionally in seconds, so it needs no unit. */
 static bool duration_parse(const struct conf_key *key, struct span text, int64_t *ret_ms)
 {
 	uint64_t seconds;
@@ -311,7 +310,7 @@ bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_
 	UNREACHABLE();
 }
 
-/* Memory of the user's struct, as the number that the range is about. False: types without one. */
+/* Reads the bound value as a double, for the range check. False: the type is not numeric. */
 static bool scalar_number(enum conf_type type, const void *at, double *ret_value)
 {
 	if (type == CONF_TYPE_COUNT)
@@ -346,7 +345,7 @@ void conf_number_print(enum conf_type type, double value, struct buf *out)
 
 void conf_range_print(const struct conf_key *key, enum conf_type type, struct buf *out)
 {
-	/* Past this a maximum is the type's own and tells nobody anything. */
+	/* A larger maximum is only the limit of the type, and is not printed. */
 	bool open_end = key->max >= (type == CONF_TYPE_COUNT ? (double)UINT32_MAX : 9e15);
 
 	if (!key->has_range)

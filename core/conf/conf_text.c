@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_text: libyaml knows what needs quotes. The depth is bounded by json_from().
+ * conf_text: emits YAML with libyaml, which decides on quoting. json_from() bounds the depth.
  */
 #include "core/conf/conf_text.h"
 
 #include "core/conf/conf_yaml.h"
 
-/* These return the node's number; 0: no memory. */
+/* These return the node's index; 0: out of memory. */
 static int node_add(yaml_document_t *document, json_t *json, bool in_one_line);
 
 static int text_add(yaml_document_t *document, const char *text)

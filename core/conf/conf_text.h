@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_text: the text of a configuration, for who has not got its tables.
+ * conf_text: prints and inspects configuration YAML without the key tables.
  */
 #pragma once
 
 #include "core/base/json.h"
 
-/* JSON as one would write it there, and a newline. Sets out->failed on failure. */
+/* Prints `json` as YAML, with a final newline. Sets out->failed on failure. */
 void conf_text_print(struct buf *out, json_t *json, bool in_one_line);
-/* At its top, before any mistake. */
+/* Whether `key` appears at the top level, before any syntax error. */
 bool conf_text_has_key(struct span text, const char *key);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_yaml: see the header. It replaces yaml_parser_load(), which has no limits and takes
- * quadratic time in the nesting depth and in the number of anchors.
+ * conf_yaml: builds the YAML tree from libyaml's events. It replaces yaml_parser_load(), which has
+ * no limits and takes quadratic time in the nesting depth and in the number of anchors.
  */
 #include "core/conf/conf_yaml.h"
 

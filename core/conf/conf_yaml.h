@@ -48,7 +48,7 @@ struct conf_yaml {
 	struct arena arena;
 	struct conf_yaml_error error;
 };
-/* Reads the first document. False: `error` says why there is none. With true, `error` is set if
- * something follows the document. Call conf_yaml_fini() in either case. */
+/* Reads the first document. On false, `error` has the reason. On true, `error` is set if something
+ * follows the document. Call conf_yaml_fini() in either case. */
 bool conf_yaml_load(struct conf_yaml *yaml, struct span text);
 void conf_yaml_fini(struct conf_yaml *yaml);

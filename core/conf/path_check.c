@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * path_check: only warnings, because --check may run before the directories are made, or on
- * another host.
+ * path_check: warns about missing directories. These are not errors, because --check may run before
+ * the directories are created, or on another host.
  */
 #include "core/conf/path_check.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * status_set: 500 bits, made once for each list.
+ * status_set: parses status ranges into a 500-bit set, once per configured list.
  */
 #include "core/conf/status_set.h"
 

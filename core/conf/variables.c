@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * variables: a template is a run of parts, each a constant or a getter with the rest of its name.
- * All parts and their text stand in one block, so that a template is one allocation.
+ * variables: compiles a template into parts, each a constant or a getter with its name suffix. The
+ * parts and their text share one allocation with the template.
  */
 #include "core/conf/variables.h"
 
@@ -18,14 +18,14 @@ enum { MAX_TEXT = 64 << 10, MAX_NAME = 64, MAX_DEFS = 256, RETERR_BYTES = 160 };
 
 struct var_part {
 	const struct var_def *def; /* NULL: a constant */
-	struct span text;          /* the constant, or what stood for the * */
+	struct span text;          /* the constant, or the part that matched the * */
 };
 
 struct var_template {
 	uint32_t kind;
 	size_t n_parts;
-	struct span missing;    /* what stands for a variable without a value */
-	struct var_part *parts; /* behind this struct; behind them their text */
+	struct span missing;    /* replaces a variable without a value */
+	struct var_part *parts; /* follow this struct; their text follows them */
 };
 
 struct compiler {
@@ -45,7 +45,7 @@ void var_print_reference(const struct var_def *defs, struct buf *out)
 		buf_printf(out, "| `$%s` | %s |\n", def->name, def->help);
 }
 
-/* Bytes grow the constant at the end, or begin one. */
+/* Extends the last constant part, or starts a new one. */
 static void constant_add(struct compiler *c, uint8_t byte)
 {
 	struct var_template *t = c->template;
@@ -108,7 +108,7 @@ static bool is_name_byte(uint8_t byte, bool in_braces)
 	return isalnum(byte) || byte == '_' || (in_braces && byte == '-');
 }
 
-/* What follows a dollar sign: `name` or `{name}`. Cut off the input, in lower case. */
+/* Consumes the `name` or `{name}` after a dollar sign, and stores it in lower case. */
 static int name_cut(struct compiler *c, char *name)
 {
 	bool in_braces = c->rest.len && c->rest.at[0] == '{';
@@ -175,8 +175,7 @@ static int compile(struct compiler *c)
 	return 0;
 }
 
-/* A variable takes two bytes of input at least, and can part two constants: no more parts than
- * that. */
+/* Each dollar sign adds at most one variable, and one constant after it. */
 static size_t parts_bound(struct span text)
 {
 	size_t n_dollars = 0;
@@ -276,9 +275,9 @@ struct span var_expand(const struct var_template *template, void *subject, struc
 	MUST(template->kind == VAR_TEMPLATE_KIND);
 	if (template->n_parts <= 1) {
 		all = template->n_parts ? part_value(template, 0, subject, arena) : SPAN_NONE;
-		return all.at ? all : SPAN_LIT(""); /* no value is no failure */
+		return all.at ? all : SPAN_LIT(""); /* an empty value is not a failure */
 	}
-	/* A getter is asked once: it may make its value anew each time. */
+	/* Each getter is called once, because it may compute a new value on every call. */
 	values = arena_take(arena, template->n_parts * sizeof(*values));
 	if (!values)
 		return SPAN_NONE;
