@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin: evhttp behind each door.
+ * admin: the admin API's listeners and connection limits, on libevent's evhttp.
  *
- * evhttp has no limit of connections, and says nothing when one ends. So we hold a reference to
- * each, and see by it which are still evhttp's. The descriptor is closed with the last reference,
- * which is ours: closed any earlier, libevent would go on to think that it watches it, and whoever
- * got that number next would hear nothing. evhttp cannot refuse either: one too many is accepted,
- * and shut down at the end of the turn.
+ * evhttp has no connection limit, and does not report closed connections. This file therefore holds
+ * a reference to each bufferevent, and polls which are still in use. Only that last reference
+ * closes the descriptor. If it were closed earlier, libevent would still consider it watched, and
+ * the next user of its number would get no events. evhttp cannot refuse a connection, so an excess
+ * one is shut down at the end of the loop iteration.
  */
 #include "core/admin/admin_priv.h"
 
@@ -36,7 +36,7 @@ static void bufferevent_drop(struct bufferevent **bev)
 		bufferevent_decref(*bev);
 }
 
-/* evhttp closed it: it has taken its calls from it, and the reference left is ours. */
+/* evhttp clears the callbacks when it closes a connection. */
 static bool conn_is_gone(struct bufferevent *bev)
 {
 	bufferevent_event_cb on_event = NULL;
@@ -65,8 +65,8 @@ static void on_sweep(void *arg)
 	conns_sweep(arg);
 }
 
-/* Counts the connection that was accepted last, which has its socket by now. One too many is shut
- * down: evhttp reads its end in the next turn, and closes. */
+/* Counts the last accepted connection, which has its socket by now. Over the limit it is shut down,
+ * so that evhttp reads EOF in the next iteration and closes it. */
 static void conn_admit(struct admin_door *door)
 {
 	CLEANUP(bufferevent_drop) struct bufferevent *bev = TAKE(door->accepted);
@@ -91,7 +91,7 @@ static void on_turn_end(void *arg)
 	conn_admit(arg);
 }
 
-/* Its files are read again now and then, so a renewed certificate or list needs no word. */
+/* Rereads the TLS files periodically, so a renewed certificate or CRL needs no reload. */
 static int tls_renew(struct admin *admin)
 {
 	const struct admin_tls_conf *conf = &admin->conf.tls;
@@ -119,17 +119,17 @@ static int tls_renew(struct admin *admin)
 
 static struct bufferevent *tls_accept(struct admin *admin, struct event_base *base)
 {
-	(void)tls_renew(admin); /* else what we have */
+	(void)tls_renew(admin); /* on failure the old context stays */
 	SSL *ssl = tls_ssl_new(admin->tls, NULL);
 	if (!ssl)
 		return NULL;
-	SSL_set_read_ahead(ssl, 0); /* libevent would wait for what has come already */
+	SSL_set_read_ahead(ssl, 0); /* libevent would wait for data that is already read */
 	return bufferevent_openssl_socket_new(base, -1, ssl, BUFFEREVENT_SSL_ACCEPTING,
 					      BEV_OPT_CLOSE_ON_FREE);
 }
 
-/* evhttp reads on while an answer waits, and looks for the end of a chunk's size for ever: anybody
- * who can connect could fill our memory. */
+/* evhttp keeps reading while a response is pending, and buffers a chunk-size line without limit.
+ * Any client could otherwise exhaust the memory. */
 static void limit_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev,
 			size_t max_body_bytes)
 {
@@ -151,9 +151,9 @@ static void on_socket_input(struct evbuffer *input, const struct evbuffer_cb_inf
 	limit_input(input, info, bev, ADMIN_MAX_SOCKET_BODY_BYTES);
 }
 
-/* evhttp has accepted a connection and wants its bufferevent; the socket is put into it when we
- * have returned. Until we have seen it we hold a reference. NULL: evhttp makes one by itself, which
- * is then not counted: so it is without memory. */
+/* Creates the bufferevent of an accepted connection. evhttp sets its socket after this returns, so
+ * a reference is held until then. NULL (out of memory) makes evhttp create its own, which is not
+ * counted. */
 static struct bufferevent *on_accepted(struct event_base *base, void *arg)
 {
 	struct admin_door *door = arg;
@@ -192,8 +192,7 @@ const char *admin_header(const struct admin_request *request, const char *name)
 		       : NULL;
 }
 
-/* In a browser, a page of ours loads nothing from elsewhere, makes no markup of text, and stands in
- * nobody's frame. */
+/* The Content-Security-Policy forbids foreign resources, HTML built from strings, and framing. */
 void admin_add_headers(struct evhttp_request *req, const char *content_type)
 {
 	struct evkeyvalq *headers = evhttp_request_get_output_headers(req);
@@ -207,7 +206,7 @@ void admin_add_headers(struct evhttp_request *req, const char *content_type)
 			  "frame-ancestors 'none'; require-trusted-types-for 'script'");
 }
 
-/* evhttp keeps a request that waits, also when its connection has gone. */
+/* evhttp keeps a pending request alive, even after its connection has closed. */
 static void request_answer(struct admin_request *request, void *arg)
 {
 	struct evhttp_request *req = arg;
@@ -229,8 +228,8 @@ static void request_answer(struct admin_request *request, void *arg)
 		evbuffer_free(body);
 }
 
-/* evhttp closes the socket next. It drops the bufferevent then, but we hold it until the next
- * sweep: its events would go on with a descriptor that is somebody else's. */
+/* evhttp closes the socket next, but the bufferevent lives until the next sweep. Its events must
+ * not fire on a descriptor number that has been reused. */
 static void on_closed(struct evhttp_connection *conn, void *arg)
 {
 	(void)arg;
@@ -272,8 +271,8 @@ const struct addr *admin_addr(const struct admin *admin)
 
 static int door_bind(struct admin_door *door, struct event_base *base, int fd)
 {
-	/* Without LEV_OPT_CLOSE_ON_FREE: the descriptor is the registry's. No backlog: it listens
-	 * already. */
+	/* No LEV_OPT_CLOSE_ON_FREE, because the registry owns the descriptor. No backlog, because
+	 * it is already listening. */
 	struct evconnlistener *listener =
 		evconnlistener_new(base, NULL, NULL, LEV_OPT_CLOSE_ON_EXEC, 0, fd);
 
@@ -362,7 +361,7 @@ static void door_close(struct admin_door *door)
 	loop_undefer(door->admin->loop, &door->turn_end);
 	if (door->http)
 		evhttp_free(door->http);
-	conns_sweep(door); /* they are all gone */
+	conns_sweep(door); /* all are closed now */
 	loop_timer_stop(&door->sweep);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_auth: who is at a door, and what he may do.
+ * admin_auth: authenticates admin API clients, and grants read or write permission.
  */
 #include "core/admin/admin_priv.h"
 
@@ -56,8 +56,8 @@ static bool has_token(const struct admin *admin, struct evhttp_request *req)
 			    span_of(admin->token, admin->token_len));
 }
 
-/* A page of the web may have its own name resolve to 127.0.0.1 and read us through a browser; but
- * the browser then sends that name. */
+/* Prevents DNS rebinding: a web page can resolve its own name to 127.0.0.1, but the browser then
+ * sends that name as Host. */
 static bool host_is_ours(struct evhttp_request *req)
 {
 	struct span host =
@@ -105,7 +105,7 @@ static bool has_certificate(const SSL *ssl, struct buf *who)
 	return has;
 }
 
-/* Prometheus and balancers know us by a name. */
+/* Prometheus and load balancers connect by host name. */
 static bool is_for_machines(const struct admin_request *request)
 {
 	return strcmp(request->target, "/metrics") == 0 || strcmp(request->target, "/healthz") == 0;
@@ -128,10 +128,10 @@ static const char *admit_at_port(struct admin_request *request, struct buf *who)
 		   : by_token     ? "token"
 				  : "anybody",
 		   addr_text(&from, text));
-	if (by_certificate) /* only a handshake finds that it is revoked */
+	if (by_certificate) /* revocation is checked only in a handshake */
 		evhttp_add_header(evhttp_request_get_output_headers(request->http), "Connection",
 				  "close");
-	/* A browser shows its certificate on behalf of any page of the web. */
+	/* CSRF: a browser presents its certificate on behalf of any web page. */
 	request->caller.may_change =
 		by_token || (by_certificate && !admin_header(request, "Origin"));
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_handler: from a request to its page and to its answer, whichever way it came.
+ * admin_handler: routes a local or forwarded admin request to its handler, and responds.
  */
 #include "core/admin/admin_priv.h"
 
@@ -17,15 +17,14 @@ struct admin_page {
 	char *path, *help; /* owned */
 	unsigned methods;
 	bool is_shared;
-	unsigned roles; /* of members that may change things */
+	unsigned roles; /* of members that may make changes */
 	admin_fn fn;
 	void *arg;
 };
 
-/* A request that waits for its answer. */
 struct admin_later {
 	LIST_ENTRY(admin_later) link;
-	struct admin_request request; /* what its end needs */
+	struct admin_request request; /* what the response and the audit log need */
 	char who[ADMIN_WHO_MAX];
 	char target[];
 };
@@ -38,7 +37,7 @@ static const char *method_name(unsigned method)
 				      : "DELETE";
 }
 
-/* ---- the table ---- */
+/* ---- routes ---- */
 
 static struct admin_page *page_find(struct admin *admin, struct span path)
 {
@@ -86,7 +85,7 @@ void admin_set_unhealthy(struct admin *admin, const char *text)
 
 	MUST(admin->kind == ADMIN_KIND);
 	if (text && !copy)
-		return; /* the old word stands */
+		return; /* the previous state stays */
 	free(admin->unhealthy);
 	admin->unhealthy = copy;
 }
@@ -135,7 +134,7 @@ void admin_say(struct admin_request *request, json_t *json)
 	json_decref(json);
 }
 
-/* Has fn say the answer, and gives it. */
+/* Calls `fn`, then audits and sends the response, unless `fn` has deferred it. */
 static void run(const struct admin_request *asked, admin_fn fn, void *arg)
 {
 	struct admin_request request = *asked;
@@ -160,7 +159,7 @@ static void run(const struct admin_request *asked, admin_fn fn, void *arg)
 	request.reply(&request, request.reply_arg);
 }
 
-/* For the log, which limits its lines, and not for the audit log: a stranger could fill a disk. */
+/* Refusals go to the rate-limited log. In the audit log, any client could fill the disk. */
 static void forbid(struct admin_request *request, const char *why)
 {
 	LOG_WARN("admin.refused", kv_str("who", request->caller.who),
@@ -259,7 +258,7 @@ void admin_answer(struct admin_later *later, admin_fn fn, void *arg)
 	free(later);
 }
 
-/* ---- pages of our own ---- */
+/* ---- built-in routes ---- */
 
 static void serve_metrics(struct admin_request *request, void *arg)
 {

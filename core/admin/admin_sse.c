@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_sse: a reader is a request whose chunked answer never ends. evhttp frees it with its
- * connection if we close that, and leaves it to us if the reader does.
+ * admin_sse: each reader is a request with an endless chunked response. evhttp frees the request if
+ * this side closes the connection, but not if the reader does.
  */
 #include "core/admin/admin_sse.h"
 
@@ -13,7 +13,7 @@
 enum { KERNEL_BYTES = 32 << 10, MAX_INPUT_BYTES = 4096, STALLED_S = 30 };
 _Static_assert(4 * ADMIN_STREAM_MAX_READERS <= ADMIN_MAX_CONNS, "operators have the rest");
 
-/* Its events end here, as those of any connection do in admin.c. */
+/* Disables the connection's events, for the same reason as in admin.c. */
 static void on_closed(struct evhttp_connection *conn, void *arg)
 {
 	struct evhttp_request **place = arg, *reader = TAKE(*place);
@@ -68,8 +68,8 @@ void admin_stream_send(struct admin_stream *stream, struct span data)
 	send_to_all(stream, "data", data);
 }
 
-/* In the place of a whole answer. A reader need say nothing more, and what he does say is not
- * hoarded; nor does the kernel hoard megabytes for one who has stalled. */
+/* Replaces the normal reply. A reader may stay silent, and its further input is capped. A small
+ * send buffer keeps the kernel from queueing megabytes for a stalled reader. */
 static void reader_start(struct admin_request *request, void *arg)
 {
 	struct evhttp_connection *conn = evhttp_request_get_connection(request->http);

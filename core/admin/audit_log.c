@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * audit_log: nothing is remembered between two lines: the file's end says where the chain is.
+ * audit_log: appends read the previous hash from the file's end, and keep no state.
  */
 #include "core/admin/audit_log.h"
 
@@ -30,7 +30,7 @@ struct audit {
 	struct metric_block *metrics;
 };
 
-/* Of no line it is empty. */
+/* An empty line gives an empty string. */
 static void hash_line(struct span line, char text[AUDIT_HASH_TEXT])
 {
 	uint8_t hash[CRYPTO_HASH_BYTES];
@@ -47,7 +47,7 @@ static json_t *line_parse(struct span line)
 	return json_from(line, TAIL_BYTES, why, sizeof(why));
 }
 
-/* The file's length, or -errno. Initialises `tail`. */
+/* Initializes `tail`. Returns the file's length, or -errno. */
 static off_t tail_read(int fd, struct buf *tail)
 {
 	buf_init(tail, TAIL_BYTES);
@@ -79,7 +79,7 @@ static void line_compose(const struct audit_entry *entry, const char *after, str
 		out->failed = true;
 }
 
-/* What a power cut has left of a line is no link of the chain. */
+/* Skips lines torn by a power failure, which are not part of the chain. */
 static struct span last_link(struct span text)
 {
 	while (text.len) {
@@ -176,7 +176,7 @@ static int append(int fd, const struct audit_entry *entry, char hash[AUDIT_HASH_
 	return err_pass(r);
 }
 
-/* A successor holds it for a moment; who holds it for longer is not waited for. */
+/* During a binary upgrade the other process may hold the lock. The wait ends after 20 ms. */
 static void lock(int fd)
 {
 	static const struct timespec moment = { .tv_nsec = 1000000 };
@@ -185,9 +185,8 @@ static void lock(int fd)
 		nanosleep(&moment, NULL);
 }
 
-/* Machines purge all day, and a drill calls each of its members: one by one, these would push all
- * else out of the timeline. Those with the same page, first key and status are one subject. 0: it
- * is a change like any other. */
+/* Automated purges and drill RPCs would push everything else out of the timeline, so those with the
+ * same path, first query key and status share a subject. Returns 0 for any other change. */
 static uint64_t chore_of(const struct audit_entry *entry)
 {
 	const struct span target = span_str(entry->target);
@@ -197,7 +196,7 @@ static uint64_t chore_of(const struct audit_entry *entry)
 	return hash_fixed(span_first(target, span_find(target, '=')), (uint64_t)entry->status);
 }
 
-/* Without the log's usual limit: ten harmless changes would hide the eleventh. */
+/* Bypasses the log's rate limit, or ten harmless changes could hide the eleventh. */
 static void vouch(const struct audit_entry *entry, const char *hash)
 {
 	struct log_site site = { .max_per_s = UINT32_MAX, .subject = chore_of(entry) };
@@ -235,7 +234,7 @@ json_t *audit_latest(const struct audit *audit)
 	struct span rest = buf_span(&tail), line;
 
 	while (rest.len && span_cut(&rest, '\n', &line))
-		json_array_append_new(entries, line_parse(line)); /* but half a line */
+		json_array_append_new(entries, line_parse(line)); /* skips a partial line */
 	return entries;
 }
 

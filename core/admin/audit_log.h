@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * audit_log: who changed what. A file that is only appended to, with a line of JSON for each
- * change. Each line has the SHA-256 of the one before, so none can be altered or taken out
- * unnoticed; its own goes to the log, which vouches for the file's end. Two processes may share a
- * file. One thread.
+ * audit_log: an append-only, hash-chained file with one JSON line per admin API change. Each line
+ * holds the SHA-256 of the previous one, so an edit or a removal is detectable. Its own hash goes
+ * to the process log, which protects the file's end. Two processes may share a file. One thread.
  */
 #pragma once
 
@@ -14,7 +13,7 @@ enum { AUDIT_HASH_TEXT = 65 };
 struct audit;
 extern const struct format audit_format; /* core/state/format_version.h */
 
-/* `path` is borrowed; NULL: changes go to the log alone. Errors: those of open(), -ENOMEM. */
+/* `path` is borrowed; NULL: only the process log is written. Errors: those of open(), -ENOMEM. */
 int audit_open(const char *path, struct audit **ret_audit);
 void audit_close(struct audit *audit); /* NULL is fine */
 
@@ -23,17 +22,16 @@ struct audit_entry {
 	const char *who, *method, *target;
 	int status;
 };
-/* What cannot be written is logged and counted: a full disk must not keep anybody from draining. */
+/* A failed write is only logged and counted, because a full disk must not prevent a drain. */
 void audit_add(struct audit *audit, const struct audit_entry *entry);
-/* The entries in the file's last 128 KiB, the oldest first. The caller's; NULL: it cannot be read.
- */
+/* The entries in the file's last 128 KiB, oldest first. The caller owns it. NULL: unreadable. */
 json_t *audit_latest(const struct audit *audit);
 
 struct audit_proof {
 	bool is_whole;
-	size_t n_lines;             /* that follow each other, from the first */
-	uint64_t version;           /* of the last entry examined; a newer one ends the proof */
-	size_t n_torn;              /* between or behind them, that cannot be read */
-	char last[AUDIT_HASH_TEXT]; /* of the last of them */
+	size_t n_lines;             /* correctly chained, from the first */
+	uint64_t version;           /* of the last entry examined; a newer one ends verification */
+	size_t n_torn;              /* unparsable lines between or after them */
+	char last[AUDIT_HASH_TEXT]; /* the hash of the last chained line */
 };
 struct audit_proof audit_verify(struct span text);
