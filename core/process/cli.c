@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cli: see the header. What a file gets wrong is printed whole, then nothing is started.
+ * cli: parses the options and starts the daemon. An invalid file is reported, and nothing starts.
  */
 #include "core/process/cli.h"
 
@@ -208,7 +208,7 @@ int program_main(const struct program *program, int argc, char **argv)
 		return print_reference(program);
 	if (options.reload && !options.check)
 		return (int)renew(program->section, options.path);
-	rights_set_core_dumps(false); /* keys are read next; the file may allow them later */
+	rights_set_core_dumps(false); /* keys are read next; process.core_dumps applies later */
 	struct watchdog_startup startup = { 0 };
 	if (!options.check)
 		watchdog_startup_begin(&startup);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * privileges: libcap would be linked for one call; so the kernel is asked itself.
+ * privileges: changes the user and capabilities by raw system calls, to avoid linking libcap.
  */
 #include "core/process/privileges.h"
 
@@ -34,7 +34,7 @@ int rights_user_find(const char *name, struct rights_user *ret_user)
 	return 0;
 }
 
-/* Of all capabilities of this thread, the one that binds port 53 and 443 stays, if it was there. */
+/* Drops this thread's capabilities, except the one for binding ports such as 53 and 443. */
 static int keep_bind_alone(void)
 {
 	struct __user_cap_header_struct head = { .version = _LINUX_CAPABILITY_VERSION_3 };
@@ -77,7 +77,7 @@ void rights_set_core_dumps(bool allowed)
 {
 	struct rlimit limit;
 
-	/* Both, for a core_pattern with a pipe takes no notice of the limit. */
+	/* Both are needed, because a core_pattern with a pipe ignores the limit. */
 	MUST(prctl(PR_SET_DUMPABLE, allowed, 0, 0, 0) == 0);
 	MUST(getrlimit(RLIMIT_CORE, &limit) == 0);
 	limit.rlim_cur = allowed ? limit.rlim_max : 0;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * privileges: what a program gives up once it has opened all that needs root. Main thread.
+ * privileges: drops root once everything that needs it is open. Main thread.
  */
 #pragma once
 
@@ -8,17 +8,16 @@
 #include <sys/types.h>
 
 struct rights_user {
-	const char *name; /* borrowed; NULL: we stay who we are */
+	const char *name; /* borrowed; NULL: the current user */
 	uid_t uid;
 	gid_t gid;
 };
 
-/* The user of that name; NULL: who we are. Errors: -ENOENT (no such user), those of the user
- * database. */
+/* Looks up a user; NULL: the current one. Errors: -ENOENT (no such user), those of getpwnam_r(). */
 int rights_user_find(const char *name, struct rights_user *ret_user);
-/* Becomes the user, with all his groups and none of ours, for good, keeping CAP_NET_BIND_SERVICE
- * if we have it; sets no_new_privs. Who we are already: only no_new_privs. Errors: -EPERM. */
+/* Switches permanently to the user and its groups, keeping only CAP_NET_BIND_SERVICE if it is held.
+ * Sets no_new_privs, which is all that happens for the current user. Errors: -EPERM. */
 int rights_become(const struct rights_user *user);
-/* Whether a crash may leave our memory, with all its keys, in a file. Without: no other process of
- * our user may look into this one either. To be said again after rights_become(). */
+/* Allows or forbids core dumps, which would expose keys. Forbidding them also blocks ptrace by the
+ * same user. Call it again after privileges_drop(). */
 void rights_set_core_dumps(bool allowed);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * process: signals arrive through a signalfd like any other input, so no handler ever interrupts
- * anything. systemd is spoken to by its two-line datagram protocol; libsystemd and libcap would
- * each be linked for one call.
+ * process: handles signals through a signalfd, so no handler interrupts other code. It speaks the
+ * sd_notify datagram protocol directly, to avoid linking libsystemd for one call.
  */
 #include "core/process/process.h"
 
@@ -44,7 +43,7 @@ struct process {
 	struct process_handlers handlers;
 	struct metric_block *metrics;
 	struct loop_io io;
-	struct loop_io refused; /* the sandbox's descriptor, once it is there */
+	struct loop_io refused; /* the sandbox's descriptor, once it exists */
 	int fd;                 /* signalfd */
 	bool is_asked_to_stop;
 	char *pid_file; /* owned; NULL: none written */
@@ -82,7 +81,7 @@ static void process_on_signal(struct process *process, uint32_t signal)
 	}
 }
 
-/* One signal a turn: a handler may free the process. The fd stays readable while more wait. */
+/* Reads one signal per iteration, as a handler may free the process. The fd stays readable. */
 static void on_signal(void *arg)
 {
 	struct process *process = OBJ_CAST(struct process, arg, PROCESS_KIND);
@@ -92,10 +91,9 @@ static void on_signal(void *arg)
 		process_on_signal(process, info.ssi_signo);
 }
 
-/* ---- what the sandbox refuses ---- */
+/* ---- blocked system calls ---- */
 
-/* Each is said once, and all are counted: what a library tries at each request would fill the log.
- */
+/* Each call is logged once, but always counted: a library may retry it on every request. */
 static void on_refused_call(void *arg, const struct sandbox_refusal *refusal)
 {
 	struct process *process = arg;
@@ -112,7 +110,7 @@ static void on_refused(void *arg)
 	sandbox_read_refused(on_refused_call, OBJ_CAST(struct process, arg, PROCESS_KIND));
 }
 
-/* ---- beginning and end ---- */
+/* ---- setup and teardown ---- */
 
 static void process_drop(struct process **process)
 {
@@ -148,8 +146,8 @@ int process_new(struct loop *loop, const struct process_handlers *handlers,
 	r = loop_io_want(&process->io, true, false);
 	if (r < 0)
 		return err_pass(r);
-	/* Threads that start later inherit the mask. It stays when we end, so that a last signal
-	 * does not change the exit status. */
+	/* Later threads inherit the mask. It is never restored, so that a late signal cannot change
+	 * the exit status. */
 	MUST(pthread_sigmask(SIG_BLOCK, &signals, NULL) == 0);
 	MUST(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
 	MUST(signal(SIGXFSZ, SIG_IGN) != SIG_ERR); /* a write past ulimit -f fails instead */
@@ -158,7 +156,7 @@ int process_new(struct loop *loop, const struct process_handlers *handlers,
 	return 0;
 }
 
-/* Removes the file if it is still ours: a successor may have written its own. */
+/* Removes the file only if it has this PID, because a successor may have replaced it. */
 static void pid_file_remove(const char *path)
 {
 	char mine[PID_TEXT_BYTES], found[PID_TEXT_BYTES];
@@ -167,14 +165,14 @@ static void pid_file_remove(const char *path)
 	ssize_t n = fd < 0 ? -1 : read(fd, found, sizeof(found));
 
 	if (n == len && memcmp(mine, found, (size_t)len) == 0)
-		(void)unlink(path); /* refused after root is dropped: then it stays */
+		(void)unlink(path); /* may fail after root is dropped */
 }
 
 void process_free(struct process *process)
 {
 	if (!process)
 		return;
-	if (sandbox_fd() >= 0) /* what our own end was refused */
+	if (sandbox_fd() >= 0) /* reports calls blocked during shutdown */
 		on_refused(process);
 	loop_io_stop(&process->refused);
 	loop_io_stop(&process->io);
@@ -187,7 +185,7 @@ void process_free(struct process *process)
 	OBJ_FREE(process);
 }
 
-/* ---- what the supervisor sees ---- */
+/* ---- supervisor notification and PID file ---- */
 
 uint64_t process_raise_fd_limit(void)
 {
@@ -291,7 +289,7 @@ int process_pid_file(struct process *process, const char *path)
 	return 0;
 }
 
-/* ---- sockets, and then rights ---- */
+/* ---- sockets and privileges ---- */
 
 static int user_find(const struct process_section *section, struct rights_user *ret_user)
 {
@@ -321,7 +319,7 @@ int process_sockets(const struct process_section *section, struct sock_registry 
 	return err_pass(r < 0 ? r : sock_borrow(*ret_socks));
 }
 
-/* No filter is no reason not to serve: some containers have none to give. */
+/* A missing filter is not fatal, because some containers do not support seccomp. */
 static int sandbox_start(struct process *process, const struct process_section *section)
 {
 	int r = sandbox_enter((enum sandbox_mode)section->sandbox);
@@ -353,7 +351,7 @@ static int become(const struct process_section *section)
 	return err_pass(r);
 }
 
-/* By the user that we have become. What is not there yet is fine. */
+/* Runs after privileges are dropped. A missing file is not reported. */
 static void readable_check(const char *path)
 {
 	struct stat stat_;

@@ -7,12 +7,12 @@
 #include "core/conf/conf.h"
 
 struct process_section {
-	const char *user;     /* to become after the sockets are bound; NULL: who we are */
+	const char *user;     /* to switch to after binding the sockets; NULL: unchanged */
 	const char *pid_file; /* NULL: none */
-	const char *takeover; /* unix socket by which a successor takes the sockets; NULL: never */
+	const char *takeover; /* the Unix socket for binary upgrades; NULL: none */
 	int sandbox;          /* enum sandbox_mode */
 	bool core_dumps;
-	bool watch; /* the file, for reloads */
+	bool watch; /* reloads when the file changes */
 };
 extern const struct conf_section process_section;
 void process_section_check(struct conf *conf, const struct process_section *process);

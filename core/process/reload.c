@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reload: see the header. What needs a restart is found by comparing with the first configuration,
- * not the last: so it is said at each reload, until the restart or until it is changed back.
+ * reload: queues and runs configuration reloads. Keys that need a restart are compared with the
+ * startup configuration, so each reload reports them until a restart or until they are reverted.
  *
- * Reading, parsing and comparing run on another thread. Only one attempt is in flight, so the
- * trees that it is compared with do not change meanwhile.
+ * Reading, parsing and comparing run on another thread. Only one attempt is in flight, so the trees
+ * that it is compared with do not change meanwhile.
  */
 #include "core/process/reload_priv.h"
 
@@ -33,7 +33,7 @@ static const struct metric_def metric_defs[N_METRICS] = {
 };
 /* clang-format on */
 
-/* ---- what has changed ---- */
+/* ---- comparing ---- */
 
 static bool is_under_any(const char *key, const char *const *patterns)
 {
@@ -93,7 +93,7 @@ static int read_conf(const struct reload *reload, struct attempt *attempt)
 	if (attempt->text.len)
 		return err_pass(conf_read_text(buf_span(&attempt->text), reload->path, section,
 					       &attempt->conf, &root));
-	if (small_file_check_plain(attempt->file) < 0) /* a FIFO would hold up all later reloads */
+	if (small_file_check_plain(attempt->file) < 0) /* a FIFO would block all later reloads */
 		return err_new(-ESPIPE);
 	return err_pass(conf_read_file(attempt->file, section, &attempt->conf, &root));
 }
@@ -112,9 +112,9 @@ static int read_and_compare(const struct reload *reload, struct attempt *attempt
 	return attempt->changes && attempt->restart ? 0 : err_new(-ENOMEM);
 }
 
-/* ---- the watch on the files ---- */
+/* ---- watching files ---- */
 
-/* False: they are not watched. */
+/* Samples the files, and schedules the next poll. False: process.watch is off. */
 static bool look(struct reload *reload)
 {
 	const struct process_section *process = conf_part(reload->running, &process_section);
@@ -137,7 +137,7 @@ static void on_look(void *arg)
 		reload_ask(reload);
 }
 
-/* ---- the verdict ---- */
+/* ---- reporting the result ---- */
 
 const char *reload_reason(int r)
 {
@@ -174,8 +174,8 @@ static void log_said(const struct attempt *attempt)
 	}
 }
 
-/* Keys alone, for more people read the log than may read the file; several a line, for lines are
- * rationed. */
+/* Logs only keys, because the log has a wider audience than the file. Several share a line, because
+ * lines are rate-limited. */
 static void log_changes(const json_t *changes)
 {
 	struct buf keys;
@@ -227,7 +227,7 @@ static void note_refused(struct reload *reload, const struct attempt *attempt)
 		  kv_str("then", "the previous configuration stays in use"));
 	metric_add(reload->metrics, METRIC_FAILED, 1);
 	if (strcmp(attempt->file, reload->path) !=
-	    0) { /* a staged one: ours is as good as it was */
+	    0) { /* a staged file; the real one is unaffected */
 		process_notify("READY=1");
 		return;
 	}
@@ -239,7 +239,7 @@ static void note_refused(struct reload *reload, const struct attempt *attempt)
 static void attempt_end(struct attempt *attempt)
 {
 	reload_answer(attempt);
-	if (attempt->is_reading) /* on_read() ends it */
+	if (attempt->is_reading) /* on_config_read() frees it */
 		return;
 	buf_fini(&attempt->text);
 	json_decref(attempt->tree);
@@ -267,7 +267,7 @@ void reload_end(struct reload *reload, int r, struct span said)
 	loop_timer_set(&reload->next, loop_now(reload->loop));
 }
 
-/* ---- one after the other ---- */
+/* ---- the queue ---- */
 
 static struct attempt *dequeue(struct reload *reload)
 {
@@ -289,7 +289,7 @@ static void announce(struct reload *reload)
 		quiet_take(&reload->quiet);
 }
 
-/* To build it would open whatever files it names, and errors quote what is in them. */
+/* Compiling would open any file that the text names, and errors would quote its contents. */
 static void end_unbuilt(struct reload *reload, struct conf *conf)
 {
 	CLEANUP(buf_fini) struct buf said;
@@ -365,16 +365,16 @@ void reload_ask(struct reload *reload)
 	const struct attempt *attempt;
 
 	STAILQ_FOREACH (attempt, &reload->waiting, link)
-		if (!attempt->later) /* that one will read what is there now */
+		if (!attempt->later) /* it will read the current file anyway */
 			return;
 	if (reload->phase != RELOAD_STOPPED && !reload_enqueue(reload, ""))
 		LOG_ERROR("config.kept", kv_str("file", reload->path), kv_err(-ENOMEM));
 	begin_next(reload);
 }
 
-/* ---- beginning and end ---- */
+/* ---- setup and teardown ---- */
 
-/* Links stay as they are: they may lead elsewhere tomorrow. */
+/* Symbolic links are not resolved, because their targets may change. */
 static void path_set(struct reload *reload, const char *path)
 {
 	CLEANUP(free_drop) char *folder = path[0] == '/' ? NULL : getcwd(NULL, 0);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reload: from one configuration to the next, for both daemons: who asks (SIGHUP, the watch on the
- * files, the operator's pages), one after the other; what has changed, and what of that waits for a
- * restart; what the log, the metrics and the supervisor hear. A program says only how a
- * configuration is made into a plan and taken. The control thread's.
+ * reload: configuration reloads, for both daemons. It serializes requests from SIGHUP, the file
+ * watch and the admin API, finds which keys changed and which need a restart, and reports to the
+ * log, the metrics and the supervisor. A program supplies only the step that compiles and applies a
+ * configuration. Control thread.
  */
 #pragma once
 
@@ -11,43 +11,44 @@
 #include "core/conf/conf.h"
 #include "core/event/file_settle.h"
 
-/* Behind the file's name: one that is tried before it takes that file's place. */
+/* The suffix of a staged file, which is tried before it replaces the real one. */
 #define RELOAD_STAGED ".next"
 
-/* Of who waits for one: large zones may have to be signed. */
+/* How long a client waits for a reload. Large zones may have to be signed. */
 enum { RELOAD_PATIENCE_MS = 10 * 60 * 1000 };
 
-/* Of the pages: the configuration is wrong; it is right, and could not be taken. */
+/* HTTP statuses: the configuration is invalid; it is valid, but could not be applied. */
 enum { RELOAD_STATUS_WRONG = 422, RELOAD_STATUS_FAILED = 409 };
 
 struct reload;
 
 struct reload_program {
 	const struct conf_section *section;
-	/* Keys that are read at the start alone, beside those that all programs have; for
-	 * diff_key_is_under(). Ends with NULL. */
+	/* The program's own keys that need a restart, as patterns for conf_diff_key_is_under().
+	 * Ends with NULL. */
 	const char *const *fixed_keys;
-	/* One more, that no pattern finds, if it differs in these two roots. NULL is fine. */
+	/* Returns one more such key, that no pattern covers, if the roots differ in it. May be
+	 * NULL. */
 	const char *(*fixed_key)(const void *first, const void *next);
-	/* quiet_see() for the files that process.watch means besides. NULL is fine. */
+	/* Adds the other files that process.watch covers. May be NULL. */
 	void (*see_files)(struct quiet *quiet, void *arg);
-	/* Makes a plan of `conf`, which is moved and may have errors, and serves from it unless it
-	 * `is_trial`. Then, or later, reload_end(). */
+	/* Takes ownership of `conf`, which may have errors, compiles it, and applies it unless
+	 * `is_dry_run`. It must call reload_end(), now or later. */
 	void (*begin)(struct conf *conf, bool is_trial, void *arg);
 };
 
-/* All is borrowed until the end. Errors: -ENOMEM. */
+/* All arguments are borrowed until reload_free(). Errors: -ENOMEM. */
 int reload_new(struct loop *loop, const struct reload_program *program, const char *path,
 	       const struct conf *first, void *arg, struct reload **ret_reload);
 void reload_free(struct reload *reload); /* before admin_close(); NULL is fine */
-/* /config, /config/check and /config/apply. */
+/* Registers /config, /config/check and /config/apply. */
 int reload_pages(struct reload *reload, struct admin *admin);
-/* We serve: who has asked meanwhile has waited for this. */
+/* Call it once the daemon is serving. Earlier requests stay queued until then. */
 void reload_start(struct reload *reload);
-/* We end: who waits, or asks from now on, is told so. Before admin_close(). */
+/* Cancels the pending reloads, and refuses new ones. Call it before admin_close(). */
 void reload_stop(struct reload *reload);
 
 void reload_ask(struct reload *reload); /* SIGHUP */
-/* `r`: 0; above: the configuration is wrong; -EBUSY: a successor is taking over; other -errno.
- * `said`: errors and warnings, a line each. */
+/* `r` is 0, positive for an invalid configuration, -EBUSY during a binary upgrade, or another
+ * -errno. `messages` has the errors and warnings, one per line. */
 void reload_end(struct reload *reload, int r, struct span said);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reload_admin: the configuration at the admin port. Even reading is only for who may change
- * things, and no other member gets at these pages. A text that is sent is only ever tried: what is
- * taken comes from this machine's disk.
+ * reload_admin: the /config routes of the admin API. Even reading needs write permission, and other
+ * members have no access. A configuration in a request is only checked: a reload always reads this
+ * host's disk.
  */
 #include "core/process/reload_priv.h"
 
@@ -53,7 +53,7 @@ void reload_answer(struct attempt *attempt)
 		admin_answer(TAKE(attempt->later), say_verdict, attempt);
 }
 
-/* NULL: the request has its answer. */
+/* NULL: an error response has been written. */
 static struct attempt *attempt_for(struct reload *reload, struct admin_request *request,
 				   const char *suffix, bool is_trial)
 {

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * seccomp: a seccomp filter by libseccomp.
+ * seccomp: builds the sandbox's filter with libseccomp, and handles SIGSYS.
  *
- * What is refused raises SIGSYS in the thread that asked. The handler counts the call, wakes the
- * main loop by an eventfd, and puts -EPERM where the thread looks for the result. It touches
- * nothing else, for the thread may be anywhere. Where a thread blocks all signals the kernel would
- * end the process instead: glibc does so while it starts a thread or forks, so what it asks for
- * there is allowed, or answered by the filter itself.
+ * A blocked call raises SIGSYS in the calling thread. The handler counts it, wakes the main loop
+ * through an eventfd, and sets the result to -EPERM. It does nothing else, to stay
+ * async-signal-safe. If a thread has blocked all signals, the kernel kills the process instead.
+ * glibc does that while it starts a thread or forks, so the filter allows those calls or fails them
+ * itself.
  */
 #include "core/process/seccomp.h"
 
@@ -27,12 +27,12 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-/* MAX_CALLS: the kernel numbers them from 0 on, and gives out some five a year. */
+/* MAX_CALLS: the kernel numbers calls from 0, and adds about five a year. */
 enum { MAX_CALLS = 1024, YOUNG_CALLS = 64, NAME_BYTES = 32 };
 
 struct call {
 	const char *name;
-	int refusal; /* errno; 0: it is allowed */
+	int refusal; /* errno; 0: allowed */
 	bool has_condition;
 	struct scmp_arg_cmp condition;
 };
@@ -46,10 +46,10 @@ static const struct call calls[] = {
 #define CALL_ANSWER(name_, errno_) { .name = #name_, .refusal = (errno_) },
 #include "core/process/seccomp_calls.def"
 #if defined(__SANITIZE_ADDRESS__)
-	/* The search for leaks, at the end, is a process that stops this one and reads it. */
+	/* At exit, LeakSanitizer starts a process that stops this one and reads its memory. */
 	CALL(clone) CALL(ptrace) CALL(wait4)
 #else
-	/* glibc forks with all signals blocked: SIGSYS would be the end. */
+	/* glibc forks with all signals blocked, so SIGSYS would be fatal. */
 	CALL_ANSWER(fork, EPERM) CALL_ANSWER(vfork, EPERM)
 	{ .name = "clone", .refusal = EPERM, .has_condition = true,
 	  .condition = { .arg = 0, .op = SCMP_CMP_MASKED_EQ, .datum_a = CLONE_THREAD, .datum_b = 0 } },
@@ -60,14 +60,14 @@ static const struct call calls[] = {
 };
 /* clang-format on */
 
-/* A signal handler has nowhere else to look. */
+/* Global, because the signal handler takes no context argument. */
 static struct {
 	int fd;
-	_Atomic uint32_t refused[MAX_CALLS + 1]; /* by number; the last: what has a higher one */
-	bool is_told[MAX_CALLS + 1];             /* the main thread's */
+	_Atomic uint32_t refused[MAX_CALLS + 1]; /* by number; the last counts higher ones */
+	bool is_told[MAX_CALLS + 1];             /* main thread only */
 } the_sandbox = { .fd = -1 };
 
-/* ---- what is refused ---- */
+/* ---- blocked calls ---- */
 
 static void result_set(ucontext_t *context, int64_t result)
 {
@@ -104,7 +104,8 @@ void sandbox_read_refused(void (*on_refused_call)(void *arg, const struct sandbo
 {
 	uint64_t n;
 
-	(void)!read(the_sandbox.fd, &n, sizeof(n)); /* first: what comes now wakes us again */
+	/* first, so that a new event wakes the loop again */
+	(void)!read(the_sandbox.fd, &n, sizeof(n));
 	for (unsigned i = 0; i <= MAX_CALLS; i++) {
 		uint32_t times =
 			atomic_exchange_explicit(&the_sandbox.refused[i], 0, memory_order_relaxed);
@@ -144,8 +145,8 @@ static int call_add(scmp_filter_ctx filter, const struct call *call, bool is_enf
 				      &call->condition);
 }
 
-/* What libseccomp does not know by name is younger than it, and may be younger than this list, but
- * not than the glibc that is installed one day: it gets the answer of an older kernel. */
+/* A future glibc may use calls that are newer than libseccomp and the allowlist. They fail with
+ * ENOSYS, as on an older kernel. */
 static int young_calls_add(scmp_filter_ctx filter)
 {
 	int first = 0, r = 0;
@@ -171,15 +172,16 @@ static int filter_load(bool is_enforced)
 		r = call_add(filter, &calls[i], is_enforced);
 	if (r == 0 && is_enforced)
 		r = young_calls_add(filter);
-	/* 32-bit calls: no compiler of ours makes them. */
+	/* The programs never make 32-bit calls. */
 	if (r == 0)
 		r = seccomp_attr_set(filter, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_KILL_PROCESS);
 	if (r == 0)
 		r = seccomp_attr_set(filter, SCMP_FLTATR_CTL_TSYNC, 1);
 	if (r < 0)
 		return err_new(r);
-	/* Two that older kernels lack: a tree instead of a list, and no brake on speculation, which
-	 * Linux before 5.16 takes a filter as a wish for. We run no foreign code. */
+	/* Optional, as older systems lack them: a binary tree instead of a list, and no speculative
+	 * store bypass mitigation, which a filter enables before Linux 5.16. No untrusted code runs
+	 * here. */
 	(void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, 2);
 	(void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_SSB, 1);
 	r = seccomp_load(filter);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * upgrade: asks at the admin socket, and forks twice, so that the successor is the supervisor's
- * child by the time that it calls itself the main process.
+ * upgrade: requests a reload at the admin socket, or starts a successor. It forks twice, so that
+ * the successor is the supervisor's child before it sends MAINPID.
  */
 #include "core/process/upgrade.h"
 
@@ -24,7 +24,7 @@ uint64_t renew_program_stamp(void)
 	return hash_file_stamp(OWN_PROGRAM, 0);
 }
 
-/* ---- asking the one that serves ---- */
+/* ---- requests to the running process ---- */
 
 struct answer {
 	struct loop *loop;
@@ -50,7 +50,7 @@ static void on_fetched(const struct fetch_response *response, void *arg)
 	loop_stop(answer->loop);
 }
 
-/* False: it has not done it, which was printed. */
+/* Returns false, after printing the error, unless the status is 200. */
 static bool ask(const char *socket, const char *method, const char *url, struct answer *answer)
 {
 	const struct fetch_request request = { .url = url,
@@ -74,7 +74,7 @@ static bool ask(const char *socket, const char *method, const char *url, struct 
 	return answer->status == 200;
 }
 
-/* ---- a successor ---- */
+/* ---- starting a successor ---- */
 
 static _Noreturn void become_successor(const char *path, int ready_fd, json_int_t watchdog_usec)
 {
@@ -85,7 +85,7 @@ static _Noreturn void become_successor(const char *path, int ready_fd, json_int_
 	setsid();
 	snprintf(fd, sizeof(fd), "%d", ready_fd);
 	snprintf(usec, sizeof(usec), "%lld", watchdog_usec);
-	setenv("WATCHDOG_USEC", usec, true); /* systemd tells only the first process */
+	setenv("WATCHDOG_USEC", usec, true); /* systemd sets it only for the first process */
 	unsetenv("WATCHDOG_PID");
 	if (realpath(OWN_PROGRAM, program))
 		execl(program, program, "--ready-fd", fd, path, (char *)NULL);
@@ -172,7 +172,7 @@ enum process_exit renew(const struct conf_section *section, const char *path)
 
 	if (r < 0)
 		return fail(path, err_text(r));
-	/* Of a wrong file the one that serves shall hear too, if it can be found: alerts go by it.
+	/* An invalid file is also sent to the daemon if possible, because alerts use its metrics.
 	 */
 	const struct admin_section *admin = conf_part(conf, &admin_section);
 	enum process_exit status =

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * upgrade: `PROGRAM --reload FILE`: brings the process that serves FILE up to what is on the disk.
- * A reload where that will do; a successor where the program is another, or a key needs a restart.
+ * upgrade: `PROGRAM --reload FILE`, which reloads the process that uses FILE. It starts a binary
+ * upgrade instead if the executable has changed, or a changed key needs a restart.
  *
- * The one that serves cannot start it: it has given up root, and its sandbox allows no exec. As
- * ExecReload= this runs inside the service, with all that the first process had at its start.
+ * The running process cannot start its successor: it has dropped root, and its sandbox forbids
+ * exec. As ExecReload=, this command runs inside the service with the original privileges.
  */
 #pragma once
 
 #include "core/conf/conf.h"
 #include "core/process/process.h"
 
-/* Returns when it is done. What goes wrong is printed, and leaves the old process serving. */
+/* Blocks until it is done. A failure is printed, and leaves the old process serving. */
 enum process_exit renew(const struct conf_section *section, const char *path);
-/* Of the file that this process was started from. */
+/* Identifies the version of the executable file that this process was started from. */
 uint64_t renew_program_stamp(void);

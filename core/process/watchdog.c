@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * watchdog: each round sends every thread a mail; the next says WATCHDOG=1 if all were read.
+ * watchdog: each round pings every thread; the next sends WATCHDOG=1 if all pings were read.
  */
 #include "core/process/watchdog.h"
 
@@ -19,7 +19,7 @@ struct watched {
 	struct mailbox *mailbox;
 	struct mail mail;
 	_Atomic bool is_unread;
-	unsigned n_missed; /* rounds in a row */
+	unsigned n_missed; /* consecutive rounds */
 };
 
 static void on_mail(struct mail *mail, bool dropped)
@@ -27,7 +27,7 @@ static void on_mail(struct mail *mail, bool dropped)
 	atomic_store(&CONTAINER_OF(mail, struct watched, mail)->is_unread, dropped);
 }
 
-/* False: the last one is still unread. */
+/* Returns false if the previous ping is still unread. */
 static bool mail_again(struct watched *watched)
 {
 	if (!atomic_exchange(&watched->is_unread, true)) {

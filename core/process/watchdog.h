@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * watchdog: tells the supervisor that we live (WATCHDOG_USEC, sd_watchdog_enabled(3)) for as long
- * as this loop turns and each watched thread reads its mail. The loop's thread.
+ * watchdog: feeds the supervisor's watchdog (WATCHDOG_USEC, sd_watchdog_enabled(3)) while this loop
+ * runs and every watched thread reads its mailbox. The loop's thread only.
  */
 #pragma once
 
@@ -14,13 +14,13 @@ struct watchdog {
 	SLIST_HEAD(, watched) watched;
 };
 
-/* Of a zeroed one. Nothing happens where no supervisor asks for it. */
+/* The struct must be zeroed. Does nothing unless the supervisor has enabled the watchdog. */
 void watchdog_start(struct watchdog *dog, struct loop *loop);
 /* Errors: -ENOMEM. */
 int watchdog_watch(struct watchdog *dog, struct mailbox *mailbox);
-/* A successor answers for the service from now on. */
+/* Stops feeding, once a successor has become the main process. */
 void watchdog_stop(struct watchdog *dog);
-/* When the watched mailboxes are closed. */
+/* Call it after the watched mailboxes are closed. */
 void watchdog_fini(struct watchdog *dog);
 
 /* Feeds the watchdog from a thread of its own while the first configuration is loaded, before there
@@ -29,5 +29,5 @@ struct watchdog_startup {
 	struct loop_thread thread;
 	struct watchdog dog;
 };
-void watchdog_startup_begin(struct watchdog_startup *startup); /* of a zeroed one */
+void watchdog_startup_begin(struct watchdog_startup *startup); /* must be zeroed */
 void watchdog_startup_end(struct watchdog_startup *startup);   /* a zeroed one is fine */
