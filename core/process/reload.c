@@ -6,22 +6,68 @@
  * Reading, parsing and comparing run on another thread. Only one attempt is in flight, so the trees
  * that it is compared with do not change meanwhile.
  */
-#include "core/process/reload_priv.h"
+#include "core/process/reload.h"
 
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "core/base/crypto.h"
+#include "core/base/env.h"
 #include "core/base/error.h"
+#include "core/base/hash.h"
 #include "core/base/small_file.h"
 #include "core/conf/common_conf.h"
 #include "core/conf/conf_diff.h"
+#include "core/conf/conf_json.h"
+#include "core/event/thread_pool.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
+#include "core/process/process.h"
 #include "core/process/upgrade.h"
 
-enum { LOGGED_KEYS_BYTES = 500, MAX_SAID_BYTES = 64 * 1024, NS_PER_USEC = 1000 };
+enum { LOGGED_KEYS_BYTES = 500, MAX_SAID_BYTES = 64 * 1024, NS_PER_USEC = 1000, MAX_WAITING = 16 };
+
+/* One reload or dry run, from the request to the result. */
+struct attempt {
+	STAILQ_ENTRY(attempt) link;
+	char file[PATH_MAX];
+	struct buf text;      /* the request body; empty: `file` is read */
+	struct conf *conf;    /* owned until the program gets it */
+	struct errand errand; /* reads, parses and compares it */
+	struct reload *reload;
+	bool is_reading; /* the job owns it */
+	int read_r;
+	bool is_trial;
+	bool is_from_afar;         /* a dry run for a client without access to local files */
+	struct admin_later *later; /* NULL: no client waits */
+	/* Owned; NULL until it is read, or if it is invalid: */
+	json_t *tree, *changes;
+	json_t *restart; /* the keys that would need a restart */
+	/* From reload_end(): */
+	int r;
+	struct span said;
+};
+
+struct reload {
+	struct loop *loop;
+	const struct reload_program *program;
+	void *arg;
+	char path[PATH_MAX - sizeof(RELOAD_STAGED)]; /* absolute */
+	uint64_t program_stamp;                      /* of the running executable */
+	uint8_t salt[SIPHASH_KEY_BYTES];
+	const struct conf *first, *running;  /* borrowed from the compiled configurations */
+	json_t *first_tree, *tree, *restart; /* owned */
+	enum { RELOAD_EARLY, RELOAD_OPEN, RELOAD_STOPPED } phase;
+	struct attempt *begun; /* owned; NULL: none */
+	STAILQ_HEAD(, attempt) waiting;
+	size_t n_waiting;
+	struct loop_timer next, look;
+	struct quiet quiet;
+	struct mailbox mailbox;
+	struct errands *reader;
+	struct metric_block *metrics;
+};
 
 enum { METRIC_TAKEN, METRIC_FAILED, METRIC_LAST, METRIC_RESTART, N_METRICS };
 /* clang-format off */
@@ -139,7 +185,7 @@ static void on_look(void *arg)
 
 /* ---- reporting the result ---- */
 
-const char *reload_reason(int r)
+static const char *reload_reason(int r)
 {
 	if (r == -EBUSY)
 		return "a binary upgrade is in progress; try again";
@@ -236,9 +282,26 @@ static void note_refused(struct reload *reload, const struct attempt *attempt)
 		"READY=1\nSTATUS=The last reload failed; the previous configuration is in use");
 }
 
+static void say_verdict(struct admin_request *request, void *arg)
+{
+	const struct attempt *attempt = arg;
+	json_t *verdict = json_pack("{s:s, s:b}", "file", attempt->file, "ok", attempt->r == 0);
+
+	json_set_span(verdict, "messages", attempt->said);
+	if (attempt->r == 0) {
+		json_object_set(verdict, "changes", attempt->changes);
+		json_object_set(verdict, "restart_needed", attempt->restart);
+	} else {
+		json_object_set_new(verdict, "error", json_string(reload_reason(attempt->r)));
+		request->status = attempt->r > 0 ? RELOAD_STATUS_WRONG : RELOAD_STATUS_FAILED;
+	}
+	admin_say(request, verdict);
+}
+
 static void attempt_end(struct attempt *attempt)
 {
-	reload_answer(attempt);
+	if (attempt->later)
+		admin_answer(TAKE(attempt->later), say_verdict, attempt);
 	if (attempt->is_reading) /* on_config_read() frees it */
 		return;
 	buf_fini(&attempt->text);
@@ -347,7 +410,8 @@ static void begin_next(void *arg)
 		reload_end(reload, r, SPAN_NONE);
 }
 
-struct attempt *reload_enqueue(struct reload *reload, const char *suffix)
+/* Queues a reload of the file's path plus `suffix`, for a later iteration. NULL: out of memory. */
+static struct attempt *reload_enqueue(struct reload *reload, const char *suffix)
 {
 	struct attempt *attempt = calloc(1, sizeof(*attempt));
 
@@ -370,6 +434,91 @@ void reload_ask(struct reload *reload)
 	if (reload->phase != RELOAD_STOPPED && !reload_enqueue(reload, ""))
 		LOG_ERROR("config.kept", kv_str("file", reload->path), kv_err(-ENOMEM));
 	begin_next(reload);
+}
+
+/* ---- admin routes ---- */
+
+/* Even reading needs write permission, and other members have no access. A configuration in a
+ * request is only checked: a reload always reads this host's disk. */
+
+static void on_config(struct admin_request *request, void *arg)
+{
+	const struct reload *reload = arg;
+
+	if (!request->caller.may_change) {
+		admin_fail(request, 403,
+			   "reading the configuration needs write permission: use the admin "
+			   "socket, a token or a client certificate");
+		return;
+	}
+	admin_say(request, json_pack("{s:s, s:I, s:I, s:I, s:O, s:O*}", "file", reload->path,
+				     "file_stamp", (json_int_t)hash_file_stamp(reload->path, 0),
+				     "program_stamp", (json_int_t)reload->program_stamp,
+				     "watchdog_usec", (json_int_t)env_number("WATCHDOG_USEC"),
+				     "restart_needed", reload->restart, "config",
+				     admin_query(request, "brief") ? NULL : reload->tree));
+}
+
+/* NULL: an error response has been written. */
+static struct attempt *attempt_for(struct reload *reload, struct admin_request *request,
+				   const char *suffix, bool is_trial)
+{
+	if (reload->phase == RELOAD_STOPPED || reload->n_waiting >= MAX_WAITING) {
+		admin_fail(request, 503,
+			   reload->n_waiting ? "too many reloads are queued; try again"
+					     : reload_reason(-ECANCELED));
+		return NULL;
+	}
+	struct attempt *attempt = reload_enqueue(reload, suffix);
+	if (attempt) {
+		attempt->later = admin_later(request);
+		attempt->is_trial = is_trial || !attempt->later;
+	}
+	if (attempt && attempt->later)
+		return attempt;
+	admin_say(request, NULL);
+	return NULL;
+}
+
+static void on_check(struct admin_request *request, void *arg)
+{
+	struct reload *reload = arg;
+	struct attempt *attempt;
+
+	request->is_routine = true;
+	attempt = attempt_for(reload, request, "", true);
+	if (!attempt || !request->body.len)
+		return;
+	buf_init(&attempt->text, request->body.len);
+	buf_add(&attempt->text, request->body);
+	attempt->is_from_afar = !request->caller.is_at_socket;
+}
+
+static void on_apply(struct admin_request *request, void *arg)
+{
+	if (request->body.len)
+		admin_fail(request, 400,
+			   "a reload does not accept a configuration in the request; edit the "
+			   "member's file");
+	else
+		(void)attempt_for(arg, request, admin_query(request, "staged") ? RELOAD_STAGED : "",
+				  false);
+}
+
+int reload_pages(struct reload *reload, struct admin *admin)
+{
+	int r = admin_page(admin, "/config", ADMIN_GET, on_config, reload,
+			   "the running configuration, with secrets hidden");
+
+	if (r == 0)
+		r = admin_page(admin, "/config/check", ADMIN_POST, on_check, reload,
+			       "the changes that a reload would make, from the request body or the "
+			       "member's file");
+	if (r == 0)
+		r = admin_page(
+			admin, "/config/apply", ADMIN_POST, on_apply, reload,
+			"reloads and returns the result; ?staged=1: from FILE" RELOAD_STAGED);
+	return err_pass(r);
 }
 
 /* ---- setup and teardown ---- */
