@@ -117,7 +117,7 @@ void secret_file_check(struct conf *conf, const char *const *path)
 			  *path);
 }
 
-void syslog_section_check(struct conf *conf, const struct syslog_conf *syslog)
+static void syslog_section_check(struct conf *conf, const struct syslog_conf *syslog)
 {
 	if (syslog->framing == SYSLOG_FRAMING_NEWLINE && syslog->transport != SYSLOG_TCP)
 		conf_warn(conf, &syslog->framing,

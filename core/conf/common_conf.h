@@ -23,7 +23,6 @@ struct log_section {
 void secret_file_check(struct conf *conf, const char *const *path);
 
 extern const struct conf_section log_section;
-void syslog_section_check(struct conf *conf, const struct syslog_conf *syslog);
 void log_section_check(struct conf *conf, const struct log_section *log);
 int log_section_open(const struct log_section *log, const char *program);
 

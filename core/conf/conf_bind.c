@@ -224,7 +224,8 @@ const char *conf_key_name(const struct conf_section *section, const struct conf_
 	return key->name;
 }
 
-const struct conf_key *conf_key_find(const struct conf_section *section, struct span name)
+/* The key with this name or alias, or NULL. */
+static const struct conf_key *conf_key_find(const struct conf_section *section, struct span name)
 {
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
 		if (key->name[0] && (span_eq(span_str(key->name), name) ||

@@ -232,7 +232,8 @@ static unsigned distance_cell(const struct distance *d, size_t i, size_t j)
 	return best;
 }
 
-unsigned conf_distance(const char *a, const char *b)
+/* The edit distance, counting a transposition as one edit. UINT_MAX for long words. */
+static unsigned conf_distance(const char *a, const char *b)
 {
 	struct distance d = { .a = a, .b = b };
 	size_t a_len = strlen(a);
@@ -250,7 +251,8 @@ unsigned conf_distance(const char *a, const char *b)
 	return d.rows[a_len % SWAP_ROWS][b_len];
 }
 
-unsigned conf_max_distance(const char *word)
+/* The largest distance at which a word still counts as misspelt. */
+static unsigned conf_max_distance(const char *word)
 {
 	size_t len = strlen(word);
 

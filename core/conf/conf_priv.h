@@ -75,10 +75,6 @@ __attribute__((format(printf, 4, 5))) void conf_error_add(struct conf *conf, uns
 void conf_place_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark);
 /* Writes `text` quoted, shortened and escaped to `out` (CONF_QUOTE_BYTES), and returns `out`. */
 const char *conf_quote(struct span text, char *out);
-/* The edit distance, counting a transposition as one edit. UINT_MAX for long words. */
-unsigned conf_distance(const char *a, const char *b);
-/* The largest distance at which a word still counts as misspelt. */
-unsigned conf_max_distance(const char *word);
 
 /* conf_scalar.c */
 /* Parses `text` as `type` (for a list, the item's type), and stores it at `at`. False: invalid. The
@@ -105,8 +101,6 @@ bool conf_parse_number(struct span text, double *ret_value);
 void conf_quantity_print(enum conf_type type, uint64_t value, struct buf *out);
 
 /* conf_bind.c */
-/* The key with this name or alias, or NULL. */
-const struct conf_key *conf_key_find(const struct conf_section *section, struct span name);
 /* The key that takes a value which is written without keys: the one named "", or the `address` of
  * a section that requires nothing else. NULL: the node must be a mapping. */
 const struct conf_key *conf_direct_key(const struct conf_section *section, const yaml_node_t *node);
