@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * anti_entropy: comparing all that two members know, over TCP, so that what gossip lost is found.
- * Hashes of 256 buckets come first, then the buckets that differ, then what the other lacked of
- * those:
+ * anti_entropy: push/pull state synchronization over TCP, which repairs lost gossip. Two members
+ * exchange the hashes of 256 buckets, then the buckets that differ, then what the peer lacked:
  *
- *     OPEN hashes ->   <- DATA buckets, reply wanted   DATA what was not in it ->
+ *     OPEN hashes ->   <- DATA buckets, reply wanted   DATA the remainder ->
  *
  * Two members that agree exchange 2 KB, whatever the size of the group.
  */
@@ -25,7 +24,7 @@ static void open_sync(struct swim *swim, const struct member_id *with, const str
 	memcpy(hashes, swim->hashes, sizeof(swim->hashes));
 	packet.send.message.hashes = hashes;
 	packet.send.message.is_newcomer = !with && swim->is_newcomer;
-	packet_add_member(&packet, swim->me, true); /* they may not know us yet */
+	packet_add_member(&packet, swim->me, true); /* the peer may not know this member */
 	packet_send(&packet, with, addr);
 	count(swim, SWIM_N_SYNCS);
 }
@@ -43,11 +42,11 @@ static uint32_t again_ms(const struct swim *swim)
 	return swim->conf->sync_again_ms + leeway_ms(swim);
 }
 
-/* Many at once: a group forms, or a split heals. Then we ask one after the other, until some had no
- * news for us. A single newcomer is left to gossip. */
+/* Many arrivals at once mean that a group is forming or a partition is healing. Syncs then repeat
+ * quickly until several bring nothing new. A single newcomer is left to gossip. */
 void sync_on_arrival(struct swim *swim)
 {
-	enum { MANY = 16, QUIET = 3 }; /* one of so many; comparisons without news */
+	enum { MANY = 16, QUIET = 3 }; /* share of the group; idle syncs */
 
 	swim->n_arrived++;
 	if (swim->n_hungry == 0 && swim->n_arrived * MANY < swim->members.n_live)
@@ -61,12 +60,12 @@ void sync_open_seed(struct swim *swim, const struct addr *addr)
 	open_sync(swim, NULL, addr);
 }
 
-/* Data on its way out, in as many messages as it needs. */
+/* An outgoing SYNC_DATA, which may span several messages. */
 struct data {
 	struct packet packet;
 	const struct swim_event *asked;
 	bool reply_wanted;
-	uint32_t skip_stamp; /* what bears it is known there; 0: nothing is */
+	uint32_t skip_stamp; /* the peer already has items with this stamp; 0: none */
 	size_t sent_bytes;
 };
 
@@ -92,7 +91,7 @@ static void data_flush(struct data *data)
 	packet_send(&data->packet, &data->asked->from, &data->asked->addr);
 }
 
-/* The packet is full: the next one goes on with the same bucket. */
+/* Sends the full packet, and continues the same bucket in a new one. */
 static void data_next(struct data *data, size_t bucket)
 {
 	struct swim *swim = data->packet.swim;
@@ -102,7 +101,8 @@ static void data_next(struct data *data, size_t bucket)
 	bucket_add(data->packet.send.message.buckets, bucket);
 }
 
-/* While a large cluster forms, all compare all the time, and all rosters differ. */
+/* Rate-limits bulk facts. While a large cluster forms, syncs are constant and all summaries differ.
+ */
 static bool may_send_bulk(struct swim *swim, const struct swim_fact *fact)
 {
 	const struct swim_conf *conf = swim->conf;
@@ -146,7 +146,7 @@ static bool is_full(const struct swim *swim, const struct data *data)
 	return data->sent_bytes + data->packet.used_bytes >= swim->conf->sync_max_bytes;
 }
 
-/* Begins at a random bucket: when not all may go, the next sync has others. */
+/* Starts at a random bucket, so that the next sync sends others if this one is truncated. */
 static void add_living(struct swim *swim, struct data *data, const uint8_t *buckets)
 {
 	size_t first = rng_below(&swim->rng, SWIM_BUCKETS);
@@ -178,8 +178,8 @@ static void add_gone(struct swim *swim, struct data *data, const uint8_t *bucket
 	}
 }
 
-/* A newcomer must know who says of others that they are dead, or it takes them for alive: so the
- * living come first, and then who went last. */
+/* A newcomer must know an accuser to accept its dead claims. Live members therefore come first,
+ * then the tombstones, newest first. */
 static void send_data(struct swim *swim, struct data *data, const uint8_t *buckets)
 {
 	data_begin(data, swim);
@@ -206,7 +206,7 @@ void sync_on_open(struct swim *swim, const struct swim_event *event)
 	send_data(swim, &data, differing);
 }
 
-/* Marks what we hold exactly as the message has it: its sender need not be told. */
+/* Stamps the items that match the message exactly, so that the reply omits them. */
 static void stamp_known(struct swim *swim, const struct swim_message *message)
 {
 	uint32_t stamp = swim->sync_stamp;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * broadcast_queue: a list for each number of times that an item was sent. Adding puts at the head,
- * having sent puts at the tail of the next list: so the least told and newest is always first, and
- * nothing is ever sorted.
+ * broadcast_queue: one list per transmit count. A new item goes to the head of the first list, and
+ * a sent item to the tail of the next, so nothing is ever sorted.
  */
 #include "cluster/swim/broadcast_queue.h"
 
@@ -42,7 +41,7 @@ void spread_remove(struct spread_item *item)
 	item->in = NULL;
 }
 
-/* Items that were sent wait in `sent`, so that the same visit does not meet them again. */
+/* Sent items wait in `sent`, so that one pass does not offer them twice. */
 static void take_sent(struct spread *spread, struct spread_list *sent, size_t times)
 {
 	struct spread_item *item, *next;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * broadcast_queue: the queue of what is to be told, by riding on other messages. What was sent
- * least often comes first, and of those the newest; what was sent often enough leaves. Items are
- * embedded in members and facts, so the queue cannot grow beyond them. One thread at a time.
+ * broadcast_queue: the updates that wait to be piggybacked, like memberlist's TransmitLimitedQueue.
+ * The least transmitted item comes first, and among those the newest. Items are embedded in members
+ * and facts, which bounds the queue. One thread at a time.
  */
 #pragma once
 
@@ -16,7 +16,7 @@ enum { SPREAD_MAX_TIMES = 64 };
 struct spread;
 struct spread_item {
 	TAILQ_ENTRY(spread_item) entry;
-	void *owner;  /* a struct member, or of a fact its owner's */
+	void *owner;  /* the struct member, or the fact's owner */
 	uint32_t key; /* of a fact */
 	bool is_fact;
 	struct spread *in; /* NULL: not queued */
@@ -30,15 +30,14 @@ struct spread {
 };
 
 void spread_init(struct spread *spread);
-/* New, or new again: goes to the front. */
+/* Puts the item at the front and resets its transmit count, even if it is already queued. */
 void spread_add(struct spread *spread, struct spread_item *item);
-/* One that is queued counts as sent so often. */
+/* Sets the transmit count of a queued item. */
 void spread_skip(struct spread_item *item, size_t times);
-void spread_remove(struct spread_item *item); /* fine when not queued */
+void spread_remove(struct spread_item *item); /* it need not be queued */
 
-/* Visits items in order. `fn` says whether it has sent the item, and may say that the packet is
- * full; it must not touch the queue. An item that was sent `times` times leaves. At most max_looked
- * items are shown. */
+/* Offers up to `max_scanned` items to `fn`, in order. `fn` reports whether it sent the item or the
+ * packet is full, and must not change the queue. An item is removed after `n_transmits` sends. */
 enum spread_verdict { SPREAD_SENT, SPREAD_SKIPPED, SPREAD_FULL };
 typedef enum spread_verdict (*spread_fn)(void *arg, struct spread_item *item);
 void spread_visit(struct spread *spread, size_t times, size_t max_looked, spread_fn fn, void *arg);

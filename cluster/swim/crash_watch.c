@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * crash_watch: which members to keep a TCP line to, so that the kernel tells us at once when they
- * crash: those that follow us in the ring of ids. So each member is watched by as many as it
- * watches, and all agree on who, without a word.
+ * crash_watch: selects the members to keep a TCP connection to, so that the kernel reports their
+ * crash immediately. These are this member's successors in the ring of ids. Every member therefore
+ * has as many watchers as it watches, without any coordination.
  */
 #include "cluster/swim/swim_priv.h"
 
 #include "core/base/obj.h"
 
-/* How far along the ring from us. */
 static uint64_t distance(const struct swim *swim, const struct member_id *id)
 {
 	uint64_t from = 0, to = 0;
@@ -20,7 +19,7 @@ static uint64_t distance(const struct swim *swim, const struct member_id *id)
 	return to - from;
 }
 
-/* Puts it among the nearest, which are in order; the last may fall out. */
+/* Inserts into the sorted array. If that is full, the farthest member drops out. */
 static size_t insert(const struct swim *swim, struct member **nearest, size_t n, size_t max,
 		     struct member *member)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fact_table: a sorted array of facts. A member has few and reads are by key, so nothing cleverer
- * pays.
+ * fact_table: a sorted array with linear search, which suffices for a member's few facts.
  */
 #include "cluster/swim/fact_table.h"
 
@@ -45,7 +44,7 @@ void facts_fini(struct facts *facts)
 	*facts = (struct facts){ 0 };
 }
 
-/* Where the key is, or would be. */
+/* Returns the key's index, or its insertion point. */
 static size_t place_of(const struct facts *facts, uint32_t key)
 {
 	size_t i = 0;

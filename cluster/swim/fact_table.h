@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fact_table: the facts that one member says of itself, as another keeps them: a small table by
- * key. The later in the order (generation, version) wins, and the first of a new generation, which
- * is a new life of its owner, ends all of the old. Only the owner makes them, and who calls here
- * has checked its signature. What leaves also leaves the queue it is in. One thread at a time.
+ * fact_table: the stored facts of one member, by key. The higher (generation, version) wins. The
+ * first fact of a new generation, which means that the owner restarted, removes all older facts.
+ * The caller verifies the owner's signature. A removed fact also leaves its broadcast queue. One
+ * thread at a time.
  */
 #pragma once
 
@@ -11,36 +11,36 @@
 #include "cluster/swim/message.h"
 
 struct fact {
-	struct swim_fact said; /* said.bytes is `bytes` */
+	struct swim_fact said; /* record.bytes points to `bytes` */
 	uint8_t *bytes;        /* owned */
-	uint32_t sync_stamp;   /* cluster/swim's, as `item` */
+	uint32_t sync_stamp;   /* for anti_entropy.c */
 	struct spread_item item;
 };
 
 struct facts {
 	struct fact **all; /* owned, sorted by key */
 	size_t n;
-	size_t n_bytes; /* of all their bytes */
+	size_t n_bytes; /* the sum of their payloads */
 	uint64_t generation;
 };
 
-/* The order of facts: below, at or above zero. */
+/* Orders by (generation, version). Returns a value below, at or above zero. */
 int fact_compare(const struct swim_fact *a, const struct swim_fact *b);
-/* Also signed alike: two lives of one owner may have used the same numbers. */
+/* Also compares signatures, because two processes of one owner may have used the same numbers. */
 bool fact_same(const struct swim_fact *a, const struct swim_fact *b);
 
 void facts_fini(struct facts *facts);
 struct fact *facts_find(const struct facts *facts, uint32_t key);
-/* Borrowed until it changes; empty: nothing was said. */
+/* Borrowed until the fact changes. Empty: there is no such fact. */
 struct span facts_bytes(const struct facts *facts, uint32_t key);
 
 enum facts_outcome {
-	FACTS_NEW = 0,  /* later than what is there */
-	FACTS_OLD = 1,  /* we have this one or a later */
-	FACTS_FULL = 2, /* SWIM_MAX_FACTS keys are there */
+	FACTS_NEW = 0,  /* newer than the stored fact */
+	FACTS_OLD = 1,  /* this or a newer one is stored */
+	FACTS_FULL = 2, /* the table has SWIM_MAX_FACTS keys */
 };
-/* Would it be taken? For asking before the dear check of its signature. */
+/* Predicts the outcome of facts_put(), so that an old fact costs no signature check. */
 enum facts_outcome facts_look(const struct facts *facts, const struct swim_fact *said);
-/* Copies it in: FACTS_NEW, and *ret_fact is it (the same struct for a key, for ever), OLD or FULL.
- * Errors: -ENOMEM. */
+/* Stores a copy and returns an enum facts_outcome. FACTS_NEW sets *ret_fact, whose address is
+ * stable for the key within a generation. Errors: -ENOMEM. */
 int facts_put(struct facts *facts, const struct swim_fact *said, struct fact **ret_fact);

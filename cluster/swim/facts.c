@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * facts: what others say of themselves: looked at for news first, since that is cheap, then
- * checked, kept, and passed on byte for byte.
+ * facts: receives other members' facts. The cheap version check comes first. A new fact is then
+ * verified, stored and forwarded byte for byte.
  */
 #include "cluster/swim/swim_priv.h"
 

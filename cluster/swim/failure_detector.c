@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * failure_detector: asking members whether they are there: one a period in a shuffled order, and
- * suspects out of turn. No answer in time: helpers ask for us, and we try TCP. Still none: we
- * accuse. How our probes fare also tells how well we are ourselves (Lifeguard's awareness): a
- * member in bad health waits longer before it accuses.
+ * failure_detector: SWIM probes. One member is pinged per period, in shuffled order, and suspects
+ * get extra probes. After a timeout, helpers ping indirectly and this member tries TCP. If that
+ * fails too, the target becomes suspect. Probe results also set Lifeguard's local health multiplier
+ * (`awareness`), so an unhealthy member waits longer before it accuses.
  */
 #include "cluster/swim/swim_priv.h"
 
@@ -28,7 +28,7 @@ void probe_cancel_all(struct swim *swim)
 		swim->relays[i].used = false;
 }
 
-/* For a direct answer: as TCP reckons when to send again. */
+/* Computed like TCP's retransmission timeout. */
 static uint32_t timeout_ms(const struct swim *swim, const struct member *member)
 {
 	const struct swim_conf *conf = swim->conf;
@@ -39,13 +39,13 @@ static uint32_t timeout_ms(const struct swim *swim, const struct member *member)
 	return MAX(MIN(ms, conf->probe_timeout_max_ms), conf->probe_timeout_min_ms);
 }
 
-/* For an answer the long way: TCP greets twice before it asks, a helper is as far as it is. */
+/* Allows for the TCP and session handshakes, or for the detour through the slowest helper. */
 static uint32_t long_way_ms(const struct swim *swim, const struct member *member,
 			    struct member *const *helpers, size_t n_helpers)
 {
 	uint32_t srtt_us = member->srtt_us, far_us = 4 * srtt_us;
 
-	if (srtt_us == 0) /* he may be anywhere */
+	if (srtt_us == 0) /* the distance is unknown */
 		return 2 * swim->conf->probe_timeout_max_ms;
 	for (size_t i = 0; i < n_helpers; i++)
 		far_us = MAX(far_us, 2 * helpers[i]->srtt_us + 2 * srtt_us);
@@ -67,7 +67,7 @@ static struct probe *probe_of(struct swim *swim, const struct member_id *target)
 	return NULL;
 }
 
-/* Whoever is accused hears of it with the ping (buddy system). */
+/* A ping to an accused member carries the accusation (Lifeguard's buddy system). */
 static void send_ping(struct swim *swim, const struct member *to, uint32_t seq,
 		      enum swim_transport via)
 {
@@ -115,7 +115,7 @@ void probe_last(struct swim *swim, struct member *member)
 
 	if (probe && probe->is_last)
 		return;
-	if (probe) /* it may have been sent while there was no way */
+	if (probe) /* it may have been sent during a partition */
 		probe->stage = PROBE_FREE;
 	probe_start(swim, member, false, false);
 	probe = probe_of(swim, &member->id);
@@ -125,7 +125,7 @@ void probe_last(struct swim *swim, struct member *member)
 	probe->indirect_at = mono_add_ms(swim->now, timeout_ms(swim, member));
 }
 
-/* Few say much at the beginning, when we hope for the best; later it changes slowly. */
+/* A moving average that starts at no loss. Early samples weigh more than later ones. */
 static void note_missed(struct swim *swim, double missed)
 {
 	enum { HOPED_FOR = 3, REMEMBERED = 64 };
@@ -158,7 +158,7 @@ static void go_indirect(struct swim *swim, struct probe *probe, const struct mem
 	send_ping(swim, member, probe->seq, SWIM_TCP);
 }
 
-/* Helpers that do not even say no: it may well be we whom nobody hears. */
+/* Helpers that do not even send a NACK suggest that this member is the one cut off. */
 static void ail_by(struct swim *swim, const struct probe *probe)
 {
 	if (probe->n_helpers > probe->n_nacks)
@@ -178,7 +178,7 @@ static void probe_failed(struct swim *swim, struct probe *probe, struct member *
 	probe->stage = PROBE_FREE;
 	count(swim, SWIM_N_PROBES_FAILED);
 	if (probe->is_last) {
-		/* Unless it has refuted meanwhile. */
+		/* The member may have refuted since the probe was sent. */
 		if (member->state == MEMBER_SUSPECT && !mono_before(probe->sent_at, member->since))
 			claims_bury(swim, member);
 		return;
@@ -224,8 +224,7 @@ static void answer(struct swim *swim, enum swim_kind kind, uint32_t seq,
 
 void probe_on_ping(struct swim *swim, const struct swim_event *event)
 {
-	/* Somebody who had our address before us is not there any more: that is no answer of ours.
-	 */
+	/* A ping for a previous holder of this address gets no ACK. */
 	if (member_id_equal(&event->message->target, &swim->me->id))
 		answer(swim, SWIM_ACK, event->message->seq, event);
 }
@@ -328,7 +327,7 @@ void probe_on_evidence(struct swim *swim, const struct swim_event *event)
 {
 	struct member *member = members_find(&swim->members, &event->from);
 
-	/* Nobody listens where it was before: no news. */
+	/* Evidence about a member's former address is ignored. */
 	if (!member || !is_live(member) || !addr_eq(&member->alive.addr, &event->addr))
 		return;
 	switch (event->evidence) {
@@ -353,7 +352,7 @@ static void take_turn(struct swim *swim)
 	size_t n_live = swim->members.n_live;
 
 	if (n_live == 0) {
-		recover(swim); /* nobody there to tell us otherwise */
+		recover(swim); /* no probe can succeed while alone */
 	} else {
 		if (swim->next_turn >= n_live) {
 			shuffle(swim);
@@ -378,7 +377,7 @@ static void run_probe(struct swim *swim, struct probe *probe)
 		probe_failed(swim, probe, member);
 }
 
-/* Whoever asked us seems right: if it accuses, we can say so too. */
+/* The relayed ping failed too, so this member can confirm the requester's suspicion. */
 static void relay_failed(struct swim *swim, struct relay *relay)
 {
 	struct member *target = members_find(&swim->members, &relay->target);
@@ -391,7 +390,7 @@ static void relay_failed(struct swim *swim, struct relay *relay)
 		probe_accuse(swim, target);
 }
 
-/* The asker hears that we are well; we go on by TCP, to know for ourselves. */
+/* The NACK shows that this helper is reachable. The helper then tries TCP for its own evidence. */
 static void relay_says_no(struct swim *swim, struct relay *relay)
 {
 	const struct member *target = members_find(&swim->members, &relay->target);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gossip: telling what is new: every period to a few drawn by lot, and at once where a moment
- * counts: a crash that was seen, a refutation, a farewell.
+ * gossip: sends queued updates to a few random members each period. A detected crash, a refutation
+ * and a leave are sent immediately.
  */
 #include "cluster/swim/swim_priv.h"
 
@@ -56,7 +56,7 @@ void gossip_tell_accused(struct swim *swim, struct member *accused,
 	packet_send(&packet, &accused->id, &accused->alive.addr);
 }
 
-/* The first always fits: none is larger than SWIM_MAX_FACT_BYTES. */
+/* The first fact always fits, because none exceeds SWIM_MAX_FACT_BYTES. */
 static enum spread_verdict add_big(void *arg, struct spread_item *item)
 {
 	struct packet *packet = arg;
@@ -69,7 +69,7 @@ static enum spread_verdict add_big(void *arg, struct spread_item *item)
 	return packet_add_fact(packet, &fact->said) ? SPREAD_SENT : SPREAD_SKIPPED;
 }
 
-/* What fits no datagram goes by TCP, to one member at a time, and no faster than agreed. */
+/* Facts that fit no datagram go by TCP, to one member at a time, at a limited rate. */
 static void tell_big(struct swim *swim)
 {
 	struct member *to;
@@ -91,7 +91,7 @@ static size_t n_small(const struct swim *swim)
 	return swim->spread_first.n + swim->spread.n;
 }
 
-/* The lot passes somebody over now and then; the ring nobody. */
+/* Random selection sometimes misses a member, so an update also goes to the ring successor. */
 static void tell_some(struct swim *swim)
 {
 	struct member *told[16];

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * local_member: what we say of ourselves. Only we raise our incarnation, and only for what bears a
- * proof: an accusation of our present one, or our own signature from another life. A number that is
- * merely claimed moves nothing, so nobody can drive it up.
+ * local_member: this member's own claims and facts, and refutation. The incarnation rises only on
+ * signed evidence: an accusation of the current incarnation, or this member's signature from
+ * another process. No other member can therefore inflate it.
  */
 #include "cluster/swim/swim_priv.h"
 
@@ -33,7 +33,6 @@ static bool sign_fact(struct swim *swim, struct swim_fact *fact)
 	return swim->env->sign(swim->env->arg, span_of(at, len), fact->signature) == 0;
 }
 
-/* Says that we live, as we are now. */
 static bool say_alive(struct swim *swim)
 {
 	struct member *me = swim->me;
@@ -76,20 +75,20 @@ int own_begin(struct swim *swim, const struct swim_self *self)
 	return say_alive(swim) ? 0 : err_new(-EIO);
 }
 
-/* Above `seen`. */
+/* The new incarnation is above `seen`. */
 static void raise_incarnation(struct swim *swim, uint64_t seen)
 {
 	struct member *me = swim->me;
 
 	MUST(seen >= me->incarnation);
-	if (seen >= INT64_MAX) /* nobody counts that far: our own key says nonsense */
+	if (seen >= INT64_MAX) /* only a misused local key can have signed this */
 		return;
 	me->incarnation = seen + 1;
 	swim->incarnation_raised = true;
 	(void)say_alive(swim);
 }
 
-/* Another life of ours has come further: what we say must win over what it said. */
+/* Another process with this identity reached `seen`. Re-signs all facts, to supersede its ones. */
 static void begin_new_life(struct swim *swim, uint64_t seen)
 {
 	struct facts *facts = &swim->me->facts;
@@ -107,9 +106,9 @@ static void begin_new_life(struct swim *swim, uint64_t seen)
 	roster_touch(swim, swim->me);
 }
 
-/* Once is a disk that was lost, or our successor; again and again is a second member with our key.
- * What happens just after our birth does not count: that is our predecessor. Two outbid each other,
- * so each does it once a second at most. */
+/* One conflict means a lost disk or an upgrade. Repeated conflicts mean that a second member has
+ * this key. Conflicts just after the start come from the previous process and do not count. Two
+ * such members outbid each other, so each does it at most once a second. */
 static void defend_identity(struct swim *swim, uint64_t seen)
 {
 	int64_t since_ms = mono_diff_ms(swim->now, swim->clash_at);
@@ -168,8 +167,8 @@ static void on_accused(struct swim *swim, const struct swim_claim *claim)
 	} else {
 		count(swim, SWIM_N_REFUTATIONS);
 		probe_ail(swim, 1);
-		/* It may be our last life that was dead, if our disk was lost: its facts must not
-		 * stand beside ours. */
+		/* After a lost disk, the dead claim may refer to the previous process, whose facts
+		 * must not survive. */
 		if (claim->kind == SWIM_DEAD)
 			begin_new_life(swim, claim->incarnation);
 		else

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * member: the table by id, a dense array of the living for drawing lots and for the order of
- * probes, and short lists of those that need to be looked at: the suspects, and the gone.
+ * member: a hash table by id, a dense array of live members for random selection and the probe
+ * order, and lists of the suspects and the tombstones.
  */
 #include "cluster/swim/member.h"
 
@@ -11,7 +11,7 @@
 
 #define BIT(state) (1u << (state))
 
-/* docs/internals/fsm/member.dot. A new member begins in LEFT: it was not there before. */
+/* See docs/internals/fsm/member.dot. A new member starts in LEFT. */
 static const unsigned may_follow[] = {
 	[MEMBER_ALIVE] = BIT(MEMBER_SUSPECT) | BIT(MEMBER_DEAD) | BIT(MEMBER_LEFT),
 	[MEMBER_SUSPECT] = BIT(MEMBER_ALIVE) | BIT(MEMBER_DEAD) | BIT(MEMBER_LEFT),
@@ -111,7 +111,7 @@ void members_remove(struct members *members, struct member *member)
 	if (member->state != MEMBER_ALIVE)
 		LIST_REMOVE(member, by_state);
 	LIST_REMOVE(member, by_bucket);
-	/* The analyser believes that a table which is not empty may have no first item. */
+	/* The analyser assumes that a non-empty table may have no first item. */
 	TABLE_DELETE(members->table, member); /* NOLINT(clang-analyzer-core.NullDereference) */
 	spread_remove(&member->item);
 	facts_fini(&member->facts);

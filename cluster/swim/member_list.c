@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * member_list: the table of members, and what must stay true of it: the bucket hashes, the list of
- * changes, the order of probes, and that the gone are forgotten when their time is over.
+ * member_list: changes the member table and maintains what depends on it: the bucket hashes, the
+ * list of state changes, the probe order and the expiry of tombstones.
  */
 #include "cluster/swim/swim_priv.h"
 
 struct sum_input {
 	uint8_t id[MEMBER_ID_BYTES];
 	uint64_t incarnation;
-	uint64_t state; /* what all agree on: a suspicion passes and is not compared */
+	uint64_t state; /* suspect is hashed as alive, because it is temporary */
 };
 struct fact_input {
 	uint64_t key, generation, version;
-	uint8_t signature[8]; /* enough of it to tell two lives apart */
+	uint8_t signature[8]; /* enough to distinguish two processes */
 };
 
 bool roster_fading(const struct swim *swim, const struct member *member)
@@ -25,7 +25,7 @@ bool roster_fading(const struct swim *swim, const struct member *member)
 
 static uint64_t sum_of(const struct swim *swim, const struct member *member)
 {
-	/* The first byte of the seed says which of the two it is. */
+	/* The seed separates member hashes from fact hashes. */
 	enum { SEED_MEMBER = 1, SEED_FACT = 2 };
 	struct sum_input input = {
 		.incarnation = member->incarnation,
@@ -72,7 +72,7 @@ struct member *roster_add(struct swim *swim, const struct member_id *id)
 
 static void note_change(struct swim *swim, const struct member *member, enum member_state to)
 {
-	/* Within a step only the first and the last count: a tombstone comes as alive, then dead.
+	/* Only a step's first and last state count, since a tombstone arrives as alive, then dead.
 	 */
 	for (size_t i = 0; i < swim->n_changes; i++) {
 		if (member_id_equal(&swim->changes[i].id, &member->id)) {
@@ -89,7 +89,7 @@ static void note_change(struct swim *swim, const struct member *member, enum mem
 		};
 }
 
-/* A newcomer is probed at a random place in the order; who goes leaves no gap before the turn. */
+/* Removing a member that this round has probed must not make the round skip another. */
 static void keep_turn(struct swim *swim, struct member *member, enum member_state to)
 {
 	struct members *members = &swim->members;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * membership: what is said of other members. Of two claims the later in the order (incarnation,
- * alive < suspect < dead < left) holds. An accusation counts only against an incarnation that its
- * subject has signed and we have seen: nobody else can raise it.
+ * membership: applies alive, suspect, dead and left claims about other members, and runs suspicion
+ * timeouts. The higher (incarnation, alive < suspect < dead < left) wins. An accusation counts only
+ * against an incarnation that its subject is known to have signed, so no accuser can raise it.
  */
 #include "cluster/swim/swim_priv.h"
 
@@ -13,9 +13,9 @@ _Static_assert((int)SWIM_ALIVE == (int)MEMBER_ALIVE && (int)SWIM_SUSPECT == (int
 		       (int)SWIM_DEAD == (int)MEMBER_DEAD && (int)SWIM_LEFT == (int)MEMBER_LEFT,
 	       "claims and states have one order");
 
-/* Whoever accused wrongly does not confirm for a while: one above is a refutation, a new life
- * begins higher. What TCP said was no opinion, and a death of long ago was a split, and nobody's
- * fault. */
+/* After a refutation, which adds exactly 1 to the incarnation while a restart adds more, the
+ * accusers' confirmations are ignored for a while. Refused connections are exempt, and so are old
+ * deaths, which indicate a partition. */
 static void take_credit(struct swim *swim, const struct member *member)
 {
 	if (!is_live(member) && mono_diff_ms(swim->now, member->since) >= swim->conf->old_news_ms)
@@ -29,9 +29,9 @@ static void take_credit(struct swim *swim, const struct member *member)
 	}
 }
 
-/* It was not alive here, so it may have been cut off; a stranger too, for an island chooses its own
- * representatives, unless it is we who are new. What it has come to think meanwhile goes round
- * until it is old news, or, if it was not away long enough to die, for about a suspicion. */
+/* A member that was not alive here may have been cut off. So may an unknown one, since an isolated
+ * region selects its own gateways, unless this member is the new one. Its false accusations
+ * circulate until they expire or, if it was only suspect, for about one suspicion timeout. */
 static void note_return(struct swim *swim, struct member *member)
 {
 	const struct swim_conf *conf = swim->conf;
@@ -42,7 +42,7 @@ static void note_return(struct swim *swim, struct member *member)
 		member->away_until = mono_max(member->away_until, mono_add_ms(swim->now, ms));
 }
 
-/* It has verified, and is later than what we had. `key` is moved. */
+/* The claim is verified and newer than the stored one. Takes ownership of `key`. */
 static void take_alive(struct swim *swim, struct member *member, const struct swim_claim *claim,
 		       void *key)
 {
@@ -77,7 +77,7 @@ static void take_alive(struct swim *swim, struct member *member, const struct sw
 	count(swim, SWIM_N_CLAIMS_USED);
 }
 
-/* Whoever said that does not know what we know; most of all the subject itself, after a restart. */
+/* Corrects a sender whose state is outdated, typically the subject itself after a restart. */
 static void on_stale_alive(struct swim *swim, const struct swim_event *event,
 			   const struct swim_claim *claim, struct member *member)
 {
@@ -115,7 +115,7 @@ static void apply_alive(struct swim *swim, const struct swim_event *event,
 		return;
 	}
 	take_alive(swim, member, claim, key);
-	/* It came back, or a split heals: let both sides know all at once. */
+	/* The member restarted or a partition is healing, so both sides sync immediately. */
 	if (was_gone && member_id_equal(&event->from, &claim->subject))
 		sync_want(swim, &member->id, &member->alive.addr);
 }
@@ -138,8 +138,8 @@ static size_t n_refused(const struct member *member)
 	return n;
 }
 
-/* A death travels with one other witness, so that it can be believed at once, and as one claim when
- * there is none. The witness stands first: it is read first. */
+/* A dead claim is gossiped with one other member's accusation, if there is one, so that receivers
+ * can accept it immediately. That accusation comes first because it must be applied first. */
 static void set_death(struct member *member, const struct swim_claim *death)
 {
 	const struct swim_claim *witness = witness_beside(member, &death->signer);
@@ -161,14 +161,14 @@ static void queue_change(struct swim *swim, struct member *member)
 	roster_touch(swim, member);
 }
 
-/* A tombstone that we, as newcomers, find: to all others it is no news. */
+/* An old tombstone is new only to a joining member, so it is not gossiped. */
 static void keep_quiet(struct swim *swim, struct member *member)
 {
 	spread_remove(&member->item);
 	roster_touch(swim, member);
 }
 
-/* Dead by our own judgement. */
+/* Declares the member dead on this member's own evidence. */
 static void declare_dead(struct swim *swim, struct member *member, bool at_once)
 {
 	struct swim_claim claim = {
@@ -212,7 +212,7 @@ static void set_suspect_until(struct swim *swim, struct member *member)
 			     MIN(conf->suspicion_confirmations, n_others)));
 }
 
-/* One more accuses it, or on better grounds; the accusation is in. */
+/* Runs after an accusation was added, or upgraded to a refused connection. */
 static void suspect_more(struct swim *swim, struct member *member)
 {
 	size_t n_observers = MIN(swim->conf->refused_observers, swim_n_live(swim) - 1);
@@ -240,7 +240,7 @@ static bool is_news(struct member *member, const struct swim_claim *claim)
 	return old ? claim->refused && !old->refused : member->n_against < MEMBER_MAX_ACCUSERS;
 }
 
-/* Where a new accusation goes: over the signer's last; NULL: it says nothing new. */
+/* Returns the signer's previous slot or a free one. NULL: the accusation adds nothing. */
 static struct swim_claim *place_for(struct member *member, const struct swim_claim *claim)
 {
 	if (!is_news(member, claim))
@@ -273,7 +273,7 @@ void claims_accuse(struct swim *swim, struct member *member, bool refused)
 		gossip_urgent(swim, member);
 }
 
-/* Directed confirmation: a few of us look for themselves at once. */
+/* About `confirm_members` members of the group probe a new suspect immediately. */
 static void confirm(struct swim *swim, struct member *member, bool by_tcp)
 {
 	double share = (double)swim->conf->confirm_members / (double)swim_n_live(swim);
@@ -287,7 +287,7 @@ static void confirm(struct swim *swim, struct member *member, bool by_tcp)
 		probe_start(swim, member, false, by_tcp);
 }
 
-/* For whoever sends it. Not signed, but who lies about it only makes us ask the accused. */
+/* The age is the sender's and is not signed. A false age only gets the accused notified. */
 static bool is_old_news(const struct swim *swim, const struct swim_claim *claim)
 {
 	return claim->age_s >= swim->conf->old_news_ms / MS_PER_S;
@@ -321,10 +321,9 @@ static void apply_suspect(struct swim *swim, const struct swim_claim *claim, str
 		confirm(swim, member, claim->refused);
 }
 
-/* Whom do we believe? A split heals: each side brings deaths that the other side knows better. A
- * member was cut off alone: it brings the deaths of all. So one voice is not enough when others
- * could have seen it too, and old news is none about a member that lives here. A member that we
- * have just come to know by the same message has nobody here who knows better. */
+/* When a partition heals, each side brings false dead claims about the other. One accuser is
+ * therefore not enough, and an expired claim does not count against a live member. The exception is
+ * a member first seen in this same message, about which nothing better is known. */
 static bool death_is_believed(const struct swim *swim, const struct swim_claim *claim,
 			      const struct member *member)
 {
@@ -343,9 +342,9 @@ static bool was_away(const struct swim *swim, const struct member_id *id)
 	return !member || member->state != MEMBER_ALIVE || !due(swim, member->away_until);
 }
 
-/* To whoever is cut off all others seem dead, and two who were are each other's witness. So it
- * takes two who were not missed here. Those who were back before anybody missed them bring
- * suspicion and death at one time; of a true death we hear the suspicion well before. */
+/* All others look dead to a member that is cut off, and two such members corroborate each other. A
+ * death therefore needs two accusers that were not recently away. Members whose absence went
+ * unnoticed deliver suspicion and death together, whereas a real suspicion arrives well before. */
 static bool death_is_in_doubt(const struct swim *swim, const struct swim_claim *claim,
 			      struct member *member)
 {
@@ -384,7 +383,7 @@ static void apply_dead(struct swim *swim, const struct swim_claim *claim, struct
 			queue_change(swim, member);
 		return;
 	}
-	/* The accused itself is to answer; if it cannot, our own probes will tell. */
+	/* The accused gets the chance to refute. If it cannot, local probes decide. */
 	gossip_tell_accused(swim, member, claim);
 	if (old_news || mono_before(swim->now, signer->no_credit_until)) {
 		count(swim, old_news ? SWIM_N_CLAIMS_OLD : SWIM_N_CLAIMS_NO_CREDIT);
@@ -403,7 +402,7 @@ static void apply_accusation(struct swim *swim, const struct swim_event *event,
 {
 	struct member *member = members_find(&swim->members, &claim->subject);
 	struct member *signer = members_find(&swim->members, &claim->signer);
-	/* We said so ourselves: that is news only to us who have lost our memory since. */
+	/* This member's own accusation is new to it only after a restart. */
 	bool known = signer && signer->is_self && member && member->met_in_step != swim->n_steps;
 
 	if (!member || !signer) {
@@ -469,9 +468,9 @@ void claims_apply(struct swim *swim, const struct swim_event *event, const struc
 	UNREACHABLE();
 }
 
-/* Its time is over. Who has not asked it in vain for a while does not judge, but asks: gossip may
- * have passed him over with the refutation, and one probe is easily lost. And who has heard from it
- * lately waits: that must be on its way. */
+/* Only a member whose own probes have gone unanswered for a while declares the suspect dead. Any
+ * other probes again, because it may have missed the refutation, and one probe is easily lost.
+ * Recent contact also postpones the decision, because a refutation is probably on its way. */
 static void judge(struct swim *swim, struct member *member)
 {
 	uint32_t least_ms = least_suspicion_ms(swim, member);
@@ -483,7 +482,8 @@ static void judge(struct swim *swim, struct member *member)
 		declare_dead(swim, member, true);
 		return;
 	}
-	/* No room for our voice, and the verdict of the others would be old news by now. */
+	/* No slot is free for this member's accusation, and the others' dead claims have expired.
+	 */
 	if (member->n_against == MEMBER_MAX_ACCUSERS && silent_ms >= least_ms &&
 	    mono_diff_ms(swim->now, member->since) >= swim->conf->old_news_ms)
 		probe_last(swim, member);

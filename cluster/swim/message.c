@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * message: the limits of messages, and the bytes under signatures. Those are made here and not by
- * the encoder, so that no library's choice of encoding can ever change what was signed.
+ * message: validates gossip messages, and serializes claims and facts for signing. The signed bytes
+ * do not come from the encoder, so no library's choice of encoding can change them.
  */
 #include "cluster/swim/message.h"
 
@@ -109,7 +109,7 @@ static bool claim_ok(const struct swim_claim *claim)
 {
 	bool by_itself = member_id_equal(&claim->subject, &claim->signer);
 
-	/* Half of the numbers are left, so that adding one never overflows. */
+	/* The upper half of the range is reserved, so that adding one never overflows. */
 	if (claim->incarnation == 0 || claim->incarnation > INT64_MAX)
 		return false;
 	switch (claim->kind) {
@@ -149,7 +149,7 @@ bool swim_message_ok(const struct swim_message *message)
 	return true;
 }
 
-/* What is written, big-endian, into memory that is known to suffice. */
+/* Writes big-endian values into a buffer that is known to be large enough. */
 struct writer {
 	uint8_t *at;
 	size_t len, max;
@@ -170,7 +170,7 @@ static void put_uint(struct writer *w, uint64_t value, size_t n_bytes)
 		w->at[w->len++] = (uint8_t)(value >> (8 * i));
 }
 
-/* The WAN group's have none, as before there were others. */
+/* The WAN group has no suffix, for compatibility with releases that had only one group. */
 static size_t end_with_group(struct writer *w, uint32_t group)
 {
 	if (group != SWIM_WAN)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * piggyback: filling a message with riders up to what its way of travel allows. All is copied into
- * the step's arena.
+ * piggyback: fills a message with claims and facts, up to the size limit of its transport.
+ * Everything is copied into the step's arena.
  */
 #include "cluster/swim/swim_priv.h"
 
@@ -18,7 +18,7 @@ void packet_begin(struct packet *packet, struct swim *swim, enum swim_kind kind,
 	};
 }
 
-/* Room for one more; what was outgrown stays in the arena till the step's end. */
+/* Makes space for one more element. The old array stays in the arena until the next step. */
 static void *grown(struct packet *packet, void *old, size_t size, size_t n, size_t *cap)
 {
 	if (n < *cap)
@@ -42,7 +42,7 @@ static bool copied(struct packet *packet, struct span *bytes)
 	return bytes->at != NULL;
 }
 
-/* The caller has seen that there is room. */
+/* The caller has checked that the claim fits. */
 static void add_claim(struct packet *packet, const struct swim_claim *claim, uint32_t age_s)
 {
 	struct swim_message *message = &packet->send.message;

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reconnect: calling those whom we do not hear: the seeds that are not among the living, and the
- * dead, for as long as their tombstone stands. This alone is what heals a split, so it never gives
- * up. All who live share the work: each of the dead is called every redial_ms, whatever the group's
- * size.
+ * reconnect: retries absent seeds, and dead members until their tombstones expire. Nothing else
+ * heals a partition, so it never gives up. The live members share the work: each dead member is
+ * pinged about every redial_ms, whatever the size of the group.
  */
 #include "cluster/swim/swim_priv.h"
 
@@ -32,7 +31,7 @@ static size_t n_dead(const struct swim *swim)
 	return n;
 }
 
-/* Our share of the calls. Half to three halves of it, so that all do not call at one time. */
+/* This member's share of the attempts, with 50% jitter to spread them out. */
 static mono_t next_call(struct swim *swim, size_t n)
 {
 	double share_ms = (double)swim->conf->redial_ms * (double)swim_n_live(swim) / (double)n;
@@ -51,7 +50,7 @@ void redial_sooner(struct swim *swim)
 	swim->redial_at = due(swim, swim->redial_at) ? at : mono_min(swim->redial_at, at);
 }
 
-/* Says who we are and what it is accused of: if it lives, it refutes. */
+/* The ping introduces this member and carries the dead claim, so that a live target refutes it. */
 static void call_dead(struct swim *swim, struct member *member)
 {
 	struct packet packet;

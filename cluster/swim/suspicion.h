@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* After `n_confirmed` of `n_needed` confirmations; at n_needed it is least_ms. n_needed 0: nobody
- * else is there to confirm, so nothing is waited for. */
+/* Returns Lifeguard's suspicion timeout. It is `max_ms` for a single accuser, which may itself be
+ * unhealthy, and falls to `min_ms` at `n_needed` confirmations. `n_needed` is 0 if none can
+ * confirm. */
 uint32_t suspicion_ms(uint32_t least_ms, uint32_t most_ms, size_t n_confirmed, size_t n_needed);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * swim: one step: apply the event, run what is due, say when to be called next. It also knows when
- * it was called far too late: then it was we who slept, and nobody may be accused for that.
+ * swim: the step function, which applies an event, runs the timers and returns the next deadline.
+ * It also detects late steps, so that a local stall does not get other members accused.
  */
 #include "cluster/swim/swim.h"
 
@@ -10,10 +10,11 @@
 #include "core/base/obj.h"
 
 enum {
-	LAG_LEAST_MS = 25, /* timers are a little late anywhere */
+	LAG_LEAST_MS = 25, /* smaller timer delays are normal */
 	LAG_MOST_MS = 500,
 	LAG_HALF_LIFE_MS = 5000,
-	LEEWAY_LAGS = 16, /* a refutation needs some turns at each end, and greetings before them */
+	/* a refutation takes handshakes and several loop iterations */
+	LEEWAY_LAGS = 16,
 };
 
 /* clang-format off */
@@ -184,7 +185,7 @@ static void apply(struct swim *swim, const struct swim_event *event)
 	UNREACHABLE();
 }
 
-/* We were stopped, or starved: what we did not hear meanwhile says nothing about the others. */
+/* This process was paused or starved, so silence during that time is no evidence against others. */
 static void wake_up(struct swim *swim, int64_t late_ms)
 {
 	struct member *member;
@@ -219,7 +220,7 @@ static void note_lag(struct swim *swim, int64_t late_ms)
 	swim->lagged_at = swim->now;
 }
 
-/* The first step brings the time. */
+/* The time is unknown until the first step. */
 static void start_clocks(struct swim *swim)
 {
 	const struct swim_conf *conf = swim->conf;
@@ -238,11 +239,11 @@ static void start_clocks(struct swim *swim)
 
 static mono_t run(struct swim *swim)
 {
-	/* Each statement may give the next one something to do, never the one before it. */
+	/* Each call may create work for a later one, but never for an earlier one. */
 	mono_t next = claims_run(swim);
 
 	next = mono_min(next, probe_run(swim));
-	next = mono_min(next, claims_run(swim)); /* probes may have made suspects */
+	next = mono_min(next, claims_run(swim)); /* probes may have added suspects */
 	next = mono_min(next, sync_run(swim));
 	next = mono_min(next, redial_run(swim));
 	next = mono_min(next, roster_run(swim));

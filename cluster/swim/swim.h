@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * swim: the pure core of membership and state. Events and the time go in, actions come out; it
- * reads no clock, no socket and no random source, so that the simulator (tests/sim) runs exactly
- * what ships. docs/internals/gossip.md says how it works.
+ * swim: membership and state gossip (SWIM with Lifeguard), as a state machine. It takes events and
+ * the time, and returns actions. It reads no clock, socket or random source, so the simulator
+ * (tests/sim) runs the shipped code. See docs/internals/gossip.md.
  *
- *     for each event, and whenever ret.next_at has come (an event SWIM_TICK):
+ *     for each event, and with SWIM_TICK whenever actions.next_at is reached:
  *         swim_step(swim, loop_now(), &event, &actions);
- *         in this order: keep the incarnation on disk, send, keep lines, set the timer, tell views
+ *         in this order: save the incarnation, send, update watches, set the timer, publish a view
  *
- * All that a stranger can make grow has a maximum (message.h, swim_conf.h). Out of memory drops
- * what was said, is counted, and is made good by the next sync. One thread at a time.
+ * Everything that a peer can grow has a limit (message.h, swim_conf.h). When memory runs out, the
+ * update is dropped and counted, and the next sync repairs it. One thread at a time.
  */
 #pragma once
 
@@ -22,82 +22,82 @@ enum {
 	SWIM_MAX_SEEDS = 64,
 	SWIM_MAX_KEPT = 8,
 	SWIM_PROTOCOL_MIN = 1,
-	SWIM_PROTOCOL_GROUPS = 2,        /* regions may have groups of their own */
-	SWIM_PROTOCOL_FEED = 3,          /* edges may be asked what they have measured */
+	SWIM_PROTOCOL_GROUPS = 2,        /* regions may have their own groups */
+	SWIM_PROTOCOL_FEED = 3,          /* edges answer requests for their latency data */
 	SWIM_PROTOCOL_LARGE_REPORTS = 4, /* an edge may report more than 768 services */
 	SWIM_PROTOCOL_MAX = 4,
 };
 
-/* Signatures are made and checked outside: with Ed25519 where it ships, cheaper in simulations.
- * Pure functions all; none may call back. */
+/* The caller provides signatures: Ed25519 in the product, and something cheaper in simulations. All
+ * functions are pure and must not call back into this module. */
 struct swim_env {
 	void *arg;
-	/* Signs with our key. Errors: <0 (nothing is said then). */
+	/* Signs with this member's key. Errors: <0, and nothing is published. */
 	int (*sign)(void *arg, struct span bytes, uint8_t ret_signature[SWIM_SIGNATURE_BYTES]);
-	/* Is this certificate in order (issued by the cluster key, in its time) and of that member?
-	 * A key to check that member's signatures with, or NULL: no. The core owns it and gives it
-	 * back to key_close() when the member is forgotten or comes with another certificate. */
+	/* Checks that the certificate is signed by the CA, is currently valid and belongs to `id`.
+	 * Returns a key for verify(), or NULL. The key is passed to key_close() when the member is
+	 * removed or presents another certificate. */
 	void *(*key_open)(void *arg, const struct member_id *id, struct span certificate);
 	void (*key_close)(void *arg, void *key);
 	bool (*verify)(void *arg, void *key, struct span bytes,
 		       const uint8_t signature[SWIM_SIGNATURE_BYTES]);
-	/* Facts of that key are passed on at once and before all others. */
+	/* Urgent facts are gossiped immediately and before all others. */
 	bool (*is_urgent)(uint32_t key);
-	/* … and those a few times only, behind all others. NULL: none are. */
+	/* Bulk facts are gossiped only a few times, after all others. NULL: there are none. */
 	bool (*is_bulk)(uint32_t key);
 };
 
-/* Who we are; all is copied. */
+/* This member's identity. Everything is copied. */
 struct swim_self {
 	struct member_id id;
-	struct addr addr; /* where others reach us, UDP and TCP alike */
+	struct addr addr; /* the advertised address, for UDP and TCP */
 	struct span certificate;
-	uint64_t incarnation; /* of this life: above all that we have ever used; at least 1 */
+	uint64_t incarnation; /* higher than any that this identity has used; at least 1 */
 	uint32_t group;
 };
 
 struct swim;
 
-/* `conf` and `env` are borrowed for its life. The same seed and the same steps give the same
+/* `conf` and `env` are borrowed until swim_free(). The same seed and the same steps give the same
  * actions. Errors: -EINVAL (conf), -ENOMEM, those of signing. */
 int swim_new(const struct swim_conf *conf, const struct swim_env *env, const struct swim_self *self,
 	     uint64_t seed, struct swim **ret_swim);
-void swim_free(struct swim *swim); /* NULL is fine */
+void swim_free(struct swim *swim); /* accepts NULL */
 
 enum swim_transport { SWIM_UDP, SWIM_TCP };
 
 enum swim_event_kind {
-	SWIM_TICK,     /* nothing but that time has passed */
-	SWIM_RECEIVED, /* a message that was opened, from a proven sender */
-	SWIM_EVIDENCE, /* something happened to a TCP line */
-	SWIM_PUBLISH,  /* a fact of ours; the same bytes again change nothing */
-	SWIM_SEEDS,    /* where to look for the group: replaces what was there */
-	SWIM_CALL,     /* look for the group there, once, unless one of us lives there */
-	SWIM_LEAVE,    /* say that we leave; go on with steps for up to a second, then free */
+	SWIM_TICK,     /* only time has passed */
+	SWIM_RECEIVED, /* a decrypted message from an authenticated sender */
+	SWIM_EVIDENCE, /* a TCP connection was refused or lost */
+	SWIM_PUBLISH,  /* sets a local fact; unchanged bytes do nothing */
+	SWIM_SEEDS,    /* replaces the list of seeds */
+	SWIM_CALL,     /* contacts `addr` once, unless a live member has that address */
+	SWIM_LEAVE,    /* announces a leave; keep stepping for up to a second, then free */
 };
 
 enum swim_evidence {
-	SWIM_REFUSED,   /* the kernel there says that nobody listens: counts as proof */
-	SWIM_LINE_LOST, /* reset or closed: makes us probe */
+	SWIM_REFUSED,   /* nothing listens at the address: evidence of a crash */
+	SWIM_LINE_LOST, /* reset or closed: starts a probe */
 };
 
 struct swim_event {
 	enum swim_event_kind kind;
 	struct member_id from;   /* RECEIVED; EVIDENCE: the member dialled */
-	struct addr addr;        /* RECEIVED: where it came from; EVIDENCE, CALL: dialled */
+	struct addr addr;        /* RECEIVED: the source; EVIDENCE, JOIN: the address dialled */
 	enum swim_transport via; /* RECEIVED */
 	const struct swim_message *message; /* RECEIVED; swim_message_ok() */
-	bool more; /* RECEIVED: it is a piece, and not the last (swim_message_piece()) */
+	bool more;                   /* RECEIVED: further pieces follow (swim_message_piece()) */
 	enum swim_evidence evidence; /* EVIDENCE */
 	uint32_t key;                /* PUBLISH */
 	struct span bytes;           /* PUBLISH */
-	const struct addr *seeds;    /* SEEDS: at most SWIM_MAX_SEEDS, ours may be among them */
+	const struct addr *seeds;    /* SEEDS: at most SWIM_MAX_SEEDS; may include this member */
 	size_t n_seeds;
-	bool as_newcomer; /* SEEDS: who is called from now on may refer us to our region */
+	bool as_newcomer; /* SEEDS: seeds may redirect this member to its regional group */
 };
 
 struct swim_send {
-	bool to_known;       /* false: whoever is at `addr` (a seed) */
+	bool to_known;       /* false: any member at `addr` (a seed) */
 	struct member_id to; /* when to_known */
 	struct addr addr;
 	enum swim_transport via;
@@ -115,47 +115,47 @@ struct swim_keep_line {
 	struct addr addr;
 };
 
-/* What is to be done. All of it is borrowed until the next step. */
+/* The output of a step, borrowed until the next step. */
 struct swim_actions {
 	uint32_t group;
 	mono_t next_at; /* step again at this time, or sooner with any event */
 
-	/* Ours is higher now: must be on disk before anything is sent. */
+	/* The new incarnation must be on disk before anything is sent. */
 	bool incarnation_raised;
 	uint64_t incarnation;
 
 	const struct swim_send *sends; /* in this order */
 	size_t n_sends;
 
-	/* TCP lines to keep open, from now on these and no others. A kept line that ends is dialled
-	 * again at once, and the outcome told as SWIM_EVIDENCE. */
+	/* The complete set of TCP connections to keep open. When one ends, the caller reconnects
+	 * immediately and reports the outcome as SWIM_EVIDENCE. */
 	bool keep_changed;
 	const struct swim_keep_line *keep;
 	size_t n_keep;
 
-	/* For logs; views are made from swim_members(). Further ones than fit are left out. */
+	/* For logs, and truncated if there are too many. Views are built from swim_members(). */
 	const struct swim_change *changes;
 	size_t n_changes;
-	bool view_changed; /* a member's state, address, incarnation or fact, also of our own */
+	bool view_changed; /* a state, address, incarnation or fact changed, local ones included */
 
-	/* Somebody else lives with our identity: tell a person. */
+	/* Another process uses this member's identity. The operator must be alerted. */
 	bool identity_clash;
 };
 
-/* Never fails: what cannot be done is counted and left out. `now` never goes back. */
+/* Never fails: work that cannot be done is counted and dropped. `now` must not decrease. */
 void swim_step(struct swim *swim, mono_t now, const struct swim_event *event,
 	       struct swim_actions *ret_actions);
 
-/* All that we know, ourselves among them, in no order; the dead and the left too, for their
- * tombstone time. Borrowed until the next step. */
+/* Returns all known members in no order, including this one and the tombstones. Borrowed until the
+ * next step. */
 const struct member *const *swim_members(const struct swim *swim, size_t *ret_n);
 const struct member *swim_member(const struct swim *swim, const struct member_id *id);
 const struct member *swim_me(const struct swim *swim);
-size_t swim_n_live(const struct swim *swim); /* alive or suspect, ourselves among them */
-/* We have met others, and the last ones that we compared with had no news of members. */
+size_t swim_n_live(const struct swim *swim); /* alive or suspect, including this member */
+/* True if another member is live and the last syncs brought no burst of new members. */
 bool swim_is_settled(const struct swim *swim);
 
-/* Counted since the start; for metrics and tests. */
+/* Counters since the start, for metrics and tests. */
 /* clang-format off */
 enum swim_counter {
 #define X(name, word, help) SWIM_N_##name,
@@ -167,7 +167,7 @@ enum swim_counter {
 uint64_t swim_counter(const struct swim *swim, enum swim_counter counter);
 const char *swim_counter_word(enum swim_counter counter);
 const char *swim_counter_help(enum swim_counter counter);
-/* 0: in good health; how much our own periods are stretched. */
+/* Lifeguard's local health multiplier, which stretches timeouts. 0: healthy. */
 uint32_t swim_awareness(const struct swim *swim);
 /* When the next periodic probe is sent. Probes are less frequent after a stall or failed probes. */
 mono_t swim_next_probe_at(const struct swim *swim);

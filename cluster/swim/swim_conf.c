@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * swim_conf: the numbers of a group within a region and of one over the world, and what follows
- * from them and the group's size.
+ * swim_conf: the LAN and WAN presets, and the formulas for the suspicion timeout, the sync interval
+ * and the retransmit limit.
  */
 #include "cluster/swim/swim_conf.h"
 
@@ -35,7 +35,7 @@ const char *swim_conf_wrong(const struct swim_conf *conf)
 
 uint32_t swim_suspicion_min_ms(const struct swim_conf *conf, uint32_t srtt_us, double missed)
 {
-	uint32_t least_ms = MAX(conf->suspicion_min_ms, srtt_us / 250); /* 4 x, in ms */
+	uint32_t least_ms = MAX(conf->suspicion_min_ms, srtt_us / 250); /* 4 RTTs, in ms */
 
 	return (uint32_t)(least_ms * (1 + conf->suspicion_loss_factor * missed * missed));
 }

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * swim_conf: every number by which a group lives, with the values for a group within a region and
- * for one over the world. swim_conf.def has them all, and says what each does; the simulator chose
- * them: docs/internals/gossip.md.
+ * swim_conf: the gossip timers and limits, with presets for a regional (LAN) group and the WAN
+ * group. swim_conf.def describes each. They were tuned in the simulator (docs/internals/gossip.md).
  */
 #pragma once
 
@@ -24,11 +23,11 @@ struct swim_conf {
 extern const struct swim_conf swim_conf_lan;
 extern const struct swim_conf swim_conf_wan;
 
-/* NULL, or the key of the first number that cannot be lived by. */
+/* Returns the key of the first invalid setting, or NULL. */
 const char *swim_conf_wrong(const struct swim_conf *conf);
 
-/* For a member so far away, when that share of pings (0 to 1) is not answered. */
+/* Scales with the member's RTT and with the share of unanswered pings (0 to 1). */
 uint32_t swim_suspicion_min_ms(const struct swim_conf *conf, uint32_t srtt_us, double missed);
-/* With n members, ourselves among them. */
+/* `n` is the number of live members, including this one. */
 uint32_t swim_sync_period_ms(const struct swim_conf *conf, size_t n);
 uint32_t swim_spread_times(const struct swim_conf *conf, size_t n);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * swim_priv: the inside of the core, for the files of cluster/swim alone.
+ * swim_priv: the internal state, for the files of cluster/swim only.
  *
- * A step applies its event, then lets each part run what is due at swim->now; each `_run` returns
- * when it wants to be called next. What is to be sent is copied into the step's arena, so that
- * nothing that changes later in the step can change it.
+ * A step applies its event and then calls each `_run` function, which does what is due at swim->now
+ * and returns its next deadline. Outgoing data is copied into the step's arena, so later changes in
+ * the step cannot affect it.
  */
 #pragma once
 
@@ -15,31 +15,31 @@
 
 enum {
 	SWIM_KIND_WORD = OBJ_KIND('s', 'w', 'i', 'm'),
-	MAX_PROBES = 32, /* under way at once, ours */
-	MAX_RELAYS = 64, /* for others */
+	MAX_PROBES = 32, /* this member's probes in flight */
+	MAX_RELAYS = 64, /* indirect pings for other members */
 	MAX_HELPERS = 8,
-	MAX_SENDS = 1024, /* in a step */
+	MAX_SENDS = 1024, /* per step */
 	MAX_CHANGES = 1024,
-	MAX_URGENT = 8,   /* members that are told at once */
-	BULK_TIMES = 4,   /* reaches 98%; comparing finds the others */
-	MAX_LOOKED = 256, /* items in the queue, for one packet */
+	MAX_URGENT = 8,   /* recipients of an urgent update */
+	BULK_TIMES = 4,   /* reaches 98% of members; anti-entropy covers the rest */
+	MAX_LOOKED = 256, /* queue items examined per packet */
 	STEP_MAX_BYTES = 32 * 1024 * 1024,
-	MIN_BIG_BYTES = 16 * 1024, /* large facts in one message by TCP */
+	MIN_BIG_BYTES = 16 * 1024, /* target size of a TCP message of large facts */
 	ANSWER_SPACING_MS = 1000,
 	SYNC_SPACING_MS = 100,
 	SWEEP_PERIOD_MS = 60000,
-	TOMBSTONE_MARGIN_MS = 300000, /* too old to be told to others */
+	TOMBSTONE_MARGIN_MS = 300000, /* not synced for this long before they expire */
 	CLASH_BIRTH_MS = 10000,
 	CLASH_MEMORY_MS = 60000,
 	CLASH_SPACING_MS = 1000,
-	FRESH_MS = 5000, /* an alive claim that others may lack yet */
+	FRESH_MS = 5000, /* other members may still lack an alive claim this new */
 };
 
 enum probe_stage { PROBE_FREE, PROBE_DIRECT, PROBE_INDIRECT };
 struct probe {
 	enum probe_stage stage;
-	bool in_turn; /* the period's own; else a confirmation */
-	bool is_last; /* see probe_last() */
+	bool in_turn; /* false: an extra probe that checks a suspicion */
+	bool is_last; /* see swim_probe_final() */
 	struct member_id target;
 	uint32_t seq;
 	mono_t sent_at, indirect_at, until;
@@ -65,15 +65,15 @@ struct swim {
 	const struct swim_env *env;
 	uint32_t group;
 	struct rng rng;
-	mono_t now, due_at; /* due_at: when we asked to be called */
+	mono_t now, due_at; /* due_at: the requested time of the next step */
 	struct members members;
 	struct member *me;
 	bool started, leaving;
 	uint64_t n_steps;
-	uint64_t generation; /* of our facts */
+	uint64_t generation; /* of the local facts */
 	uint64_t hashes[SWIM_BUCKETS];
-	uint64_t state_bytes; /* of the others' facts */
-	/* What is to be told: who lives and what is urgent; other facts; what fits no datagram. */
+	uint64_t state_bytes; /* of other members' facts */
+	/* Broadcasts: claims and urgent facts; other facts; facts that fit no datagram. */
 	struct spread spread_first, spread, spread_big;
 	uint64_t counters[SWIM_N_COUNTERS];
 
@@ -81,37 +81,37 @@ struct swim {
 	struct relay relays[MAX_RELAYS];
 	size_t next_turn; /* in members.live */
 	uint32_t next_seq, awareness;
-	uint32_t lag_ms; /* how late we were called, at worst, at `lagged_at` */
+	uint32_t lag_ms; /* the worst recent timer delay, measured at `lagged_at` */
 	mono_t lagged_at;
-	double missed;    /* the share of pings that had no answer in time, of late */
-	unsigned n_asked; /* of those */
-	mono_t big_at;    /* till then, our share of TCP for large facts is used up */
-	mono_t bulk_at; /* … and that for bulk in comparisons, of which one whole may be saved up */
+	double missed; /* the recent share of direct pings that timed out */
+	unsigned n_asked;
+	mono_t big_at;  /* until then, the TCP budget for large facts is used up */
+	mono_t bulk_at; /* rate limit for bulk facts in syncs, with a burst of one full sync */
 	mono_t probe_at, gossip_at, gossiped_at, sync_at, want_sync_at, redial_at, sweep_at;
 	uint32_t sync_stamp;
-	bool sync_goes_on; /* more pieces come of what bears the stamp */
-	size_t n_arrived;  /* members and their first facts, since we compared all with somebody */
-	unsigned n_hungry; /* so many comparisons follow each other quickly */
+	bool sync_goes_on; /* more pieces follow for the current stamp */
+	size_t n_arrived;  /* new members and new fact keys since the last periodic sync */
+	unsigned n_hungry; /* remaining syncs at the short interval */
 	struct seed seeds[SWIM_MAX_SEEDS];
 	size_t n_seeds;
 	bool is_newcomer;
-	bool has_news;     /* that the next in the ring has not had from us */
-	bool ring_changed; /* those who follow us, or where they are */
+	bool has_news;     /* not yet sent to the ring successor */
+	bool ring_changed; /* the ring successors or their addresses changed */
 	struct swim_keep_line kept[SWIM_MAX_KEPT];
 	size_t n_kept;
-	mono_t clash_at; /* we defended our identity last */
+	mono_t clash_at; /* the last identity conflict */
 	mono_t clashes_count_from;
 
-	/* Of this step. */
+	/* Valid during one step. */
 	struct arena arena;
 	struct swim_send *sends;
 	size_t n_sends;
 	struct swim_change *changes;
 	size_t n_changes;
 	bool view_changed, incarnation_raised, identity_clash;
-	bool catching_up; /* what comes now is news to us alone: the others compare, too */
-	bool misjudged;   /* somebody does not know yet that we refuted */
-	uint64_t signed_bytes[SWIM_SIGNED_FACT_MAX / 8 + 1]; /* room to build them in */
+	bool catching_up; /* the input is new only to this member, so it is not gossiped */
+	bool misjudged;   /* the sender has not seen this member's refutation */
+	uint64_t signed_bytes[SWIM_SIGNED_FACT_MAX / 8 + 1]; /* scratch space */
 };
 
 static inline void count(struct swim *swim, enum swim_counter counter)
@@ -122,12 +122,12 @@ static inline bool due(const struct swim *swim, mono_t at)
 {
 	return !mono_before(swim->now, at);
 }
-/* ms, give or take a fifth: so that members do not march in step. */
+/* Returns now + `ms`, with 20% jitter so that members do not synchronize. */
 mono_t jittered(struct swim *swim, uint32_t ms);
-/* What to add to our patience while we are short of processor time: the others may be, too, and
- * each false death is more work for all. 0 on a machine that is well. */
+/* Extra time for timeouts while this host is short of CPU. Other hosts may be too, and each false
+ * death adds work for all of them. It is 0 on a healthy host. */
 uint32_t leeway_ms(const struct swim *swim);
-/* Up to n different live members other than `except` (or NULL). Returns how many. */
+/* Picks up to n distinct live members other than `except` (or NULL). Returns how many. */
 size_t pick_live(struct swim *swim, const struct member *except, size_t n,
 		 struct member *ret_members[]);
 static inline bool is_live(const struct member *member)
@@ -140,10 +140,10 @@ static inline bool is_bulk(const struct swim *swim, uint32_t key)
 	return swim->env->is_bulk && swim->env->is_bulk(key);
 }
 
-/* member_list.c: the table, with all that must be kept true when it changes. */
+/* member_list.c: changes to the member table. */
 struct member *roster_add(struct swim *swim, const struct member_id *id);
 void roster_goto(struct swim *swim, struct member *member, enum member_state to, mono_t since);
-/* After any change of a member or its facts. */
+/* Call after any change to a member or its facts. */
 void roster_touch(struct swim *swim, struct member *member);
 void roster_remove(struct swim *swim, struct member *member);
 bool roster_fading(const struct swim *swim, const struct member *member);
@@ -160,82 +160,82 @@ struct packet {
 };
 void packet_begin(struct packet *packet, struct swim *swim, enum swim_kind kind,
 		  enum swim_transport via);
-/* False, and nothing added, when there is no room. */
+/* These return false and add nothing if the packet is full. */
 bool packet_add_claim(struct packet *packet, const struct swim_claim *claim, uint32_t age_s);
 bool packet_add_fact(struct packet *packet, const struct swim_fact *fact);
-/* Where it stands: its accusations, or its own claim. `whole`: that and always its own claim. */
+/* Adds the claims against the member, and its alive claim if it is current, recent or requested. */
 bool packet_add_member(struct packet *packet, const struct member *member, bool whole);
 void packet_send(struct packet *packet, const struct member_id *to, const struct addr *addr);
-/* The same to a member, with what is to be spread in the room that is left. */
+/* Fills the remaining space with queued broadcasts, and sends the packet to a member. */
 void packet_send_full(struct packet *packet, const struct member *to);
 void packet_fill(struct packet *packet);
 
-/* membership.c: what others and we say of members. */
+/* membership.c: claims about other members. */
 void claims_apply(struct swim *swim, const struct swim_event *event,
 		  const struct swim_claim *claim);
-/* Says it ourselves, if we have not yet. */
+/* Adds this member's accusation, unless it is already there. */
 void claims_accuse(struct swim *swim, struct member *member, bool refused);
-void claims_bury(struct swim *swim, struct member *member); /* its last probe has failed */
+void claims_bury(struct swim *swim, struct member *member); /* its final probe failed */
 mono_t claims_run(struct swim *swim);
 
-/* local_member.c: what we say of ourselves. */
+/* local_member.c: this member's claims and facts. */
 int own_begin(struct swim *swim, const struct swim_self *self);
 bool own_verify(struct swim *swim, void *key, const struct swim_claim *claim);
 void own_leave(struct swim *swim);
 void own_publish(struct swim *swim, uint32_t key, struct span bytes);
-/* Somebody says so of us. */
+/* These handle a received claim or fact about this member. */
 void own_on_claim(struct swim *swim, const struct swim_claim *claim);
 void own_on_fact(struct swim *swim, const struct swim_fact *fact);
 bool own_sign_claim(struct swim *swim, struct swim_claim *claim);
 
-/* facts.c: facts of others. */
+/* facts.c: other members' facts. */
 void facts_apply(struct swim *swim, const struct swim_fact *fact);
 void facts_queue(struct swim *swim, struct member *member, struct fact *fact);
 bool facts_verify(struct swim *swim, const struct member *owner, const struct swim_fact *fact);
 
-/* failure_detector.c: are they there? */
+/* failure_detector.c: probes. */
 void probe_start(struct swim *swim, struct member *member, bool in_turn, bool by_tcp);
-/* Others have judged a suspect, and we want to see for ourselves: no answer, and it is dead. Our
- * own ill health does not prolong that. */
+/* Verifies another member's dead claim: if this probe fails, the suspect is dead. The local health
+ * multiplier does not extend it. */
 void probe_last(struct swim *swim, struct member *member);
 void probe_on_ping(struct swim *swim, const struct swim_event *event);
 void probe_on_ping_req(struct swim *swim, const struct swim_event *event);
 void probe_on_ack(struct swim *swim, const struct swim_event *event);
 void probe_on_nack(struct swim *swim, const struct swim_event *event);
 void probe_on_evidence(struct swim *swim, const struct swim_event *event);
-void probe_ail(struct swim *swim, uint32_t by); /* we are not well */
+void probe_ail(struct swim *swim, uint32_t by);
 void probe_cancel_all(struct swim *swim);
-/* For silence. Who accuses will judge, so he goes on asking: every answer saves it. */
+/* Accuses a silent member and probes it again, so that any answer prevents its death. */
 void probe_accuse(struct swim *swim, struct member *member);
-/* It did not answer, lately, when we asked for another. */
+/* True if the member recently failed a ping that this member relayed. */
 bool probe_missed(const struct swim *swim, const struct member *member);
 mono_t probe_run(struct swim *swim);
 
-/* gossip.c: telling at random, and at once. */
+/* gossip.c: periodic and urgent gossip. */
 void gossip_urgent(struct swim *swim, struct member *about);
-/* Tells the sender of `event` what we hold of `about`, the way it came, at most once a second for
- * each `about`. */
+/* Sends the claims about `about` to the sender of `event`, over the same transport, at most once a
+ * second for each `about`. */
 void gossip_answer(struct swim *swim, const struct swim_event *event, struct member *about);
-/* Tells a member what it is accused of, as often. */
+/* Sends an accusation to its subject, under the same rate limit. */
 void gossip_tell_accused(struct swim *swim, struct member *accused,
 			 const struct swim_claim *accusation);
-void gossip_soon(struct swim *swim); /* something cannot wait for the period */
+void gossip_soon(struct swim *swim); /* brings the next round forward */
 mono_t gossip_run(struct swim *swim);
 
-/* anti_entropy.c: comparing all. */
+/* anti_entropy.c: full state synchronization. */
 void sync_want(struct swim *swim, const struct member_id *with, const struct addr *addr);
-void sync_on_arrival(struct swim *swim); /* a member is alive, or has a fact that it had not */
+void sync_on_arrival(struct swim *swim); /* a member became live, or has a new fact key */
 void sync_open_seed(struct swim *swim, const struct addr *addr);
 void sync_on_open(struct swim *swim, const struct swim_event *event);
 void sync_on_data(struct swim *swim, const struct swim_event *event);
 mono_t sync_run(struct swim *swim);
 
-/* reconnect.c: seeds and the dead. */
+/* reconnect.c: seeds and dead members. */
 void redial_set_seeds(struct swim *swim, const struct addr *seeds, size_t n);
 void redial_call(struct swim *swim, const struct addr *addr);
-void redial_sooner(struct swim *swim); /* more are dead now, or fewer live */
+void redial_sooner(struct swim *swim); /* a member has died or left */
 mono_t redial_run(struct swim *swim);
 
-/* crash_watch.c: which TCP lines to keep. */
-bool watch_run(struct swim *swim);                               /* they changed */
-void watch_note(struct swim *swim, const struct member *member); /* it came, went or moved */
+/* crash_watch.c: which TCP connections to keep. */
+bool watch_run(struct swim *swim);                               /* true: the set changed */
+void watch_note(struct swim *swim, const struct member *member); /* joined, went or moved */
