@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_report: see the header. When two edges name different worst groups, the sum keeps the one
- * with more failures.
+ * error_report: counts and merges request failures. When two edges name different worst groups, the
+ * sum keeps the one with more failures.
  */
 #include "cluster/model/error_report.h"
 
@@ -118,7 +118,7 @@ static void add_tally(struct error_tally *sum, struct error_tally more)
 	sum->failures += more.failures;
 }
 
-/* Returns the tally of the group that is no longer the worst. */
+/* Returns the counts of the group that is no longer the worst. */
 static struct error_tally add_group(struct error_group *worst, struct error_group more)
 {
 	struct error_tally lesser = { 0 };

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_report: how a service's sampled requests fared in the last seconds, at one edge or at
- * several. It names the client network and the path with the most failures, so that a GTM can leave
- * them out. Reports of different edges add up. Pure; any thread.
+ * error_report: failure counts of a service's sampled requests in the last seconds, at one edge or
+ * several. It names the client network and the path with the most failures, so that a GTM can
+ * exclude them. Reports of different edges add up. Pure; any thread.
  */
 #pragma once
 
@@ -50,17 +50,16 @@ struct error_report {
 uint32_t error_service_key(const char *service);
 /* Counts the samples of one window, and reorders them. Leaves `service` and `load_rps` at 0. */
 struct error_counts error_counts_of(struct error_sample *samples, size_t n);
-/* Do other paths fail much less often than the worst one? False if there are none. */
+/* True if other paths exist and fail much less often than the worst one. */
 static inline bool error_is_one_path(double worst_ratio, double other_requests,
 				     double other_failures)
 {
 	return other_failures < other_requests * worst_ratio / 4;
 }
-/* Are the numbers consistent? For what comes from the network. */
+/* Checks that counts received from the network are consistent. */
 bool error_counts_valid(const struct error_counts *counts);
 
-/* Adds to the row of the same service. In a full report, the row with the fewest failures goes. */
+/* Adds to the row of the same service. A full report drops the row with the fewest failures. */
 void error_report_add_row(struct error_report *report, const struct error_counts *counts);
 void error_report_add(struct error_report *report, const struct error_report *more);
-/* NULL: it has no such row. */
 const struct error_counts *error_report_find(const struct error_report *report, uint32_t service);

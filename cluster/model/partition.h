@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * partition: for a drill, what we and other members say to each other is lost. Calls still pass: by
- * them the drill is ended.
+ * partition: simulates a network partition for a drill by dropping messages between members. RPCs
+ * still pass, because they end the drill.
  */
 #pragma once
 
@@ -11,14 +11,14 @@ struct cluster;
 
 enum { CUT_REGIONS_BYTES = 1024 };
 
-struct cluster_cut { /* all zeros: there is none */
+struct cluster_cut { /* all zeros: no partition */
 	bool is_deaf, is_mute;
-	bool hangs_up;                   /* our lines end, as those of a process that has died */
-	char regions[CUT_REGIONS_BYTES]; /* from which, as "a,b"; "": from everybody */
+	bool hangs_up;                   /* closes TCP connections, as a crashed process does */
+	char regions[CUT_REGIONS_BYTES]; /* the far side, as "a,b"; "": all members */
 };
 
-/* In place of the last one. Any thread. Errors: -ENOMEM. */
+/* Replaces the previous partition. Any thread. Errors: -ENOMEM. */
 int cluster_cut(struct cluster *cluster, const struct cluster_cut *cut);
 
-/* Is it among those, which have commas between them? */
+/* `names` is a comma-separated list. */
 bool names_have(const char *names, struct span name);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * stale: edges that stall together do not notice it in the same instant, and do not recover in the
- * same instant. REPORT_LATE covers both gaps: a late edge keeps its clients, but does not count as
- * a replacement for a stale one.
+ * stale: detects a stalled control thread and marks its services down. Edges that stall together
+ * neither notice it nor recover at the same instant. REPORT_LATE covers both gaps: a late edge
+ * keeps its clients, but does not count as a replacement for a stale one.
  */
 #include "cluster/model/stale.h"
 

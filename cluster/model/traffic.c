@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * traffic: see the header.
+ * traffic: sums, quantiles and the sliding window of request statistics.
  */
 #include "cluster/model/traffic.h"
 

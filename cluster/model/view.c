@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * view: built once by the cluster's thread (or a test), then only read. Its members are one array;
- * strings and services lie in an arena of its own.
+ * view: allocates and searches cluster snapshots. One thread builds a view, which is then
+ * read-only. The members are one array, and strings and services are in the view's arena.
  */
 #include "cluster/model/view.h"
 
@@ -12,7 +12,7 @@
 #include "core/base/must.h"
 #include "core/base/obj.h"
 
-/* Some hundred bytes a member, some more a service: room for the largest cluster we mean to run. */
+/* Enough for the largest supported cluster, at a few hundred bytes per member plus its services. */
 enum { VIEW_MAX_BYTES = 256 * 1024 * 1024 };
 
 struct held_view {
