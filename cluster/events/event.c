@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * event: limits, and the bytes under signatures.
+ * event: validates event messages, and serializes an event for signing.
  */
 #include "cluster/events/event.h"
 
@@ -38,7 +38,6 @@ bool events_message_ok(const struct events_message *message)
 	return true;
 }
 
-/* Big-endian. */
 static uint8_t *put_uint(uint8_t *at, uint64_t value, size_t n_bytes)
 {
 	for (size_t i = n_bytes; i-- > 0;)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * event_log: a sorted array. Events mostly come in order and go in order: both cost nothing.
+ * event_log: a sorted array. Events mostly arrive and expire in order, which takes constant time.
  */
 #include "cluster/events/event_log.h"
 
@@ -30,7 +30,7 @@ struct kept_event *event_log_oldest(const struct event_log *log)
 	return event_log_count(log) ? log->all[log->first] : NULL;
 }
 
-/* Of the first one that is higher; `end`: there is none. */
+/* Returns the index of the first event with a higher number, or `end`. */
 static size_t place_behind(const struct event_log *log, uint64_t number)
 {
 	size_t low = log->first, high = log->end;
@@ -53,7 +53,7 @@ struct kept_event *event_log_behind(const struct event_log *log, uint64_t number
 	return at < log->end ? log->all[at] : NULL;
 }
 
-/* Room for one more behind the end: what went in front is used again. */
+/* Makes space for one more event at the end, reusing the space freed at the front. */
 static int room_make(struct event_log *log)
 {
 	size_t n = event_log_count(log);
@@ -104,7 +104,7 @@ int event_log_put(struct event_log *log, const struct signed_event *event, mono_
 	kept->said.bytes = copy_to(kept->bytes, event->bytes);
 	kept->said.certificate = copy_to(kept->bytes + event->bytes.len, event->certificate);
 
-	at = place_behind(log, event->number); /* room may have been made in front */
+	at = place_behind(log, event->number); /* the array may have been compacted */
 	memmove(&log->all[at + 1], &log->all[at], (log->end - at) * sizeof(struct kept_event *));
 	log->all[at] = kept;
 	log->end++;

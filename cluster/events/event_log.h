@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * event_log: the events of one owner that are kept, in the order of their numbers. One thread at a
- * time.
+ * event_log: the stored events of one issuer, ordered by number. One thread at a time.
  */
 #pragma once
 
@@ -9,9 +8,9 @@
 #include "core/base/clock.h"
 
 struct kept_event {
-	struct signed_event said; /* said.bytes is `bytes` */
-	mono_t at;                /* since when we have it */
-	void *token;              /* of our own: whose it is; NULL: nobody waits */
+	struct signed_event said; /* event.bytes points to `bytes` */
+	mono_t at;
+	void *token; /* local events: identifies the waiting caller; NULL: none */
 	uint8_t bytes[];
 };
 
@@ -26,12 +25,12 @@ static inline size_t event_log_count(const struct event_log *log)
 {
 	return log->end - log->first;
 }
-/* Borrowed until it is dropped. NULL: there is none. */
+/* The result is borrowed until it is dropped. NULL: there is no such event. */
 struct kept_event *event_log_newest(const struct event_log *log);
 struct kept_event *event_log_oldest(const struct event_log *log);
-/* The first one whose number is higher. */
+/* Returns the first event with a higher number. */
 struct kept_event *event_log_behind(const struct event_log *log, uint64_t number);
-/* Copies it in. One with that number is there: that one, as it is. Errors: -ENOMEM. */
+/* Stores a copy, or returns the stored event with that number unchanged. Errors: -ENOMEM. */
 int event_log_put(struct event_log *log, const struct signed_event *event, mono_t now,
 		  struct kept_event **ret_kept);
 void event_log_drop_oldest(struct event_log *log);

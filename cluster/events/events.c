@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * events: a step, who there is, and events of our own.
+ * events: the step function, the tables of peers and issuers, and issuing local events.
  */
 #include "cluster/events/events_priv.h"
 
@@ -110,8 +110,9 @@ struct owner *events_owner(const struct events *events, const struct member_id *
 	return NULL;
 }
 
-/* Members come and go: one whom we do not know gives way, first who was only talked of, then who
- * began longest ago. If he comes back after all, what is missing of his is doubted. */
+/* A full table evicts the non-member with the lowest position: first one that was only advertised,
+ * then the one that started earliest. If it returns, the gap in its events causes a revalidation.
+ */
 static struct owner *place_for_owner(struct events *events)
 {
 	struct owner *least = NULL;
@@ -172,11 +173,11 @@ int events_recall(struct events *events, const struct signed_event *event)
 	struct signed_event ours = *event;
 
 	MUST(member_id_equal(&event->owner, &events->self) && !events->started);
-	ours.certificate = events->certificate; /* the one that it had may have ended */
+	ours.certificate = events->certificate; /* the saved certificate may have expired */
 	return events_keep(events, &events->owners[0], &ours) ? 0 : err_new(-ENOMEM);
 }
 
-/* The newest stays, whatever its age: it proves how far its owner has come. */
+/* The newest event is kept regardless of age, because it proves the issuer's position. */
 static void drop_oldest(struct events *events, struct owner *owner)
 {
 	size_t before = owner->log.n_bytes;
@@ -187,8 +188,8 @@ static void drop_oldest(struct events *events, struct owner *owner)
 	events->kept_bytes -= before - owner->log.n_bytes;
 }
 
-/* What is not done yet is kept however old it is: it cannot be had again. Where there is no room,
- * who says more than others loses more. */
+/* An unapplied event does not expire, because it cannot be fetched again. When memory is short,
+ * issuers above their fair share lose events. */
 static void trim(struct events *events)
 {
 	const struct events_conf *conf = events->conf;
@@ -212,18 +213,16 @@ static void trim(struct events *events)
 	}
 }
 
-/* ---- events ------------------------------------------------------------------------------------
- */
+/* ---- inputs ---- */
 
-/* A ward that starts again remembers representatives, and nobody from afar. */
+/* After a restart, a local member's cache lists gateways but no member of another region. */
 static bool stands_for_far(const struct events *events, const struct events_member *member)
 {
 	return !member->has_left &&
 	       (member->is_far || (events->post == POST_NONE && member->post >= POST_REPRESENTS));
 }
 
-/* Who comes back is asked at once how far he is; of many newcomers some, the others in their turn.
- */
+/* Syncs immediately with peers that have become reachable, up to MAX_EAGER_SYNCS of them. */
 static void members_take(struct events *events, const struct events_event *event)
 {
 	struct peer *peers = calloc(event->n_members + 1, sizeof(*peers));
@@ -268,7 +267,7 @@ static void members_take(struct events *events, const struct events_event *event
 	events->n_peers = event->n_members;
 }
 
-/* Ours, written or not. */
+/* Includes events that are not on disk yet. */
 static uint64_t last_number(const struct events *events)
 {
 	const struct kept_event *waits = event_log_newest(&events->waiting);
@@ -276,7 +275,7 @@ static uint64_t last_number(const struct events *events)
 	return waits ? waits->said.number : events_newest(events);
 }
 
-/* A log that has forgotten something begins anew: whoever has heard of the old one will doubt. */
+/* After a log loss the chain restarts, so peers that know the old chain revalidate. */
 static void issue(struct events *events, const struct events_event *event)
 {
 	uint64_t last = last_number(events);
@@ -352,11 +351,11 @@ static void begin(struct events *events)
 	const struct event_log *own = &events->owners[0].log;
 
 	for (size_t i = own->first; i < own->end; i++)
-		own->all[i]->at = events->now; /* others may not have had the time to ask for it */
+		own->all[i]->at = events->now; /* peers may not have fetched it yet */
 	events->started = true;
 	events->exchange_at = events->now;
 	events->sure_at = events->now;
-	/* Whoever is strict serves nothing from before his start without asking. */
+	/* Strict mode revalidates everything that was cached before the start. */
 	if (events->conf->strict_ms)
 		events->doubt = EVENTS_ISOLATED;
 }
@@ -390,8 +389,7 @@ void events_step(struct events *events, mono_t now, const struct events_event *e
 	};
 }
 
-/* ---- for others --------------------------------------------------------------------------------
- */
+/* ---- accessors ---- */
 
 uint64_t events_newest(const struct events *events)
 {

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * events_acks: an owner hears who has done his event also from those whom he cannot ask. He polls
- * their speaker, who polls them and says who has; a ward first polls his own speaker, who does all
- * that for him. Only the owner has a timer, and only who is named has confirmed: what is lost on
- * the way is asked again, and is never taken for a yes.
+ * events_acks: collects purge acknowledgements from members that the issuer cannot reach directly.
+ * The issuer polls their reporter, which polls them and returns their positions. A local member
+ * polls its own reporter, which does all of this for it. Only the issuer has a timer, and only
+ * explicit acks count: a lost message is retried and never taken for an ack.
  */
 #include "cluster/events/events_priv.h"
 
 enum {
-	POLLS_A_NUMBER = 3, /* before a later event is asked about: answers take their time */
-	EAGER_POLLS = 10,   /* an operator may be waiting; then only the dead are */
+	POLLS_A_NUMBER = 3, /* before a later event is polled, since replies take time */
+	EAGER_POLLS = 10,   /* an operator may be waiting; later, polls about the dead slow down */
 	POLL_SELDOM_MS = 30000,
 };
 
@@ -20,11 +20,11 @@ static void say_rows(struct events *events, const struct peer *to, struct events
 	if (!rows)
 		return;
 	message.rows = memcpy(rows, message.rows, message.n_rows * sizeof(*rows));
-	/* What stands for many is not left to chance. */
+	/* A message that covers many members goes by TCP. */
 	talk_say(events, to, message.reply_wanted || message.n_rows > 2, &message);
 }
 
-/* For all whom he speaks for, however many of them are missed in this step. */
+/* One poll per step covers all members of the reporter's region. */
 static void poll_speaker(struct events *events, struct peer *speaker,
 			 const struct events_row *about)
 {
@@ -47,9 +47,9 @@ static void poll_peer(struct events *events, const struct peer *peer,
 			(struct events_message){ .kind = EVENTS_POLL, .rows = about, .n_rows = 1 });
 }
 
-/* --- for somebody else ---------------------------------------------------------------------- */
+/* ---- polling for another member ---- */
 
-/* We stand between our region and the others: each side asks about the other. */
+/* A gateway sits between its region and the others, and each side polls the other. */
 static bool is_beyond(const struct peer *asker, const struct peer *peer)
 {
 	return asker->said.is_far != peer->said.is_far;
@@ -113,7 +113,7 @@ static void answer(struct events *events, const struct owner *owner)
 		say_report(events, asker, owner->tally);
 }
 
-/* He hears when all the living have confirmed; who asks again, how far they are. */
+/* Replies once all live peers have acked. A repeated poll gets the acks collected so far. */
 static void gather(struct events *events, const struct peer *asker, struct owner *owner,
 		   const struct events_row *about)
 {
@@ -174,7 +174,7 @@ static void count_in(struct events *events, struct owner *owner, struct peer *pe
 		answer(events, owner);
 }
 
-/* Each is believed for himself, and for those of whom he has told us. */
+/* A peer is trusted for its own position and for those of the members that it reports. */
 void tally_on_tally(struct events *events, const struct peer *from,
 		    const struct events_message *message)
 {
@@ -196,7 +196,7 @@ void tally_forget_all(struct events *events)
 		free(TAKE(events->owners[i].tally));
 }
 
-/* --- for ourselves -------------------------------------------------------------------------- */
+/* ---- polling for local events ---- */
 
 void tally_on_report(struct events *events, const struct peer *from,
 		     const struct view_report *report)
@@ -205,12 +205,12 @@ void tally_on_report(struct events *events, const struct peer *from,
 	    report->number != events->polled)
 		return;
 	if (events->beyond.number == report->number && events->beyond.n_lagging == 0)
-		return; /* it was overtaken */
+		return; /* a complete report arrived first */
 	events->beyond = *report;
 	events->confirmed = true;
 }
 
-/* Always the same one: it is he who has the tally. */
+/* Always picks the same reporter, because that one holds the collected acks. */
 static struct peer *our_speaker(const struct events *events)
 {
 	for (size_t i = 0; i < events->n_peers; i++) {
@@ -227,7 +227,7 @@ static bool lags(const struct peer *peer, uint64_t number)
 
 enum awaited { NOBODY, THE_DEAD, THE_LIVING };
 
-/* Who sees the dead come back need not ask about them; a ward does not. */
+/* Only a local member polls for dead members, because it cannot see them return. */
 static enum awaited awaited(const struct events *events, uint64_t number)
 {
 	const struct view_report *beyond = &events->beyond;

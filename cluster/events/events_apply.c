@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * events_apply: each owner's events are given to the doer in their order. What is missing is asked
- * for; when nobody has it any more, or its owner has forgotten it himself, all that is stored is
- * doubted: that stands for whatever was said before, so only the newest event has to follow.
+ * events_apply: passes each issuer's events to the handler in order, and fetches missing ones. If
+ * no member has them, or the issuer lost its log, the whole cache is revalidated. That covers all
+ * earlier events, so only the newest one still has to be applied.
  */
 #include "cluster/events/events_priv.h"
 
-enum { WANT_FIRST_MS = 20 /* datagrams overtake each other */ };
+enum { WANT_FIRST_MS = 20 /* datagrams may be reordered */ };
 
-/* ---- giving ------------------------------------------------------------------------------------
- */
+/* ---- dispatch ---- */
 
 static void todo_add(struct events *events, const struct events_todo *todo)
 {
@@ -17,7 +16,7 @@ static void todo_add(struct events *events, const struct events_todo *todo)
 	events->todo[events->n_todo++] = *todo;
 }
 
-/* The last place is for a doubt that goes with no event. */
+/* The last slot is reserved for a revalidation without an event. */
 static bool has_room(const struct events *events)
 {
 	return events->n_todo + 1 < MAX_TODO;
@@ -38,7 +37,7 @@ static void give(struct events *events, struct owner *owner, struct kept_event *
 	owner->n_ahead++;
 }
 
-/* Of ours each one follows: somebody may wait for it. */
+/* No local event is skipped, because a caller may be waiting for it. */
 static void give_doubted(struct events *events, struct owner *owner, struct kept_event *next,
 			 enum events_doubt doubt)
 {
@@ -64,10 +63,9 @@ static void give_due(struct events *events, struct owner *owner)
 	}
 }
 
-/* ---- what is missing ---------------------------------------------------------------------------
- */
+/* ---- gaps ---- */
 
-/* *ret_next: the first one behind the gap, if there is one. */
+/* Sets *ret_next to the first event after the gap, if there is one. */
 static bool is_behind(struct owner *owner, const struct kept_event **ret_next)
 {
 	const struct kept_event *next;
@@ -85,7 +83,7 @@ static void doubt(struct events *events, enum events_doubt why)
 	events->doubt_at = events->now;
 }
 
-/* What was only told of, and nobody can show, may have been anything. */
+/* An advertised event that no peer can supply may have purged anything. */
 static void lose(struct events *events, struct owner *owner, const struct kept_event *next)
 {
 	if (next) {
@@ -94,10 +92,10 @@ static void lose(struct events *events, struct owner *owner, const struct kept_e
 	}
 	if (owner->told > owner->settled)
 		doubt(events, EVENTS_BEHIND);
-	owner->settled = owner->told; /* but a proof is still wanted: for the position */
+	owner->settled = owner->told; /* the position still needs the event */
 }
 
-/* Himself, whoever told us of it, anybody: in turn. */
+/* Rotates between the issuer, the peer that advertised the event, and a random peer. */
 static const struct peer *whom_to_ask(struct events *events, const struct owner *owner)
 {
 	const struct peer *peer = NULL;
@@ -145,8 +143,7 @@ static mono_t look_for_missing(struct events *events, struct owner *owner)
 	return mono_min(until, owner->want_at);
 }
 
-/* ---- a step ------------------------------------------------------------------------------------
- */
+/* ---- step ---- */
 
 mono_t do_watch(struct events *events)
 {
@@ -157,7 +154,7 @@ mono_t do_watch(struct events *events)
 	events->sure_at = mono_max(events->sure_at, events->heard_far_at);
 	if (is_due(events, mono_add_ms(events->sure_at, strict_ms))) {
 		doubt(events, EVENTS_ISOLATED);
-		events->sure_at = events->now; /* and again in as long */
+		events->sure_at = events->now; /* repeats every strict_ms */
 	}
 	return mono_add_ms(events->sure_at, strict_ms);
 }
@@ -170,7 +167,7 @@ static mono_t give_doubt(struct events *events)
 		return MONO_NEVER;
 	if (is_due(events, events->doubt_at)) {
 		todo_add(events, &todo);
-		events->doubt_at = MONO_NEVER; /* until we hear of it */
+		events->doubt_at = MONO_NEVER; /* until the handler reports the result */
 	}
 	return events->doubt_at;
 }

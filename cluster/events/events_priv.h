@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * events_priv: the inside of the core, for the files of cluster/events alone.
+ * events_priv: the internal state of the event log, for the files of cluster/events only.
  */
 #pragma once
 
@@ -13,46 +13,46 @@
 enum {
 	EVENTS_KIND_WORD = OBJ_KIND('e', 'v', 't', 's'),
 	MAX_OWNERS = 1024,
-	MAX_AHEAD = 64,  /* given to the doer and not done yet, of one owner */
-	MAX_TODO = 256,  /* in a step */
-	MAX_GREETED = 8, /* newcomers who are asked at once, in one step */
+	MAX_AHEAD = 64,  /* unfinished tasks per issuer */
+	MAX_TODO = 256,  /* per step */
+	MAX_GREETED = 8, /* new peers that are synced immediately, per step */
 	STEP_MAX_BYTES = 16 * 1024 * 1024,
-	STREAM_EVENTS_BYTES = 64 * 1024, /* in one answer */
+	STREAM_EVENTS_BYTES = 64 * 1024, /* per reply */
 };
 
-/* How far others are with an owner's, for somebody who cannot ask them himself. */
+/* Acks for one issuer's events, collected for a member that cannot poll those peers itself. */
 struct tally {
 	struct member_id asker;
-	uint64_t number;  /* that he has asked about */
-	size_t n_awaited; /* of the living */
-	uint64_t done[];  /* as `peers` */
+	uint64_t number;  /* the event that was polled */
+	size_t n_awaited; /* live peers that have not acked */
+	uint64_t done[];  /* indexed like `peers` */
 };
 
-/* One member as the maker of events; ourselves, too. */
+/* A member that issues events, which may be this member. */
 struct owner {
 	struct member_id id;
 	struct event_log log;
-	uint64_t done;    /* and saved */
-	uint64_t given;   /* to the doer; at least `done` */
-	size_t n_ahead;   /* given and not done */
-	uint64_t reached; /* nothing is missing between `given` and this one */
-	uint64_t told;    /* the highest that anybody says he has done: not proven */
-	uint64_t settled; /* up to here what was told and not shown was doubted */
-	uint64_t lost;    /* up to here nobody has what is missing */
+	uint64_t done;    /* applied and saved */
+	uint64_t given;   /* passed to the handler; at least `done` */
+	size_t n_ahead;   /* dispatched and not done */
+	uint64_t reached; /* no event is missing between `dispatched` and this one */
+	uint64_t told;    /* the highest position that any peer claims; unproven */
+	uint64_t settled; /* advertised events up to here have caused a revalidation */
+	uint64_t lost;    /* missing events up to here cannot be fetched */
 	struct member_id teller;
 	mono_t retry_at;
-	mono_t behind_since; /* NEVER: we are not */
+	mono_t behind_since; /* NEVER: no event is missing */
 	mono_t want_at;
 	unsigned n_wants;
-	bool confirms;       /* he is to hear how far we are, at the end of this step */
-	struct tally *tally; /* owned; NULL: nobody has asked */
+	bool confirms;       /* an ack is sent at the end of this step */
+	struct tally *tally; /* owned; NULL: no poll has arrived */
 };
 
-/* One member as a doer of events. */
+/* A member that applies events. */
 struct peer {
 	struct events_member said;
 	bool heard;
-	uint64_t confirmed; /* of ours */
+	uint64_t confirmed; /* the last local event that it has acked */
 	mono_t nudge_at;
 	uint32_t nudge_ms;
 	uint64_t polled_in_step;
@@ -66,31 +66,31 @@ struct events {
 	struct span certificate;
 	enum member_post post;
 	uint64_t least_number;
-	bool forgot;              /* others know more of our log than we do */
-	struct event_log waiting; /* ours, not on disk yet */
+	bool forgot;              /* peers have applied local events that the log lacks */
+	struct event_log waiting; /* local events that are not on disk yet */
 	struct rng rng;
 	mono_t now;
 	bool started;
-	struct owner *owners; /* room for MAX_OWNERS; the first is ourselves */
+	struct owner *owners; /* MAX_ISSUERS slots; the first is this member */
 	size_t n_owners, next_row;
 	struct peer *peers; /* sorted by id */
 	size_t n_peers;
 	bool is_incomplete;
 	bool has_far;
-	bool told_of_far; /* as a ward; who is cut off from his speakers does not forget it */
+	bool told_of_far; /* local member: stays set if it is cut off from its reporters */
 	size_t kept_bytes;
 	mono_t exchange_at, heard_far_at;
-	mono_t sure_at;          /* strict: we have heard of other regions, or doubted all */
-	enum events_doubt doubt; /* owed, with no event to go with */
+	mono_t sure_at;          /* strict mode: the last remote contact or revalidation */
+	enum events_doubt doubt; /* a pending revalidation that has no event */
 	mono_t doubt_at;
 
-	/* Our own question to those who speak for others. */
-	uint64_t polled; /* of which of ours */
+	/* This member's poll of the reporters. */
+	uint64_t polled; /* the local event that is polled */
 	unsigned n_polls;
 	mono_t poll_at;
 	struct view_report beyond;
 
-	/* Of this step. */
+	/* Valid during one step. */
 	uint64_t n_steps;
 	struct arena arena;
 	struct events_send *sends;
@@ -105,48 +105,47 @@ static inline bool is_due(const struct events *events, mono_t at)
 {
 	return !mono_before(events->now, at);
 }
-/* We can talk to him. */
 static inline bool is_at_hand(const struct peer *peer)
 {
 	return peer && peer->said.is_live && !peer->said.is_told;
 }
-/* One of those at hand, by lot, that `fits` (NULL: any); NULL: there is none. */
+/* Picks a random reachable peer that passes `filter` (NULL: any). NULL: there is none. */
 struct peer *events_draw(struct events *events, bool (*fits)(const struct peer *peer));
 struct peer *events_peer(const struct events *events, const struct member_id *id);
 struct owner *events_owner(const struct events *events, const struct member_id *id);
-/* NULL: there is no memory, or there are too many. */
+/* NULL: out of memory, or the table is full. */
 struct owner *events_owner_add(struct events *events, const struct member_id *id);
-/* Into his log, if it is his. */
+/* Adds the event to the issuer's log. The caller has verified it. */
 struct kept_event *events_keep(struct events *events, struct owner *owner,
 			       const struct signed_event *event);
 
-/* events_sync.c: what members say to each other. */
-/* What it points to must last for the step. */
+/* events_sync.c: the messages between members. */
+/* Whatever `message` points to must stay valid until the next step. */
 void talk_say(struct events *events, const struct peer *to, bool by_tcp,
 	      const struct events_message *message);
 void talk_push(struct events *events, const struct signed_event *event);
 void talk_hear(struct events *events, const struct events_event *event);
-/* How far he is, and here is how far we are. */
+/* Sends this member's positions and requests the peer's. */
 void talk_ask(struct events *events, const struct peer *peer);
-/* For what is missing of an owner's. */
+/* Requests the issuer's missing events. */
 void talk_want(struct events *events, const struct peer *peer, const struct owner *owner);
-/* Confirms, asks laggards, and one of the others by lot. */
+/* Sends acks, and syncs with lagging peers and with one random peer. */
 mono_t talk_run(struct events *events);
 
-/* events_acks.c: confirmations from those who are in no group with an event's owner. */
+/* events_acks.c: acks from members that share no group with the issuer. */
 void tally_on_poll(struct events *events, const struct peer *from,
 		   const struct events_message *message);
 void tally_on_tally(struct events *events, const struct peer *from,
 		    const struct events_message *message);
 void tally_on_report(struct events *events, const struct peer *from,
 		     const struct view_report *report);
-void tally_forget_all(struct events *events); /* there are other peers */
-void tally_soon(struct events *events);       /* there may be something to ask */
+void tally_forget_all(struct events *events); /* the peer list has changed */
+void tally_soon(struct events *events);
 mono_t tally_run(struct events *events);
 
-/* events_apply.c: what is due, what is missing. */
-/* Strict: have we heard of other regions? Before what has just come is looked at: it may be from
- * before we slept. */
+/* events_apply.c: dispatch, and repair of gaps. */
+/* Checks for contact with other regions in strict mode. It runs before the step's input, which may
+ * date from before a pause of this process. */
 mono_t do_watch(struct events *events);
 mono_t do_run(struct events *events);
 void do_done(struct events *events, const struct events_event *event);

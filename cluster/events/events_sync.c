@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * events_sync: an event goes to all at once. All else is comparing positions: who hears that
- * another is further asks for what is missing; who hears how far another is with what he said
- * himself has it confirmed. So a lost message costs time, and nothing else.
+ * events_sync: pushes each new event to all peers, and repairs losses by comparing positions. A
+ * member that is behind fetches the missing events. A peer's position in a member's own log is its
+ * acknowledgement. A lost message therefore only causes a delay.
  */
 #include "cluster/events/events_priv.h"
 
@@ -64,8 +64,8 @@ void talk_push(struct events *events, const struct signed_event *event)
 	}
 }
 
-/* A speaker takes it to those whom its owner does not know: a ward's out of the region, and
- * another region's to the wards. */
+/* A reporter relays an event to the members that its issuer does not know: out of the region for a
+ * local member's event, and to the local members for another region's. */
 static void relay(struct events *events, const struct signed_event *event)
 {
 	const struct peer *owner = events_peer(events, &event->owner);
@@ -82,7 +82,6 @@ static void relay(struct events *events, const struct signed_event *event)
 	}
 }
 
-/* Of a ward's peers: he is in the WAN group, too. */
 static bool sees_the_world(const struct peer *peer)
 {
 	return peer->said.post >= POST_REPRESENTS;
@@ -95,13 +94,13 @@ static uint32_t far_silence_ms(const struct events *events)
 	return 1 + (uint32_t)MIN(mono_diff_ms(events->now, events->heard_far_at), INT32_MAX);
 }
 
-/* Of ourselves: how far one could be; of the others: how far we are. */
+/* Returns the newest event for this member, and the last applied one for other issuers. */
 static uint64_t position(const struct events *events, const struct owner *owner)
 {
 	return owner == &events->owners[0] ? events_newest(events) : owner->done;
 }
 
-/* Ourselves, and of the others as many as fit, the next ones next time. */
+/* Sends this member's position and as many others as fit, in rotation. */
 static void say_positions(struct events *events, const struct member_id *to,
 			  const struct addr *addr, bool reply_wanted)
 {
@@ -114,7 +113,8 @@ static void say_positions(struct events *events, const struct member_id *to,
 	for (size_t i = 0; i < n_others && n < EVENTS_MAX_ROWS; i++) {
 		const struct owner *owner = &events->owners[1 + events->next_row++ % n_others];
 
-		/* Wards believe us, and would ask for ever about one who is forgotten. */
+		/* Local members trust a gateway, and would fetch a forgotten issuer's events
+		 * forever. */
 		if (owner->done &&
 		    (events->post < POST_REPRESENTS || events_peer(events, &owner->id)))
 			rows[n++] = (struct events_row){ owner->id, position(events, owner) };
@@ -145,8 +145,7 @@ void talk_want(struct events *events, const struct peer *peer, const struct owne
 	talk_say(events, peer, false, &message);
 }
 
-/* ---- hearing -----------------------------------------------------------------------------------
- */
+/* ---- receiving ---- */
 
 static void hear_event(struct events *events, const struct signed_event *event)
 {
@@ -171,7 +170,7 @@ static void hear_event(struct events *events, const struct signed_event *event)
 		relay(events, &kept->said);
 }
 
-/* What he himself has no more, nobody has to look for. */
+/* Events that the issuer itself has dropped count as lost. */
 static void hear_floor(struct events *events, const struct member_id *from,
 		       const struct events_row *row)
 {
@@ -186,7 +185,7 @@ static void hear_confirmed(struct events *events, const struct events_event *eve
 	struct peer *peer = events_peer(events, &event->from);
 
 	MUST(peer);
-	/* What we say next must not look old. */
+	/* The next local event must not look old to this peer. */
 	if (number > events_newest(events) && number <= INT64_MAX / 2) {
 		events->least_number = MAX(events->least_number, number + 1);
 		events->forgot = true;
@@ -206,7 +205,8 @@ static void hear_position(struct events *events, const struct events_event *even
 		hear_confirmed(events, event, row->number);
 		return;
 	}
-	/* Only of members: a liar could else fill the table. A ward has to be told who is one. */
+	/* Only known members are accepted as issuers, or a malicious peer could fill the table. A
+	 * local member relies on its gateways for that. */
 	const struct peer *from = events_peer(events, &event->from);
 	bool is_vouched_for = events->post == POST_WARD && from && sees_the_world(from);
 	if (row->number == 0 || (!is_vouched_for && !events_peer(events, &row->owner)))
@@ -218,7 +218,7 @@ static void hear_position(struct events *events, const struct events_event *even
 	}
 }
 
-/* As many as go in one piece; he asks again for the rest. */
+/* Sends one batch. The peer requests the rest. */
 static void answer_want(struct events *events, const struct events_event *event,
 			const struct events_row *row)
 {
@@ -243,7 +243,7 @@ static void answer_want(struct events *events, const struct events_event *event,
 		say(events, &event->from, &event->addr, true, &message);
 }
 
-/* A ward has heard of other regions when a representative has. */
+/* A local member is in contact with other regions while one of its gateways is. */
 static void note_far(struct events *events, const struct peer *from,
 		     const struct events_message *message)
 {
@@ -257,7 +257,7 @@ static void note_far(struct events *events, const struct peer *from,
 	}
 }
 
-/* Who is none of those that do them has no say: a GTM could else make all doubt what they have. */
+/* Ignores members that do not apply events, or a GTM could make every edge revalidate. */
 void talk_hear(struct events *events, const struct events_event *event)
 {
 	const struct events_message *message = event->message;
@@ -286,7 +286,7 @@ void talk_hear(struct events *events, const struct events_event *event)
 	case EVENTS_POLL:
 		if (member_id_equal(&message->rows[0].owner, &events->self))
 			return;
-		hear_position(events, event, &message->rows[0]); /* there is such an event */
+		hear_position(events, event, &message->rows[0]); /* the event exists */
 		tally_on_poll(events, peer, message);
 		return;
 	case EVENTS_TALLY:
@@ -299,10 +299,8 @@ void talk_hear(struct events *events, const struct events_event *event)
 	UNREACHABLE();
 }
 
-/* ---- asking ------------------------------------------------------------------------------------
- */
+/* ---- periodic sync ---- */
 
-/* Up to where we are, so that he knows. */
 static void confirm(struct events *events, struct owner *owner)
 {
 	const struct peer *peer = events_peer(events, &owner->id);
@@ -335,8 +333,8 @@ static bool is_far(const struct peer *peer)
 	return peer->said.is_far;
 }
 
-/* By lot, and who must hear of other regions asks there. A ward hears of them at second hand, so
- * neither he nor a representative has time to lose. */
+/* Picks a random peer, preferring one that provides contact with other regions. A local member has
+ * that contact only indirectly, so in strict mode it and its gateways always prefer such a peer. */
 static const struct peer *draw(struct events *events)
 {
 	bool is_strict = events->conf->strict_ms != 0, has_post = events->post != POST_NONE;
