@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gateway_role: nobody is elected. Each edge looks at who lives in its region and ranks before it,
- * and takes a post at once when they are too few. It gives one up only when enough of them have
- * held it for a while: too many for a moment do no harm, too few would.
+ * gateway_role: selects a region's gateways and reporters without an election. Each edge counts the
+ * live edges that rank before it, and takes a role immediately if they are too few. It gives the
+ * role up only after enough of them have held it for a while, because a brief surplus is harmless.
  */
 #include "cluster/groups/groups_priv.h"
 
 enum {
 	REVIEW_SPACING_MS = 50,
-	REVIEW_MS = 1000,   /* while we are in both groups */
-	OVERLAP_MS = 8000,  /* till all have heard those who follow us */
-	FAREWELL_MS = 2000, /* some rounds of gossip */
+	REVIEW_MS = 1000,   /* while this member is in both groups */
+	OVERLAP_MS = 8000,  /* until all members know the successors */
+	FAREWELL_MS = 2000, /* several gossip rounds */
 };
 
 uint64_t post_rank(const struct member_id *id)
@@ -37,7 +37,7 @@ const struct member *post_speaker(const struct groups *groups)
 	return NULL;
 }
 
-/* The living who rank before us. */
+/* Counts of the live edges that rank before this member. */
 struct ahead {
 	size_t n, n_representing, n_speaking;
 };
@@ -72,14 +72,14 @@ static struct ahead rank_region(struct groups *groups)
 			continue;
 		ahead.n++;
 		if (!groups->in[LEVEL_WAN].swim)
-			continue; /* we have no post to give up */
+			continue; /* there is no role to give up */
 		ahead.n_representing += post_of(all[i]) >= POST_REPRESENTS;
 		ahead.n_speaking += post_of(all[i]) == POST_SPEAKS;
 	}
 	return ahead;
 }
 
-/* Most are wards, and need not say so. */
+/* Most edges are local members, so that role is published only after a higher one. */
 static void post_goto(struct groups *groups, enum member_post post)
 {
 	bool is_news = post != groups->post && MAX(post, groups->post) > POST_WARD;
@@ -105,11 +105,11 @@ static void enter_wan(struct groups *groups)
 		group_end(groups, LEVEL_WAN);
 	if (wan->swim || !group_enter(groups, LEVEL_WAN))
 		return;
-	memset(groups->pages, 0, sizeof(groups->pages)); /* this life has said nothing yet */
+	memset(groups->pages, 0, sizeof(groups->pages)); /* nothing is published in it yet */
 	refer_call_seeds(groups, false);
 }
 
-/* Of a large region that starts all at once more are let in than can be needed. */
+/* When a large region starts all at once, too many of its edges get into the WAN group. */
 static bool is_spare(const struct groups *groups, const struct ahead *ahead)
 {
 	if (!groups->in[LEVEL_WAN].is_settled && ahead->n >= 2 * (size_t)GROUPS_REPRESENTATIVES)
@@ -140,7 +140,7 @@ static void leave_wan(struct groups *groups, const struct ahead *ahead)
 	}
 }
 
-/* Who does not know a group yet would say wrong things of it in the other. */
+/* A role requires a settled group, or the member would publish wrong data about it. */
 static enum member_post post_due(const struct groups *groups, const struct ahead *ahead)
 {
 	const struct group *wan = &groups->in[LEVEL_WAN];

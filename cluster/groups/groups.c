@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * groups: an event goes to the group that it is for, and what both groups want is put together. A
- * member begins in the WAN group, and is never in none.
+ * groups: routes each event to its gossip group, and merges the actions of both groups. A member
+ * starts in the WAN group and is always in at least one.
  */
 #include "cluster/groups/groups_priv.h"
 
 #include "core/base/error.h"
 
-/* --- who may be in the region's group ------------------------------------------------------- */
+/* ---- admission to the regional group ---- */
 
 static const struct swim_env *env_of(void *arg)
 {
@@ -41,7 +41,7 @@ static void *region_key_open(void *arg, const struct member_id *id, struct span 
 	return NULL;
 }
 
-/* --- what is to be done --------------------------------------------------------------------- */
+/* ---- actions ---- */
 
 static bool keeps(const struct group *group, const struct member_id *id)
 {
@@ -94,7 +94,7 @@ void groups_view_changed(struct groups *groups)
 
 /* --- one group ------------------------------------------------------------------------------ */
 
-/* One that never comes to rest is taken as it is. True: it has settled now. */
+/* A group that keeps changing counts as settled after a timeout. True: it has just settled. */
 static bool note_settling(struct groups *groups, struct group *group)
 {
 	enum { SETTLE_MOST_MS = 10000 };
@@ -156,7 +156,7 @@ bool group_enter(struct groups *groups, enum level level)
 
 	if (groups->in[level].swim)
 		return true;
-	/* We may have left it before. One more would be a refutation; this is a new life. */
+	/* This member may have left the group before. Adding 1 would look like a refutation. */
 	act(groups, (struct swim_actions){ .incarnation_raised = true,
 					   .incarnation = groups->self.incarnation + 2 });
 	if (group_begin(groups, level) < 0)
@@ -200,14 +200,14 @@ size_t group_n_live(const struct groups *groups, enum level level)
 	return groups->in[level].swim ? swim_n_live(groups->in[level].swim) : 0;
 }
 
-/* --- a step --------------------------------------------------------------------------------- */
+/* ---- step ---- */
 
 static void on_received(struct groups *groups, const struct swim_event *event)
 {
 	const struct swim_message *message = event->message;
 	enum level level = message->group == SWIM_WAN ? LEVEL_WAN : LEVEL_REGION;
 
-	/* For who had our address before us. */
+	/* The message is for a previous holder of this address. */
 	if (level == LEVEL_REGION &&
 	    (message->group != groups->region_group || groups->conf->role != ROLE_EDGE))
 		return;
@@ -272,7 +272,7 @@ static mono_t run(struct groups *groups)
 	next_at = mono_min(next_at, summary_run(groups));
 	next_at = mono_min(next_at, load_run(groups));
 	next_at = mono_min(next_at, census_run(groups));
-	return mono_min(next_at, groups->review_at); /* each of them may have asked for one */
+	return mono_min(next_at, groups->review_at); /* any of them may have requested a review */
 }
 
 mono_t groups_step(struct groups *groups, mono_t now, const struct swim_event *event)
@@ -292,7 +292,7 @@ mono_t groups_step(struct groups *groups, mono_t now, const struct swim_event *e
 	return mono_max(next_at, mono_add_us(now, 1));
 }
 
-/* --- for others ----------------------------------------------------------------------------- */
+/* ---- public functions ---- */
 
 int groups_new(const struct groups_conf *conf, const struct swim_self *self, uint64_t seed,
 	       struct groups **ret_groups)
@@ -343,7 +343,7 @@ const struct swim *groups_swim(const struct groups *groups, enum level level)
 	return groups->in[level].swim;
 }
 
-/* The region knows best; but who lives for any group, lives. */
+/* Prefers the regional group, unless the member is live only in the WAN group. */
 const struct member *groups_member(const struct groups *groups, const struct member_id *id)
 {
 	const struct member *near = group_find(groups, LEVEL_REGION, id);

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * groups: the two levels of a cluster. All GTMs and up to five edges of each region gossip in the
- * WAN group. A region with more edges has a group of its own, which five *representatives* tie to
- * the WAN group; two of them, the *speakers*, say there how the others, their *wards*, are. Both
- * groups are a cluster/swim. docs/internals/gossip.md says how it works.
+ * groups: two-level gossip, with one cluster/swim for each group. All GTMs and up to five edges per
+ * region form the WAN group. A larger region has its own group, which five *gateways* connect to
+ * the WAN group. Two of them, the *reporters*, publish a summary of the region, including its other
+ * edges, the *local members*. See docs/internals/gossip.md.
  *
- * As pure as they are, and driven by the same events:
+ * Like cluster/swim, this is a state machine without I/O, and it takes the same events:
  *
- *     for each event, and whenever next_at has come (an event SWIM_TICK):
+ *     for each event, and with SWIM_TICK whenever next_at is reached:
  *         next_at = groups_step(groups, loop_now(), &event);
  *
  * One thread at a time.
@@ -28,42 +28,41 @@ enum level { LEVEL_WAN, LEVEL_REGION, N_LEVELS };
 struct groups_conf {
 	struct swim_conf numbers[N_LEVELS];
 	const struct swim_env *env;
-	/* What the certificate behind a key of `env` says. */
+	/* Returns the parsed certificate behind a key of `env`. */
 	const struct certificate *(*certificate)(void *key);
-	/* Does what is to be done, any number of times in a step; it may look, but not step.
-	 * `next_at` is not its concern, and `keep` are the lines of both groups. */
+	/* Performs actions, any number of times per step. It may read the state but must not step.
+	 * It can ignore `next_at`, and `watched` covers both groups. */
 	void (*act)(void *arg, const struct swim_actions *actions);
-	bool (*is_evicted)(void *arg, const struct member_id *id); /* NULL: nobody is */
+	bool (*is_evicted)(void *arg, const struct member_id *id); /* NULL: none is */
 	void *arg;
-	enum member_role role; /* that we run in */
+	enum member_role role; /* of this process */
 };
 
 struct groups;
 
-/* `conf` and the bytes of our certificate are borrowed for its life. Errors: those of swim_new().
- */
+/* `conf` and the certificate are borrowed until groups_free(). Errors: those of swim_new(). */
 int groups_new(const struct groups_conf *conf, const struct swim_self *self, uint64_t seed,
 	       struct groups **ret_groups);
-void groups_free(struct groups *groups); /* NULL is fine */
+void groups_free(struct groups *groups); /* accepts NULL */
 
-/* Never fails. Returns when to step again, at the latest. */
+/* Never fails. Returns the latest time for the next step. */
 mono_t groups_step(struct groups *groups, mono_t now, const struct swim_event *event);
 
-/* All that we know, at first hand or from speakers, without the evicted. `past`: a WAN group of an
- * earlier life, for whom nobody has told us of yet; or NULL. Owned by the caller; NULL: out of
- * memory. */
+/* Builds a view from both groups and the reporters' summaries, without evicted members. `cached` is
+ * NULL, or a saved WAN group that supplies the members not seen since the start. The caller owns
+ * the result. NULL: out of memory. */
 struct view *groups_view(struct groups *groups, const struct swim *past);
 /* Whether the edge's current process has reported its addresses, drain state and services. */
 bool groups_edge_has_reported(const struct member *member);
 
-/* All borrowed until the next step. NULL: we are not in that group; it is in none of ours. */
+/* Borrowed until the next step. NULL: this member is not in that group, or the id is unknown. */
 const struct swim *groups_swim(const struct groups *groups, enum level level);
 const struct member *groups_member(const struct groups *groups, const struct member_id *id);
 const struct member *groups_me(const struct groups *groups);
 
 enum member_post groups_post(const struct groups *groups);
 bool groups_alone(const struct groups *groups);
-/* Edges of the region that we speak for, for which its roster has no room. */
+/* Returns how many of the region's edges do not fit the summary that this reporter publishes. */
 size_t groups_n_untold(const struct groups *groups);
-/* Of all groups that we have been in. */
+/* Sums over all groups, including those that this member has left. */
 uint64_t groups_counter(const struct groups *groups, enum swim_counter counter);

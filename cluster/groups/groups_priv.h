@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * groups_priv: the inside, for the files of cluster/groups alone. As in cluster/swim, a step
- * applies its event and lets each part run what is due; each `_run` returns when it wants to be
- * called next.
+ * groups_priv: internal state, for the files of cluster/groups only. As in cluster/swim, a step
+ * applies its event and then calls each `_run` function, which returns its next deadline.
  */
 #pragma once
 
@@ -16,19 +15,19 @@
 
 enum { GROUPS_SCRATCH_BYTES = 64 * 1024 * 1024 };
 
-/* Our life in one group. */
+/* This member's state in one group. */
 struct group {
-	struct swim *swim; /* NULL: we are not in it */
+	struct swim *swim; /* NULL: not joined */
 	mono_t due_at;
-	mono_t met_at;    /* the first other member; NEVER: none yet */
-	bool is_settled;  /* we know who is in it */
-	mono_t leaves_at; /* we have said so, and are gone then; NEVER: we stay */
-	mono_t follow_at; /* a referral to it, from then on */
+	mono_t met_at;    /* first contact with another member; NEVER: none yet */
+	bool is_settled;  /* the member list is believed complete */
+	mono_t leaves_at; /* when an announced leave completes; NEVER: not leaving */
+	mono_t follow_at; /* earliest time to follow the next redirect to it */
 	struct swim_keep_line kept[SWIM_MAX_KEPT];
 	size_t n_kept;
 };
 
-/* Of an edge that we speak for; of a region, by its speaker. */
+/* The load of one edge of this region, or a region's total from its reporter. */
 struct heard_load {
 	struct member_id from;
 	struct content_load load;
@@ -42,7 +41,7 @@ struct groups {
 	struct swim_self self; /* with the highest incarnation of both groups */
 	char region[CERTIFICATE_NAME_MAX];
 	uint32_t region_group;
-	struct swim_env region_env; /* lets in none but the region's edges */
+	struct swim_env region_env; /* admits only the region's edges */
 	struct rng rng;
 	mono_t now;
 	struct group in[N_LEVELS];
@@ -51,29 +50,29 @@ struct groups {
 	struct door door;
 
 	/* merged_view.c */
-	mono_t view_ends_at; /* what the last view says is true no longer */
+	mono_t view_ends_at; /* when the last view expires */
 
 	/* join_redirect.c */
 	struct addr seeds[SWIM_MAX_SEEDS];
 	size_t n_seeds;
 	bool is_newcomer;
-	mono_t referred_at;  /* first; NEVER: not at all */
-	struct addr way_out; /* somebody of another region, as our speaker has named him last */
+	mono_t referred_at;  /* the first redirect; NEVER: none */
+	struct addr way_out; /* the member of another region that the reporter named last */
 	mono_t call_at;
 
 	/* gateway_role.c */
 	enum member_post post;
 	mono_t review_at, reviewed_at;
-	mono_t needed_at, needed_to_speak_at; /* the last time that our rank asked for it */
-	struct member_id first[GROUPS_REPRESENTATIVES]; /* of the living, by rank */
+	mono_t needed_at, needed_to_speak_at;           /* when the rank last required the role */
+	struct member_id first[GROUPS_REPRESENTATIVES]; /* the best-ranked live edges */
 	size_t n_first;
-	struct swim_claim farewell; /* from the WAN group; incarnation 0: none */
+	struct swim_claim farewell; /* for the WAN group; incarnation 0: none */
 
 	/* summary.c */
 	bool region_changed;
 	mono_t summary_at;
 	struct said_page {
-		uint64_t sum; /* of the members that it was made of */
+		uint64_t sum; /* of the hashes of the page's members */
 		uint32_t next_key;
 		size_t n_untold;
 	} pages[CONTENT_ROSTER_PAGES];
@@ -81,14 +80,14 @@ struct groups {
 	bool has_old_readers; /* when the pages were drafted */
 
 	/* service_push.c */
-	uint32_t pages_to_push; /* one bit for each page of our services */
+	uint32_t pages_to_push; /* one bit for each page of local services */
 	mono_t push_at;
 
 	/* service_cache.c */
 	struct cached_services *service_cache;
 
 	/* load_report.c */
-	struct content_load load; /* ours */
+	struct content_load load; /* this member's */
 	struct heard_load *loads, *totals;
 	mono_t load_at, sums_from;
 	size_t next_told;
@@ -116,7 +115,7 @@ static inline bool is_edge_of(const struct certificate *certificate, const char 
 	return (certificate->roles & ROLE_EDGE) && strcmp(certificate->region, region) == 0;
 }
 
-/* groups.c. Of a group that we are not in, there is nobody, and a step is none. */
+/* groups.c. A group that is not joined has no members, and a step in it does nothing. */
 const struct member *const *group_members(const struct groups *groups, enum level level,
 					  size_t *ret_n);
 const struct member *group_find(const struct groups *groups, enum level level,
@@ -124,43 +123,43 @@ const struct member *group_find(const struct groups *groups, enum level level,
 size_t group_n_live(const struct groups *groups, enum level level);
 void group_step(struct groups *groups, enum level level, const struct swim_event *event);
 void group_publish(struct groups *groups, enum level level, uint32_t key, struct span bytes);
-/* With all that we say of ourselves in the other one. False: out of memory. */
+/* Joins the group and republishes the local facts from the other one. False: out of memory. */
 bool group_enter(struct groups *groups, enum level level);
-void group_end(struct groups *groups, enum level level); /* without a word */
+void group_end(struct groups *groups, enum level level); /* sends no leave claim */
 void groups_send(struct groups *groups, const struct member_id *to, const struct addr *addr,
 		 enum swim_transport via, const struct swim_message *message);
 void groups_view_changed(struct groups *groups);
 
-/* join_redirect.c: how members find the group that they belong in. */
+/* join_redirect.c: how a member finds its group. */
 void refer_set_seeds(struct groups *groups, const struct swim_event *event);
 void refer_call_seeds(struct groups *groups, bool as_newcomer);
-/* Somebody asks for the WAN group. True: he was sent elsewhere. */
+/* Handles a message for the WAN group. True: it must not be passed to that group. */
 bool refer_away(struct groups *groups, const struct swim_event *event);
 void refer_follow(struct groups *groups, const struct swim_message *message);
 mono_t refer_run(struct groups *groups);
 
-/* gateway_role.c: who represents the region, and who speaks for it. */
-uint64_t post_rank(const struct member_id *id); /* the lower, the sooner */
+/* gateway_role.c: selects the region's gateways and reporters. */
+uint64_t post_rank(const struct member_id *id); /* the lowest comes first */
 enum member_post post_of(const struct member *member);
-/* The first by rank of our region's; NULL: there is none just now. */
+/* Returns the region's best-ranked reporter, or NULL if there is currently none. */
 const struct member *post_speaker(const struct groups *groups);
 void post_review_soon(struct groups *groups);
 mono_t post_run(struct groups *groups);
 
-/* summary.c: what a speaker says. */
+/* summary.c: publishes the region's summary. */
 mono_t summary_run(struct groups *groups);
 
-/* service_push.c. Call push_note_page() before a fact is published. */
+/* service_push.c. Call service_push_mark() before a fact is published. */
 void push_note_page(struct groups *groups, uint32_t key, struct span bytes);
 mono_t push_run(struct groups *groups);
 
-/* summary_shards.c: service health in the roster of a region with many services. False: out of
+/* summary_shards.c: service health in the summary of a region with many services. False: out of
  * memory. */
 enum { SLICES_MAX_EDGES = 1024 };
 /* The slices borrow names from `edges`. `ret_n_truncated`: live edges whose report did not fit. */
 bool slices_build(const struct view *edges, struct arena *arena,
 		  struct roster_slice ret_slices[CONTENT_ROSTER_PAGES], size_t *ret_n_truncated);
-/* The slices of one speaker. */
+/* The slices of one reporter. */
 struct slice_index {
 	const struct roster_slice *slices[CONTENT_ROSTER_PAGES]; /* NULL: not received */
 	struct slice_column *columns;                            /* all services, by name */
@@ -177,7 +176,7 @@ bool service_cache_describe(struct groups *groups, const struct member *member, 
 /* Drops the reports that were not used since the last sweep, or all. */
 void service_cache_sweep(struct groups *groups, bool drop_all);
 
-/* load_report.c: how busy a large region is. */
+/* load_report.c: the load of a large region. */
 void load_publish(struct groups *groups, struct span bytes);
 void load_on_load(struct groups *groups, const struct swim_event *event);
 void load_on_total(struct groups *groups, const struct swim_event *event);
@@ -185,14 +184,14 @@ void load_share_out(const struct groups *groups, struct view *view);
 void load_fini(struct groups *groups);
 mono_t load_run(struct groups *groups);
 
-/* merged_view.c: views. */
+/* merged_view.c */
 mono_t census_run(struct groups *groups);
 
-/* member_view.c: facts, decoded. What makes no sense, or is not its owner's to say, is left out.
- * Strings are the view's. False: out of memory. */
+/* member_view.c: decodes facts. Invalid facts, and those that the member's role may not publish,
+ * are ignored. Strings belong to the view. False: out of memory. */
 bool describe_member(struct groups *groups, const struct member *member, struct view *view,
 		     struct view_member *out);
-/* `roster` has the view's strings as names of services. */
+/* The service names in `summary` must already belong to the view. */
 bool describe_row(struct groups *groups, const struct roster *roster, const struct roster_row *row,
 		  struct view *view, struct view_member *out);
 struct roster_secrets describe_secrets(struct groups *groups, const struct member *member);

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * join_redirect: nobody is told by his configuration which group he belongs in. All knock at the
- * WAN group; an edge whose region has five there already is referred to one of them, and so begins
- * or joins the region's group. Who cannot reach his region comes back, and speaks for himself.
+ * join_redirect: places a joining edge in its gossip group automatically. Every member contacts the
+ * WAN group. If five edges of its region are there, an edge is redirected to one of them, and
+ * starts or joins the regional group. If that fails, it joins the WAN group.
  */
 #include "cluster/groups/groups_priv.h"
 
 enum {
-	PATIENCE_MS = 5000,      /* with a region that does not answer */
-	FOLLOW_SPACING_MS = 200, /* two who refer to each other keep nobody busy */
+	PATIENCE_MS = 5000,      /* for a region that does not answer */
+	FOLLOW_SPACING_MS = 200, /* rate-limits a redirect loop */
 };
 
 /* The living edges of one region in the WAN group. */
@@ -17,7 +17,7 @@ struct crowd {
 	const struct member *by_lot;
 };
 
-/* There are none as long as anybody there could not read what speakers say. */
+/* Counts none while any live member's release cannot read region summaries. */
 static struct crowd crowd_of(struct groups *groups, const char *region)
 {
 	struct crowd crowd = { 0 };
@@ -36,7 +36,7 @@ static struct crowd crowd_of(struct groups *groups, const char *region)
 	return crowd;
 }
 
-/* --- who is asked --------------------------------------------------------------------------- */
+/* ---- sending redirects ---- */
 
 static void refer(struct groups *groups, const struct swim_event *asked, uint32_t group,
 		  const struct member *to)
@@ -56,7 +56,7 @@ static const struct member *representative_by_lot(struct groups *groups)
 			  &groups->first[rng_below(&groups->rng, groups->n_first)]);
 }
 
-/* He has brought his certificate along. */
+/* The newcomer's first claim carries its certificate. */
 static bool refer_newcomer(struct groups *groups, const struct swim_event *event)
 {
 	const struct swim_env *env = groups->conf->env;
@@ -76,7 +76,7 @@ static bool refer_newcomer(struct groups *groups, const struct swim_event *event
 	return is_full;
 }
 
-/* Who has missed it would find us dead, and call us for days. */
+/* A member that missed the leave claim would declare this one dead and retry it for days. */
 static void repeat_farewell(struct groups *groups, const struct swim_event *ping)
 {
 	const struct swim_message message = { .kind = SWIM_GOSSIP,
@@ -96,13 +96,13 @@ bool refer_away(struct groups *groups, const struct swim_event *event)
 	if (groups->in[LEVEL_WAN].swim)
 		return event->message->is_newcomer && refer_newcomer(groups, event);
 	const struct member *other =
-		representative_by_lot(groups); /* we are a ward, and his seed */
+		representative_by_lot(groups); /* the sender's seed is a local member */
 	if (other)
 		refer(groups, event, SWIM_WAN, other);
 	return true;
 }
 
-/* --- who asks ------------------------------------------------------------------------------- */
+/* ---- joining ---- */
 
 static void call(struct groups *groups, enum level level, const struct addr *addr)
 {
@@ -144,8 +144,8 @@ void refer_follow(struct groups *groups, const struct swim_message *message)
 	call(groups, level, &message->addr);
 }
 
-/* Who are in one group together find each other in the other. That also mends what was begun
- * twice. */
+/* Members that share one group contact each other in the other group. This also merges a group that
+ * was started twice. */
 static void call_region(struct groups *groups)
 {
 	struct crowd crowd = crowd_of(groups, groups->region);
@@ -163,7 +163,7 @@ static void call_region(struct groups *groups)
 		call(groups, LEVEL_REGION, &all[i]->alive.addr);
 		n_called++;
 	}
-	call(groups, LEVEL_REGION, &crowd.by_lot->alive.addr); /* he may have left it once */
+	call(groups, LEVEL_REGION, &crowd.by_lot->alive.addr); /* it may have left earlier */
 }
 
 static void call_wan(struct groups *groups)

@@ -1,18 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * load_report: it changes at every edge every second, and that is what a flat group cannot carry.
- * So in a large region it is no fact: each edge says it to the first speaker, who answers with the
- * sum and says that to the GTMs. Nothing of it is passed on or repaired: the next second brings the
- * next.
+ * load_report: aggregates the load of a large region. Load changes at every edge every second,
+ * which is too much for gossip. Each edge therefore sends it to the first reporter, which returns
+ * the total and also sends it to the GTMs. Lost reports are not resent.
  */
 #include "cluster/groups/groups_priv.h"
 
 enum {
 	PERIOD_MS = 1000,
-	GATHER_MS = 3000, /* till a new speaker has heard all */
+	GATHER_MS = 3000, /* until a new reporter has every edge's load */
 	FORGET_MS = 120000,
-	N_TOLD_IN_TURN = 5,                             /* who are no GTMs only show it */
-	MAX_LOAD_BYTES = SWIM_MAX_DATAGRAM_BYTES - 128, /* the rest is for the message around it */
+	N_TOLD_IN_TURN = 5, /* members other than GTMs only display the total */
+	MAX_LOAD_BYTES = SWIM_MAX_DATAGRAM_BYTES - 128, /* the rest is for the enclosing message */
 };
 
 static bool is_large(const struct groups *groups)
@@ -20,7 +19,7 @@ static bool is_large(const struct groups *groups)
 	return group_n_live(groups, LEVEL_REGION) > GROUPS_REPRESENTATIVES;
 }
 
-/* --- what was heard ------------------------------------------------------------------------- */
+/* ---- received loads ---- */
 
 static struct heard_load *find(struct heard_load *table, const struct member_id *from)
 {
@@ -40,7 +39,7 @@ static bool is_same(const struct content_load *a, const struct content_load *b)
 		       0;
 }
 
-/* True: it is news. */
+/* True: the load has changed. */
 static bool note(struct groups *groups, struct heard_load **table, const struct member_id *from,
 		 const struct content_load *load)
 {
@@ -69,7 +68,7 @@ static void forget_before(struct heard_load **table, mono_t at)
 	TABLE_FOREACH (*table, heard, next) {
 		if (!mono_before(heard->at, at))
 			continue;
-		/* The analyser believes that a table which is not empty may have no first item. */
+		/* The analyser assumes that a non-empty table may have no first item. */
 		TABLE_DELETE(*table, heard); /* NOLINT(clang-analyzer-core.NullDereference) */
 		free(heard);
 	}
@@ -81,7 +80,7 @@ void load_fini(struct groups *groups)
 	forget_before(&groups->totals, MONO_NEVER);
 }
 
-/* --- saying and hearing --------------------------------------------------------------------- */
+/* ---- messages ---- */
 
 static void say(struct groups *groups, const struct member *to, struct swim_message message,
 		const struct content_load *load)
@@ -135,7 +134,7 @@ void load_on_total(struct groups *groups, const struct swim_event *event)
 		groups_view_changed(groups);
 }
 
-/* How busy the edges are that clients are at: one that drains, or is sick, makes no room. */
+/* Utilization weighted by traffic, so that a drained or unhealthy edge adds no spare capacity. */
 struct busy_mean {
 	uint64_t sum, weight;
 };
@@ -215,7 +214,7 @@ mono_t load_run(struct groups *groups)
 	return groups->load_at;
 }
 
-/* --- in a view ------------------------------------------------------------------------------ */
+/* ---- views ---- */
 
 static bool carries(const struct view_member *member, const char *region)
 {
@@ -223,13 +222,13 @@ static bool carries(const struct view_member *member, const char *region)
 	       strcmp(member->region, region) == 0;
 }
 
-/* One number of a region, on its way to the edges. */
+/* One of a region's totals, while it is distributed among the edges. */
 struct pot {
 	uint32_t left;
-	uint64_t capacity_left; /* of those who have not had their part */
+	uint64_t capacity_left; /* of the edges that have no share yet */
 };
 
-/* What an edge of that capacity does with a pot and its own number. */
+/* Applies one pass of the distribution to an edge with this capacity and value. */
 typedef void (*pot_fn)(struct pot *pot, uint64_t capacity, uint32_t *its);
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): it is a pot_fn */
@@ -245,7 +244,7 @@ static void queue_up(struct pot *pot, uint64_t capacity, uint32_t *its)
 	*its = 0;
 }
 
-/* Of what is left, by its part of the capacity that is left: so the parts make the whole. */
+/* Divides the remainder by the remaining capacity, so that the shares add up exactly. */
 static void take_part(struct pot *pot, uint64_t capacity, uint32_t *its)
 {
 	*its = (uint32_t)(pot->left * capacity / MAX(pot->capacity_left, capacity));
@@ -256,7 +255,8 @@ static void take_part(struct pot *pot, uint64_t capacity, uint32_t *its)
 struct pots {
 	const struct content_load *total;
 	struct pot requests, connections;
-	struct pot services[CONTENT_LOAD_SERVICES + 1]; /* as in `total`; then an empty one */
+	/* indexed like `total`, plus an empty one */
+	struct pot services[CONTENT_LOAD_SERVICES + 1];
 };
 
 static void at_each_pot(struct pots *pots, struct view_member *member, pot_fn fn)
@@ -273,7 +273,7 @@ static void at_each_pot(struct pots *pots, struct view_member *member, pot_fn fn
 	}
 }
 
-/* We know our own. `edges`: room for all members. */
+/* This member keeps its exact load. `edges` is scratch space for all members. */
 static void share_out(struct view *view, const char *region, const struct content_load *total,
 		      struct view_member **edges)
 {
@@ -304,7 +304,7 @@ static void share_out(struct view *view, const char *region, const struct conten
 	}
 }
 
-/* The region that an edge may speak of; NULL: he is none. */
+/* NULL: the sender is unknown or not an edge. */
 static const char *region_of(const struct groups *groups, const struct heard_load *total)
 {
 	const struct member *from = groups_member(groups, &total->from);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * member_view: one member as a view shows it, from its own facts or from its row in a roster.
+ * member_view: decodes one member for a view, from its own facts or its row in a region summary.
  */
 #include "cluster/groups/groups_priv.h"
 
@@ -102,7 +102,7 @@ bool describe_row(struct groups *groups, const struct roster *roster, const stru
 	return out->name && out->services;
 }
 
-/* Marks are seen by members alone, who have the secrets. */
+/* Only members, which have the secrets anyway, see these fingerprints. */
 struct roster_secrets describe_secrets(struct groups *groups, const struct member *member)
 {
 	struct roster_secrets secrets = { .n = 0 };

@@ -1,34 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * merged_view: who is there, by all that we have heard. Of one member there may be a word in each
- * group, in several rosters and in what we remember; the one with the best standing holds. A roster
- * is its speaker's word alone, so it says nothing of any region but the one in his certificate.
+ * merged_view: builds the cluster view. A member may appear in both groups, in several region
+ * summaries and in the member cache; the source with the best rank wins. Only its reporter signs a
+ * summary, so it applies only to the region in that reporter's certificate.
  */
 #include "cluster/groups/groups_priv.h"
 
 enum {
-	SUCCESSION_MS = 10000, /* till another speaks, at the most */
-	NEW_LIFE_MS = 3000,    /* from who is back to what he says now */
+	SUCCESSION_MS = 10000, /* the longest wait for a new reporter */
+	NEW_LIFE_MS = 3000,    /* from a restarted member's alive claim to its new facts */
 };
 
-/* The best first. Of a region that is split each half holds the other for dead: the living win. */
+/* Best first. Each side of a partitioned region reports the other as dead, so live sources win. */
 enum standing {
 	LIVES_NEAR,
 	LIVES_FAR,
 	GONE_NEAR,
 	TOLD_LIVE,
-	ARRIVES_FAR, /* he lives, and what he says of himself is on its way */
+	ARRIVES_FAR, /* live, but its facts have not all arrived */
 	TOLD_GONE,
 	DEAD_FAR,
-	TOLD_LATELY,   /* by a speaker who has just gone, of a region that lives */
-	TOLD_LONG_AGO, /* else: nobody speaks for him any more, so he is dead for us */
-	LEFT_FAR,      /* which who has only given up his post has, too */
+	TOLD_LATELY,   /* from a reporter that has just gone, in a live region */
+	TOLD_LONG_AGO, /* no reporter covers the member, so it counts as dead */
+	LEFT_FAR,      /* includes an edge that only gave up the gateway role */
 };
 
 struct page {
 	struct roster roster;
-	struct slice_index *slices; /* shared by the pages of one speaker */
-	const char *region;         /* the view's, as the names of services; NULL: not copied yet */
+	struct slice_index *slices; /* shared by the pages of one reporter */
+	const char *region;         /* copied into the view with the service names; NULL: not yet */
 };
 
 struct word {
@@ -36,8 +36,8 @@ struct word {
 	const char *region;
 	bool remembered;
 	enum standing standing;
-	const struct member *member; /* himself, or who tells of him */
-	struct page *page;           /* NULL: it is himself */
+	const struct member *member; /* the member itself, or its reporter */
+	struct page *page;           /* NULL: the member itself */
 	const struct roster_row *row;
 };
 
@@ -45,12 +45,12 @@ struct census {
 	struct groups *groups;
 	struct arena arena;
 	struct buf words;
-	bool remembered; /* what is added now */
+	bool remembered; /* applies to the sources that are added next */
 	bool is_incomplete;
 	struct roster_secrets ours;
 };
 
-/* --- gathering ------------------------------------------------------------------------------ */
+/* ---- collecting sources ---- */
 
 static void add(struct census *census, struct word word)
 {
@@ -61,7 +61,7 @@ static void add(struct census *census, struct word word)
 		buf_add(&census->words, span_of(&word, sizeof(word)));
 }
 
-/* Nobody brings into his region whom we know to be of another, or no edge. */
+/* A reporter cannot list a member that is known to be in another region, or not an edge. */
 static bool may_tell(const struct groups *groups, const struct member *speaker,
 		     const struct roster_row *row)
 {
@@ -71,7 +71,7 @@ static bool may_tell(const struct groups *groups, const struct member *speaker,
 	       is_edge_of(certificate_of(groups, known), certificate_of(groups, speaker)->region);
 }
 
-/* False: the speaker has a page behind it that we lack. */
+/* False: the reporter's next page has not arrived. */
 static bool add_page(struct census *census, const struct member *speaker, uint32_t key,
 		     struct slice_index *slices, enum standing standing)
 {
@@ -88,7 +88,7 @@ static bool add_page(struct census *census, const struct member *speaker, uint32
 		bool is_gone = standing == TOLD_LIVE && !member_is_live(row->state);
 
 		if (standing != TOLD_LIVE && member_id_equal(&row->id, &speaker->id))
-			continue; /* we know better how he has gone */
+			continue; /* the WAN group has the reporter's real state */
 		if (may_tell(census->groups, speaker, row))
 			add(census, (struct word){ .standing = is_gone ? TOLD_GONE : standing,
 						   .member = speaker,
@@ -99,7 +99,7 @@ static bool add_page(struct census *census, const struct member *speaker, uint32
 	       facts_bytes(&speaker->facts, page->roster.next_key).len > 0;
 }
 
-/* A view that rests on it has to be made anew when it is over. */
+/* Also schedules a new view for the end of the period. */
 static bool is_within(struct groups *groups, mono_t from, int64_t ms)
 {
 	mono_t until = mono_add_ms(from, ms);
@@ -110,7 +110,7 @@ static bool is_within(struct groups *groups, mono_t from, int64_t ms)
 	return true;
 }
 
-/* That somebody is back may be heard before his new facts: the old ones are a dead man's. */
+/* A restarted member's alive claim may arrive while its facts are still the old process's. */
 static bool is_present(struct groups *groups, const struct member *member)
 {
 	return member_is_live(member->state) &&
@@ -135,7 +135,7 @@ static bool goes_before(const struct member *a, const struct member *b)
 					      : post_rank(&a->id) < post_rank(&b->id);
 }
 
-/* Of those who live: who has spoken, and of these the first by rank. NULL: none lives. */
+/* Returns the best-ranked live gateway, preferring those with a summary. NULL: none is live. */
 static const struct member *first_representative(struct groups *groups, const struct swim *wan,
 						 const char *region)
 {
@@ -184,7 +184,7 @@ static void add_roster(struct census *census, const struct swim *wan, const stru
 	enum standing standing = roster_standing(groups, speaker, first != NULL);
 
 	census->is_incomplete |= awaits_word && !census->remembered;
-	/* The last word of who was thrown out stands only till the next one has spoken. */
+	/* An evicted reporter's summary is used only until its successor publishes one. */
 	if (is_evicted(groups, &speaker->id) && !(awaits_word && member_is_live(speaker->state)))
 		return;
 	struct slice_index *slices = ARENA_NEW(&census->arena, struct slice_index);
@@ -237,9 +237,9 @@ static void add_region(struct census *census)
 					   .member = all[i] });
 }
 
-/* --- choosing ------------------------------------------------------------------------------- */
+/* ---- choosing sources ---- */
 
-/* Who is said to be in two regions stands there twice: a liar takes nobody from another region. */
+/* A member reported in two regions appears twice, so a false report cannot remove it from one. */
 static int compare_subjects(const struct word *x, const struct word *y)
 {
 	int order = memcmp(x->id.bytes, y->id.bytes, MEMBER_ID_BYTES);
@@ -262,7 +262,7 @@ static int compare_words(const void *a, const void *b)
 	return x_rank < y_rank ? -1 : x_rank > y_rank;
 }
 
-/* That he lives is heard before what he serves: until then, what he served stands. */
+/* The alive claim arrives before the services. Until then, the cached services apply. */
 static bool stands_in(const struct word *word, const struct word *best)
 {
 	return best->standing == ARRIVES_FAR && word->remembered && word->standing == LIVES_FAR;
@@ -283,7 +283,7 @@ static size_t keep_best(struct word *words, size_t n_words)
 	return n;
 }
 
-/* --- showing -------------------------------------------------------------------------------- */
+/* ---- filling the view ---- */
 
 static uint8_t secrets_held(const struct roster_secrets *ours, const struct roster_secrets *theirs)
 {
@@ -322,7 +322,7 @@ static bool copy_names(struct page *page, const char *region, struct view *view)
 	return page->region != NULL;
 }
 
-/* Also reads the pages that add_roster() has skipped as copies of another speaker's. */
+/* Also reads the pages that add_summary_sources() skipped as copies of another reporter's. */
 static bool index_slices(struct census *census, const struct member *speaker,
 			 struct slice_index *index, struct view *view)
 {

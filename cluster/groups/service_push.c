@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * service_push: sends this edge's changed service pages straight to the GTMs and to the region's
- * speakers. Gossip spreads a page that fits no datagram at a limited rate, which would delay
- * failover by many seconds when thousands of services fail together. Gossip still repairs a push
- * that is lost.
+ * service_push: sends this edge's changed service pages directly to the GTMs and to the region's
+ * reporters. Gossip spreads a page that fits no datagram at a limited rate, which would delay
+ * failover by many seconds when thousands of services fail together. Gossip repairs a lost push.
  */
 #include "cluster/groups/groups_priv.h"
 

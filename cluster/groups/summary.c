@@ -1,22 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * summary: a speaker tells the WAN group who the region's edges are and what works at each, as
- * facts of its own. An edge stands on the page that its id says, so a change costs one page. GTMs
- * steer by it, and have it straight from the speaker; gossip brings it to all others, and to them
- * again. If the services do not fit the pages of their edges, all pages carry slices
- * (summary_shards.c).
+ * summary: publishes a large region's edges and their service health (the roster) to the WAN group,
+ * as facts of the reporter. An edge's id selects its page, so one change costs one page. GTMs steer
+ * by the summary and get it directly as well as by gossip. If the services do not fit the pages of
+ * their edges, all pages carry slices (summary_shards.c).
  */
 #include "cluster/groups/groups_priv.h"
 
 enum { SPACING_MS = 50 };
 
 struct page {
-	const struct member **members; /* the living first, by id */
+	const struct member **members; /* live members first, then by id */
 	size_t n;
 	uint32_t next_key;
 	const struct roster_slice *slice; /* NULL: the region is not sliced */
-	size_t max_services;              /* the rows have only the first by name */
-	struct view *view;                /* of these, in their order */
+	size_t max_services;              /* the rows list only this many, by name */
+	struct view *view;                /* of `members`, in the same order */
 	struct arena *arena;
 };
 
@@ -65,7 +64,7 @@ static bool name_services(const struct page *page, struct roster *roster)
 	return true;
 }
 
-/* A suspicion passes, and is no news for the world. */
+/* A suspect is reported as alive, because suspicion is temporary. */
 static bool fill_row(struct groups *groups, const struct page *page, size_t i,
 		     struct roster *roster)
 {
@@ -103,7 +102,7 @@ static bool fill_row(struct groups *groups, const struct page *page, size_t i,
 	return true;
 }
 
-/* Of its first members; empty: so many do not fit. */
+/* Returns an empty span if that many rows do not fit. */
 static struct span pack_first(struct groups *groups, const struct page *page, size_t n_rows)
 {
 	struct roster roster = { .rows = arena_take(page->arena,
@@ -120,7 +119,7 @@ static struct span pack_first(struct groups *groups, const struct page *page, si
 		     : SPAN_NONE;
 }
 
-/* Sorts the members, the living first, and describes up to `max` of them. NULL: out of memory. */
+/* Sorts the members, live ones first, and decodes up to `max` of them. NULL: out of memory. */
 static struct view *describe_first(struct groups *groups, const struct member **members, size_t n,
 				   size_t max)
 {
@@ -134,8 +133,8 @@ static struct view *describe_first(struct groups *groups, const struct member **
 	return view;
 }
 
-/* As many as fit; those who are gone give way first. Beside a slice, the rows give up services
- * before any edge is left out. False: out of memory. */
+/* Packs as many rows as fit, dropping dead and departed edges first. Beside a slice, the rows give
+ * up services before any edge is left out. False: out of memory. */
 static bool pack(struct groups *groups, struct page *page, struct span *ret_bytes,
 		 size_t *ret_n_untold)
 {
@@ -144,7 +143,7 @@ static bool pack(struct groups *groups, struct page *page, struct span *ret_byte
 		return false;
 	size_t n_rows = page->view->n_members;
 
-	/* Without a slice, one service too many makes roster_pack() fail. */
+	/* Without a slice, one service too many makes the encoder fail. */
 	page->max_services = CONTENT_MAX_SERVICES + !page->slice;
 	if (page->slice && !groups->has_old_readers)
 		page->max_services = 0;
@@ -163,9 +162,9 @@ static bool pack(struct groups *groups, struct page *page, struct span *ret_byte
 	return !page->slice || ret_bytes->len > 0;
 }
 
-/* --- saying it ------------------------------------------------------------------------------ */
+/* ---- publishing ---- */
 
-/* Pages that the GTMs have not had yet. */
+/* Pages that have not been sent to the GTMs yet. */
 struct news {
 	uint32_t keys[CONTENT_ROSTER_PAGES];
 	size_t n, n_bytes;
@@ -176,7 +175,7 @@ static const struct facts *said(const struct groups *groups)
 	return &swim_me(groups->in[LEVEL_WAN].swim)->facts;
 }
 
-/* A datagram is there first; a line may have to be dialled, but loses nothing. */
+/* Uses both transports: UDP is faster, while TCP may have to connect but is reliable. */
 static void tell_gtms(struct groups *groups, struct news *news)
 {
 	struct swim_fact facts[CONTENT_ROSTER_PAGES];
@@ -209,7 +208,7 @@ static void say(struct groups *groups, uint32_t key, struct span bytes, struct n
 		return;
 	group_publish(groups, LEVEL_WAN, key, bytes);
 	if (!span_eq(facts_bytes(said(groups), key), bytes))
-		return; /* it was counted */
+		return; /* cluster/swim has counted the failure */
 	if (SWIM_HEAD_BYTES + news->n_bytes + n_bytes > SWIM_MAX_STREAM_BYTES)
 		tell_gtms(groups, news);
 	news->keys[news->n++] = key;
@@ -234,7 +233,7 @@ struct draft {
 	struct buf bytes;
 };
 
-/* Who does not speak any more empties it. False: out of memory. */
+/* The page is empty if this member is no longer a reporter. False: out of memory. */
 static bool draft_page(struct groups *groups, uint32_t number, const struct roster_slice *slice,
 		       struct draft *draft)
 {
@@ -325,7 +324,7 @@ static bool drafts_init(const struct groups *groups, struct draft *drafts)
 	const struct member *const *all = group_members(groups, LEVEL_REGION, &n);
 
 	for (size_t i = 0; groups->post == POST_SPEAKS && i < n; i++)
-		sums[page_of(all[i])] += all[i]->sum + 1; /* a tombstone that fades has none */
+		sums[page_of(all[i])] += all[i]->sum + 1; /* an expiring tombstone's hash is 0 */
 	for (uint32_t number = 0; number < CONTENT_ROSTER_PAGES; number++) {
 		const struct said_page *page = &groups->pages[number];
 		uint32_t next_key = next_key_of(sums, number);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * summary_shards: the roster of a region with too many services to name on every page. A hash of
- * its name assigns each service to one of the roster's pages. That page's slice gives the service's
- * health at every edge of the region, and edges with the same values share one entry. A slice
- * depends on no other page, so slices of different ages can be combined.
+ * summary_shards: the summary of a region with too many services to name on every page. A hash of
+ * its name assigns each service to one page. That page's slice gives the service's health at every
+ * edge of the region, and edges with the same values share one entry. A slice depends on no other
+ * page, so slices of different ages can be combined.
  */
 #include "cluster/groups/groups_priv.h"
 
@@ -13,7 +13,7 @@ enum {
 	GROUP_FRAMING_BYTES = 12,
 };
 
-/* --- building, on the speaker --------------------------------------------------------------- */
+/* ---- building, on the reporter ---- */
 
 struct slice_builder {
 	struct roster_slice *slice;
@@ -194,7 +194,7 @@ static bool add_edge(struct builder *builder, struct slice_builder *to, const st
 	if (!group && n_bytes <= to->left_bytes) {
 		to->left_bytes -= n_bytes;
 	} else if (!group) {
-		*is_truncated = true; /* assign_names() has reserved room for this group */
+		*is_truncated = true; /* space for this group was reserved */
 		memset(health, ROSTER_NO_SERVICE, n);
 		capacities_rps = NULL;
 		group = find_group(to->slice, health, NULL);
