@@ -6,7 +6,6 @@
  */
 #include "cluster/swim/swim_priv.h"
 
-#include "cluster/swim/suspicion.h"
 #include "core/base/obj.h"
 
 _Static_assert((int)SWIM_ALIVE == (int)MEMBER_ALIVE && (int)SWIM_SUSPECT == (int)MEMBER_SUSPECT &&

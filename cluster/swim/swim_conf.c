@@ -53,3 +53,13 @@ uint32_t swim_spread_times(const struct swim_conf *conf, size_t n)
 {
 	return (uint32_t)ceil(conf->spread_factor * log10((double)n + 1));
 }
+
+/* The first confirmation shortens it most: a second observer is the strongest evidence. */
+uint32_t suspicion_ms(uint32_t least_ms, uint32_t most_ms, size_t n_confirmed, size_t n_needed)
+{
+	MUST(least_ms <= most_ms);
+	if (n_confirmed >= n_needed)
+		return least_ms;
+	double share = log((double)n_confirmed + 1) / log((double)n_needed + 1);
+	return most_ms - (uint32_t)((most_ms - least_ms) * share);
+}

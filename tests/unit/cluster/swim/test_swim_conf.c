@@ -41,6 +41,21 @@ static void numbers_grow_slowly_with_the_group(void **state)
 	assert_int_equal(swim_spread_times(&swim_conf_lan, 999), 18);
 }
 
+static void more_confirmations_shorter_suspicion(void **state)
+{
+	(void)state;
+	assert_int_equal(suspicion_ms(1000, 4000, 0, 2), 4000);
+	assert_in_range(suspicion_ms(1000, 4000, 1, 2), 2000, 2200);
+	assert_int_equal(suspicion_ms(1000, 4000, 2, 2), 1000);
+	assert_int_equal(suspicion_ms(1000, 4000, 7, 2), 1000);
+}
+
+static void with_nobody_to_confirm_nothing_is_waited_for(void **state)
+{
+	(void)state;
+	assert_int_equal(suspicion_ms(1000, 4000, 0, 0), 1000);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -48,6 +63,8 @@ int main(void)
 		cmocka_unit_test(wrong_number_is_named),
 		cmocka_unit_test(suspicion_lasts_longer_for_the_far_and_on_a_bad_net),
 		cmocka_unit_test(numbers_grow_slowly_with_the_group),
+		cmocka_unit_test(more_confirmations_shorter_suspicion),
+		cmocka_unit_test(with_nobody_to_confirm_nothing_is_waited_for),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
