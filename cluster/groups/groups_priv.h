@@ -83,7 +83,7 @@ struct groups {
 	uint32_t pages_to_push; /* one bit for each page of local services */
 	mono_t push_at;
 
-	/* service_cache.c */
+	/* member_view.c */
 	struct cached_services *service_cache;
 
 	/* load_report.c */
@@ -170,12 +170,6 @@ bool slices_index(struct slice_index *index, struct arena *arena, struct view *v
 /* Sets the services of the edge `out->id`. */
 bool slices_describe(const struct slice_index *index, struct view *view, struct view_member *out);
 
-/* service_cache.c. Sets the services of `out` from the member's facts. False: out of memory. */
-bool service_cache_describe(struct groups *groups, const struct member *member, struct view *view,
-			    struct view_member *out);
-/* Drops the reports that were not used since the last sweep, or all. */
-void service_cache_sweep(struct groups *groups, bool drop_all);
-
 /* load_report.c: the load of a large region. */
 void load_publish(struct groups *groups, struct span bytes);
 void load_on_load(struct groups *groups, const struct swim_event *event);
@@ -195,3 +189,5 @@ bool describe_member(struct groups *groups, const struct member *member, struct 
 bool describe_row(struct groups *groups, const struct roster *roster, const struct roster_row *row,
 		  struct view *view, struct view_member *out);
 struct roster_secrets describe_secrets(struct groups *groups, const struct member *member);
+/* Drops the reports that were not used since the last sweep, or all. */
+void service_cache_sweep(struct groups *groups, bool drop_all);
