@@ -5,7 +5,7 @@
  * pieces, and each turn is measured.
  */
 #include "cluster/agent/cluster_priv.h"
-#include "cluster/agent/member_cache.h"
+#include "cluster/channel/member_cache.h"
 #include "cluster/codec/fact_codec.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"

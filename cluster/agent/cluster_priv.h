@@ -8,7 +8,7 @@
 
 #include "cluster/agent/cluster.h"
 #include "cluster/agent/cluster_metrics.h"
-#include "cluster/agent/event_journal.h"
+#include "cluster/channel/event_journal.h"
 #include "cluster/agent/fact_signature.h"
 #include "cluster/codec/swim_codec.h"
 #include "cluster/events/events.h"

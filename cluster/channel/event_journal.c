@@ -2,7 +2,7 @@
  *
  * event_journal: a record is a head with a checksum, and the message that others get.
  */
-#include "cluster/agent/event_journal.h"
+#include "cluster/channel/event_journal.h"
 
 #include <fcntl.h>
 

@@ -7,7 +7,7 @@
 #include <signal.h>
 #include <sys/resource.h>
 
-#include "cluster/agent/event_journal.h"
+#include "cluster/channel/event_journal.h"
 #include "core/base/hash.h"
 #include "core/state/format_version.h"
 

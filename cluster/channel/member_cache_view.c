@@ -3,7 +3,7 @@
  * member_cache_view: see the header. The file is a sequence of gossip messages, each preceded by
  * its length and each about one member. The messages of a member are adjacent.
  */
-#include "cluster/agent/member_cache_view.h"
+#include "cluster/channel/member_cache_view.h"
 
 #include <time.h>
 

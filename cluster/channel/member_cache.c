@@ -5,7 +5,7 @@
  * take from it whom the first one does not know. A ward remembers his region, all others the WAN
  * group.
  */
-#include "cluster/agent/member_cache.h"
+#include "cluster/channel/member_cache.h"
 
 #include "cluster/agent/cluster_priv.h"
 #include "core/base/error.h"
