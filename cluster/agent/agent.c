@@ -5,11 +5,8 @@
  * pieces, and each turn is measured.
  */
 #include "cluster/agent/cluster_priv.h"
-#include "cluster/channel/member_cache.h"
 #include "cluster/codec/fact_codec.h"
 #include "core/base/error.h"
-#include "core/base/obj.h"
-#include "core/event/thread_pool.h"
 #include "core/log/log.h"
 
 enum {
@@ -25,7 +22,7 @@ enum {
 
 static void count(struct cluster *cluster, enum cluster_metric which, uint64_t n)
 {
-	metric_add(cluster->metrics.block, which, n);
+	metric_add(cluster->agent.metrics.block, which, n);
 }
 
 /* --- how long turns take -------------------------------------------------------------------- */
@@ -36,13 +33,13 @@ static void on_turn_end(void *arg)
 	int64_t took_us = mono_diff_us(mono_read(), loop_now(cluster->thread.loop));
 
 	cluster->in_turn = false;
-	metric_observe_us(cluster->metrics.block, CLUSTER_METRIC_TURN_TIME,
+	metric_observe_us(cluster->agent.metrics.block, CLUSTER_METRIC_TURN_TIME,
 			  (uint64_t)MAX(took_us, INT64_C(0)));
 	if (took_us > LATE_US)
 		count(cluster, CLUSTER_METRIC_TURNS_LATE, 1);
 }
 
-struct cluster *drive_enter(void *arg)
+static struct cluster *drive_enter(void *arg)
 {
 	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
 
@@ -52,37 +49,46 @@ struct cluster *drive_enter(void *arg)
 	return cluster;
 }
 
+struct agent *agent_enter(void *arg)
+{
+	return &drive_enter(cluster_of(OBJ_CAST(struct agent, arg, AGENT_KIND)))->agent;
+}
+
 /* --- what the core says --------------------------------------------------------------------- */
 
-void drive_send_anyway(struct cluster *cluster, const struct member_id *to, const struct addr *addr,
-		       enum swim_transport via, size_t len)
+void agent_send_unfiltered(struct agent *agent, const struct member_id *to, const struct addr *addr,
+			   enum swim_transport via, size_t len)
 {
-	struct span plain = span_of(cluster->bytes, len);
-	int r = len == 0          ? err_new(-EMSGSIZE)
-		: via == SWIM_UDP ? links_send(cluster->links, loop_now(cluster->thread.loop), to,
-					       addr, plain)
-				  : tcp_send(cluster->tcp, to, addr, plain);
+	struct cluster *cluster = cluster_of(agent);
+	struct span plain = span_of(agent->send_buf, len);
 
+	MUST(len <= SWIM_MAX_STREAM_BYTES);
+	int r = len == 0 ? err_new(-EMSGSIZE)
+		: via == SWIM_UDP
+			? links_send(cluster->links, loop_now(agent->loop), to, addr, plain)
+			: tcp_send(cluster->tcp, to, addr, plain);
 	if (r < 0 || r == LINKS_DROPPED)
 		count(cluster, CLUSTER_METRIC_SEND_FAILURES, 1);
 	else
 		count(cluster, CLUSTER_METRIC_MESSAGES_OUT, 1);
 }
 
-void drive_send(struct cluster *cluster, const struct member_id *to, const struct addr *addr,
+void agent_send(struct agent *agent, const struct member_id *to, const struct addr *addr,
 		enum swim_transport via, size_t len)
 {
-	if (!cluster->cut.is_mute || !drive_is_beyond_cut(cluster, to))
-		drive_send_anyway(cluster, to, addr, via, len);
+	const struct cluster *cluster = cluster_of(agent);
+
+	if (!cluster->cut.is_mute || !agent_is_partitioned_from(cluster, to))
+		agent_send_unfiltered(agent, to, addr, via, len);
 }
 
-static void send_one(struct cluster *cluster, const struct swim_send *send)
+static void send_one(struct agent *agent, const struct swim_send *send)
 {
 	size_t max = send->via == SWIM_UDP ? (size_t)SWIM_MAX_DATAGRAM_BYTES
 					   : (size_t)SWIM_MAX_STREAM_BYTES;
-	size_t len = wire_encode(&cluster->out, &send->message, cluster->bytes, max);
+	size_t len = wire_encode(&agent->out, &send->message, agent->send_buf, max);
 
-	drive_send(cluster, send->to_known ? &send->to : NULL, &send->addr, send->via, len);
+	agent_send(agent, send->to_known ? &send->to : NULL, &send->addr, send->via, len);
 }
 
 static void keep_lines(struct cluster *cluster, const struct swim_actions *actions)
@@ -96,18 +102,28 @@ static void keep_lines(struct cluster *cluster, const struct swim_actions *actio
 	tcp_keep(cluster->tcp, keep, actions->n_keep);
 }
 
-const struct certificate *drive_certificate(const struct cluster *cluster,
-					    const struct member_id *id)
+const struct certificate *agent_certificate(const struct agent *agent, const struct member_id *id)
 {
-	const struct member *member = groups_member(cluster->groups, id);
+	const struct member *member = groups_member(agent->groups, id);
 
 	return member ? proof_certificate(member->key) : NULL;
 }
 
+const struct certificate *agent_tcp_certificate(struct agent *agent, const struct member_id *id)
+{
+	return tcp_certificate(cluster_of(agent)->tcp, id);
+}
+
+void agent_disconnect(struct agent *agent, const struct member_id *id)
+{
+	links_forget(cluster_of(agent)->links, id);
+	tcp_forget(cluster_of(agent)->tcp, id);
+}
+
 static void note_change(struct cluster *cluster, uint32_t group, const struct swim_change *change)
 {
-	const struct member *member = groups_member(cluster->groups, &change->id);
-	const struct certificate *certificate = drive_certificate(cluster, &change->id);
+	const struct member *member = groups_member(cluster->agent.groups, &change->id);
+	const struct certificate *certificate = agent_certificate(&cluster->agent, &change->id);
 
 	/* Whoever comes back has no session of ours any more: greet at once. */
 	if (!member || !member_is_live(member->state))
@@ -125,7 +141,7 @@ static void note_change(struct cluster *cluster, uint32_t group, const struct sw
 
 static void say_clash(struct cluster *cluster)
 {
-	LOG_ERROR("cluster.identity_clash", kv_str("identity", cluster->conf->identity),
+	LOG_ERROR("cluster.identity_clash", kv_str("identity", cluster->agent.conf->identity),
 		  kv_str("do",
 			 "stop one of the processes, and admit it with a new identity directory"));
 }
@@ -134,17 +150,15 @@ static void publish_view(struct cluster *cluster)
 {
 	const struct subscriber *subscriber;
 
-	drive_keys_look(cluster);
+	CHANNELS_CALL(cluster, before_view);
 	struct view *view = view_build(cluster);
 	if (!view)
 		return; /* the next change tries again */
-	drive_stale_view(cluster, view);
-	view_unref(cluster->view);
-	cluster->view = view;
+	CHANNELS_CALL(cluster, fill_view, view);
+	view_unref(cluster->agent.view);
+	cluster->agent.view = view;
 	cluster->view_due = false;
-	drive_events_members(cluster);
-	drive_secrets_members(cluster);
-	drive_feed_members(cluster);
+	CHANNELS_CALL(cluster, members_changed);
 	count(cluster, CLUSTER_METRIC_VIEWS, 1);
 	SLIST_FOREACH(subscriber, &cluster->subscribers, entry)
 	(void)view_give(view, subscriber);
@@ -153,7 +167,7 @@ static void publish_view(struct cluster *cluster)
 static void on_view_timer(void *arg)
 {
 	struct cluster *cluster = drive_enter(arg);
-	size_t n_members = cluster->view ? cluster->view->n_members : 0;
+	size_t n_members = cluster->agent.view ? cluster->agent.view->n_members : 0;
 
 	loop_timer_set(&cluster->view_timer,
 		       mono_add_ms(loop_now(cluster->thread.loop),
@@ -165,11 +179,19 @@ static void on_view_timer(void *arg)
 }
 
 /* The first change is told at once, the next ones are gathered. */
-void drive_view_changed(struct cluster *cluster)
+void agent_view_changed(struct agent *agent)
 {
+	struct cluster *cluster = cluster_of(agent);
+
 	cluster->view_due = true;
 	if (cluster->view_timer.at.ns == MONO_NEVER.ns)
 		loop_timer_set(&cluster->view_timer, loop_now(cluster->thread.loop));
+}
+
+void agent_evictions_changed(struct agent *agent)
+{
+	CHANNELS_CALL(cluster_of(agent), evictions_changed);
+	agent_view_changed(agent);
 }
 
 static void on_act(void *arg, const struct swim_actions *actions)
@@ -177,11 +199,11 @@ static void on_act(void *arg, const struct swim_actions *actions)
 	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
 
 	if (actions->incarnation_raised &&
-	    identity_raise_incarnation(cluster->identity, actions->incarnation) < 0)
+	    identity_raise_incarnation(cluster->agent.identity, actions->incarnation) < 0)
 		LOG_ERROR("cluster.incarnation_unsaved",
-			  kv_str("file", cluster->identity->incarnation_path));
+			  kv_str("file", cluster->agent.identity->incarnation_path));
 	for (size_t i = 0; i < actions->n_sends; i++)
-		send_one(cluster, &actions->sends[i]);
+		send_one(&cluster->agent, &actions->sends[i]);
 	if (actions->keep_changed)
 		keep_lines(cluster, actions);
 	for (size_t i = 0; i < actions->n_changes; i++)
@@ -189,7 +211,7 @@ static void on_act(void *arg, const struct swim_actions *actions)
 	if (actions->identity_clash)
 		say_clash(cluster);
 	if (actions->view_changed)
-		drive_view_changed(cluster);
+		agent_view_changed(&cluster->agent);
 }
 
 /* A message is overdue three probe periods after our next probe. on_tick() counts the time down,
@@ -197,7 +219,7 @@ static void on_act(void *arg, const struct swim_actions *actions)
 static void reset_deaf_timer(struct cluster *cluster)
 {
 	enum { OVERDUE_PERIODS = 3 };
-	const struct swim *wan = groups_swim(cluster->groups, LEVEL_WAN);
+	const struct swim *wan = groups_swim(cluster->agent.groups, LEVEL_WAN);
 	int64_t period_ms = cluster->groups_conf.numbers[LEVEL_WAN].probe_period_ms;
 	int64_t probe_in_ms =
 		wan ? mono_diff_ms(swim_next_probe_at(wan), loop_now(cluster->thread.loop)) : 0;
@@ -205,24 +227,26 @@ static void reset_deaf_timer(struct cluster *cluster)
 	cluster->deaf_in_ms = MAX(probe_in_ms, period_ms) + OVERDUE_PERIODS * period_ms;
 }
 
-void drive_step(struct cluster *cluster, const struct swim_event *event)
+void agent_step(struct agent *agent, const struct swim_event *event)
 {
+	struct cluster *cluster = cluster_of(agent);
+
 	loop_timer_set(&cluster->swim_timer,
-		       groups_step(cluster->groups, loop_now(cluster->thread.loop), event));
+		       groups_step(agent->groups, loop_now(agent->loop), event));
 	if (event->kind == SWIM_RECEIVED)
 		reset_deaf_timer(cluster);
 }
 
-bool drive_is_deaf(const struct cluster *cluster)
+bool agent_is_isolated(const struct cluster *cluster)
 {
 	return cluster->deaf_in_ms <= 0;
 }
 
-void drive_publish(struct cluster *cluster, uint32_t key, struct span bytes)
+void agent_publish(struct agent *agent, uint32_t key, struct span bytes)
 {
 	const struct swim_event event = { .kind = SWIM_PUBLISH, .key = key, .bytes = bytes };
 
-	drive_step(cluster, &event);
+	agent_step(agent, &event);
 }
 
 /* --- what comes in -------------------------------------------------------------------------- */
@@ -249,7 +273,7 @@ static void on_rejected(void *arg, const struct addr *from, enum reject why)
 {
 	struct cluster *cluster = drive_enter(arg);
 
-	cluster_metrics_rejected(&cluster->metrics, why);
+	cluster_metrics_rejected(&cluster->agent.metrics, why);
 	if (is_worth_a_line(cluster, why))
 		LOG_WARN("cluster.rejected", kv_addr("from", from),
 			 kv_str("reason", reject_word(why)));
@@ -283,8 +307,8 @@ static void on_refused(void *arg, const struct addr *by, enum seal_hint why)
 	if (mono_before(now, cluster->refused_at))
 		return;
 	cluster->refused_at = mono_add_ms(now, REFUSED_SAY_MS);
-	LOG_ERROR("cluster.refused", kv_addr("by", by), kv_str("keyring", cluster->conf->keyring),
-		  kv_str("do", refusal_text(why)));
+	LOG_ERROR("cluster.refused", kv_addr("by", by),
+		  kv_str("keyring", cluster->agent.conf->keyring), kv_str("do", refusal_text(why)));
 }
 
 static void on_met(void *arg, const struct proven_member *other, const struct addr *addr)
@@ -306,7 +330,8 @@ static void drop_disallowed(struct cluster *cluster, struct door *door,
 
 	for (size_t i = 0; allowed && i < message->n_facts; i++) {
 		const struct swim_fact *fact = &message->facts[i];
-		const struct certificate *certificate = drive_certificate(cluster, &fact->owner);
+		const struct certificate *certificate =
+			agent_certificate(&cluster->agent, &fact->owner);
 
 		if (certificate && !content_allowed(fact->key, certificate->roles))
 			on_rejected(cluster, from, REJECT_FACT);
@@ -317,20 +342,31 @@ static void drop_disallowed(struct cluster *cluster, struct door *door,
 	message->n_facts = n;
 }
 
+/* Returns whether a channel has taken the message. */
+static bool offer_to_channels(struct cluster *cluster, const struct member_id *from,
+			      const struct addr *addr, struct span plain, bool is_partitioned)
+{
+	for (size_t i = 0; i < cluster->n_channels; i++) {
+		const struct cluster_channel *channel = cluster_channels[i];
+
+		if (channel->receive && (!is_partitioned || channel->ignores_partition) &&
+		    channel->receive(&cluster->agent, from, addr, plain))
+			return true;
+	}
+	return false;
+}
+
 /* False: it is not for the core of membership. */
 static bool decode(struct cluster *cluster, struct door *door, const struct member_id *from,
 		   const struct addr *addr, struct span plain, struct swim_message *message)
 {
 	int r = wire_decode(door, plain, message);
 
-	if (cluster->cut.is_deaf && drive_is_beyond_cut(cluster, from)) {
-		(void)drive_letters_hear(cluster, from, addr, plain);
+	if (cluster->cut.is_deaf && agent_is_partitioned_from(cluster, from)) {
+		(void)offer_to_channels(cluster, from, addr, plain, true);
 		return false;
 	}
-	if (r == WIRE_UNKNOWN && (drive_events_hear(cluster, from, addr, plain) ||
-				  drive_secrets_hear(cluster, from, addr, plain) ||
-				  drive_feed_hear(cluster, from, plain) ||
-				  drive_letters_hear(cluster, from, addr, plain)))
+	if (r == WIRE_UNKNOWN && offer_to_channels(cluster, from, addr, plain, false))
 		return false;
 	if (r != WIRE_OK) {
 		on_rejected(cluster, addr, REJECT_CONTENT);
@@ -347,14 +383,14 @@ static void on_datagram_message(void *arg, const struct member_id *from, const s
 	struct cluster *cluster = drive_enter(arg);
 	struct swim_message message;
 
-	if (!decode(cluster, &cluster->in, from, addr, plain, &message))
+	if (!decode(cluster, &cluster->agent.in, from, addr, plain, &message))
 		return;
 	const struct swim_event event = { .kind = SWIM_RECEIVED,
 					  .from = *from,
 					  .addr = *addr,
 					  .via = SWIM_UDP,
 					  .message = &message };
-	drive_step(cluster, &event);
+	agent_step(&cluster->agent, &event);
 }
 
 static void on_datagram(void *arg, const struct addr *from, struct span packet, int64_t waited_ms)
@@ -410,14 +446,12 @@ static void on_line_message(void *arg, const struct member_id *from, const struc
 	item->from = *from;
 	item->addr = *addr;
 	door_init(&item->door, plain.len);
-	STAILQ_INSERT_TAIL(&cluster->inbox, item, entry);
-	cluster->n_inbox++;
 	if (decode(cluster, &item->door, from, addr, plain, &item->message)) {
+		STAILQ_INSERT_TAIL(&cluster->inbox, item, entry);
+		cluster->n_inbox++;
 		loop_defer(cluster->thread.loop, &cluster->work_task);
 		return;
 	}
-	STAILQ_REMOVE(&cluster->inbox, item, inbox_item, entry);
-	cluster->n_inbox--;
 	door_fini(&item->door);
 	free(item);
 }
@@ -436,7 +470,7 @@ static void inbox_step(struct cluster *cluster)
 					  .message = &piece,
 					  .more = more };
 
-	drive_step(cluster, &event);
+	agent_step(&cluster->agent, &event);
 	if (!more)
 		inbox_drop_first(cluster);
 }
@@ -453,7 +487,7 @@ static void tell_evidence(struct cluster *cluster)
 						  .from = evidence[i].id,
 						  .addr = evidence[i].addr,
 						  .evidence = evidence[i].what };
-		drive_step(cluster, &event);
+		agent_step(&cluster->agent, &event);
 	}
 }
 
@@ -492,7 +526,7 @@ static void on_swim_timer(void *arg)
 {
 	const struct swim_event event = { .kind = SWIM_TICK };
 
-	drive_step(drive_enter(arg), &event);
+	agent_step(&drive_enter(arg)->agent, &event);
 }
 
 static void on_tick(void *arg)
@@ -509,19 +543,19 @@ static void on_tick(void *arg)
 static void count_members(struct cluster *cluster)
 {
 	int64_t n[MEMBER_LEFT + 1] = { 0 };
-	const struct view *view = cluster->view;
+	const struct view *view = cluster->agent.view;
 
 	for (size_t i = 0; view && i < view->n_members; i++)
 		n[view->members[i].state] += !view->members[i].remembered;
 	for (int state = MEMBER_ALIVE; state <= MEMBER_LEFT; state++)
-		metric_set(cluster->metrics.block,
+		metric_set(cluster->agent.metrics.block,
 			   (size_t)CLUSTER_METRIC_MEMBERS_ALIVE + (size_t)state, n[state]);
 }
 
 static void say_post(struct cluster *cluster)
 {
-	enum member_post post = groups_post(cluster->groups);
-	size_t n_untold = groups_n_untold(cluster->groups);
+	enum member_post post = groups_post(cluster->agent.groups);
+	size_t n_untold = groups_n_untold(cluster->agent.groups);
 
 	if (post != cluster->post)
 		LOG_INFO("cluster.post", kv_str("from", member_post_name(cluster->post)),
@@ -537,13 +571,13 @@ static void say_when_alone(struct cluster *cluster)
 {
 	mono_t now = loop_now(cluster->thread.loop);
 
-	if (cluster->has_met || cluster->conf->n_join == 0 ||
+	if (cluster->has_met || cluster->agent.conf->n_join == 0 ||
 	    mono_diff_ms(now, cluster->started_at) < ALONE_FIRST_MS ||
 	    mono_before(now, cluster->alone_at))
 		return;
 	cluster->alone_at = mono_add_ms(now, ALONE_SAY_MS);
-	LOG_WARN("cluster.alone", kv_uint("seeds", cluster->conf->n_join),
-		 kv_str("first", cluster->conf->join[0]),
+	LOG_WARN("cluster.alone", kv_uint("seeds", cluster->agent.conf->n_join),
+		 kv_str("first", cluster->agent.conf->join[0]),
 		 kv_str("do", "check cluster.join, the firewall (UDP and TCP) and the keyring"));
 }
 
@@ -553,15 +587,13 @@ static void on_second(void *arg)
 
 	loop_timer_set(&cluster->second_timer,
 		       mono_add_ms(loop_now(cluster->thread.loop), SECOND_MS));
-	cluster_metrics_take(&cluster->metrics, cluster->groups);
+	cluster_metrics_take(&cluster->agent.metrics, cluster->agent.groups);
 	say_post(cluster);
 	count_members(cluster);
-	drive_keys_second(cluster);
-	drive_stale_second(cluster);
 	say_when_alone(cluster);
-	remembered_second(cluster);
-	if (cluster->view && cluster->view->is_deaf != drive_is_deaf(cluster))
-		drive_view_changed(cluster);
+	CHANNELS_CALL(cluster, every_second);
+	if (cluster->agent.view && cluster->agent.view->is_deaf != agent_is_isolated(cluster))
+		agent_view_changed(&cluster->agent);
 }
 
 static void on_seeds(const struct addr *addrs, size_t n, void *arg)
@@ -572,8 +604,8 @@ static void on_seeds(const struct addr *addrs, size_t n, void *arg)
 	_Static_assert((int)SEEDS_MAX_ADDRS <= (int)SWIM_MAX_SEEDS, "the core takes all seeds");
 	cluster->is_only_seed = n == 1 && addr_eq(&addrs[0], &cluster->addr);
 	if (cluster->is_only_seed)
-		drive_view_changed(cluster);
-	drive_step(cluster, &event);
+		agent_view_changed(&cluster->agent);
+	agent_step(&cluster->agent, &event);
 }
 
 /* --- start and stop ------------------------------------------------------------------------- */
@@ -594,19 +626,28 @@ static const struct tcp_out tcp_out = {
 	.rejected = on_rejected,
 };
 
-struct swim_self drive_self(const struct cluster *cluster)
+static struct swim_self drive_self(const struct cluster *cluster)
 {
 	return (struct swim_self){
-		.id = cluster->identity->certificate.id,
+		.id = cluster->agent.identity->certificate.id,
 		.addr = cluster->addr,
-		.certificate = identity_certificate(cluster->identity),
-		.incarnation = cluster->identity->incarnation,
+		.certificate = identity_certificate(cluster->agent.identity),
+		.incarnation = cluster->agent.identity->incarnation,
 	};
+}
+
+int agent_new_swim(struct agent *agent, const struct swim_env *env, struct swim **ret_swim)
+{
+	const struct cluster *cluster = cluster_of(agent);
+	const struct swim_self self = drive_self(cluster);
+
+	return err_pass(
+		swim_new(&cluster->groups_conf.numbers[LEVEL_WAN], env, &self, 1, ret_swim));
 }
 
 static bool is_evicted(void *arg, const struct member_id *id)
 {
-	return evictions_has(&OBJ_CAST(struct cluster, arg, CLUSTER_KIND)->evictions, id);
+	return evictions_has(&OBJ_CAST(struct cluster, arg, CLUSTER_KIND)->agent.evictions, id);
 }
 
 static int start_core(struct cluster *cluster)
@@ -618,17 +659,17 @@ static int start_core(struct cluster *cluster)
 
 	if (r < 0)
 		return err_pass(r);
-	proof_init(&cluster->proof, cluster->identity, cluster->thread.loop);
+	proof_init(&cluster->proof, cluster->agent.identity, cluster->thread.loop);
 	*conf = (struct groups_conf){ .env = &cluster->proof.env,
 				      .certificate = proof_certificate,
 				      .act = on_act,
 				      .is_evicted = is_evicted,
 				      .arg = cluster,
-				      .role = cluster->role };
-	if (timing_resolve(&cluster->conf->timing, &conf->numbers[LEVEL_WAN]))
+				      .role = cluster->agent.role };
+	if (timing_resolve(&cluster->agent.conf->timing, &conf->numbers[LEVEL_WAN]))
 		return err_new(-EINVAL);
-	conf->numbers[LEVEL_REGION] = timing_in_region(&cluster->conf->timing);
-	return err_pass(groups_new(conf, &self, seed, &cluster->groups));
+	conf->numbers[LEVEL_REGION] = timing_in_region(&cluster->agent.conf->timing);
+	return err_pass(groups_new(conf, &self, seed, &cluster->agent.groups));
 }
 
 static int start_transport(struct cluster *cluster)
@@ -642,49 +683,23 @@ static int start_transport(struct cluster *cluster)
 		r = tcp_new(loop, &cluster->self, cluster->tcp_fd, &tcp_out, cluster,
 			    &cluster->tcp);
 	if (r == 0)
-		r = seeds_new(loop, cluster->conf->join, cluster->conf->n_join, on_seeds, cluster,
-			      &cluster->seeds);
+		r = seeds_new(loop, cluster->agent.conf->join, cluster->agent.conf->n_join,
+			      on_seeds, cluster, &cluster->seeds);
 	return r < 0 ? err_pass(r) : 0;
 }
 
-struct span drive_pack_node(const struct cluster *cluster, const struct public_ports *ports,
-			    uint8_t *at)
+int agent_start(struct cluster *cluster, const struct cluster_start *start)
 {
-	const struct node_conf *conf = cluster->node;
-	struct content_node node = { .has_location = conf->location.set,
-				     .latitude = conf->location.latitude,
-				     .longitude = conf->location.longitude,
-				     .capacity_rps = conf->capacity.requests_per_second,
-				     .rescue_addr = cluster->rescue_addr,
-				     .ports = *ports,
-				     .version = MERIDIAN_VERSION };
-
-	node.n_addresses = MIN(conf->n_addresses, (size_t)MEMBER_MAX_ADDRESSES);
-	if (node.n_addresses > 0)
-		memcpy(node.addresses, conf->addresses, node.n_addresses * sizeof(struct addr));
-	return span_of(at, content_pack_node(&node, at));
-}
-
-static void say_who_we_are(struct cluster *cluster)
-{
-	uint8_t bytes[CONTENT_MAX_BYTES];
-
-	drive_publish(cluster, CONTENT_NODE,
-		      drive_pack_node(cluster, &cluster->first_ports, bytes));
-	drive_publish(
-		cluster, CONTENT_DRAIN,
-		span_of(bytes, content_pack_drain(cluster->is_draining, REPORT_FRESH, bytes)));
-	drive_keys_say(cluster);
-}
-
-int drive_start(struct cluster *cluster)
-{
+	struct agent *agent = &cluster->agent;
 	struct loop *loop = cluster->thread.loop;
 	mono_t now = loop_now(loop);
 
+	agent->loop = loop;
+	agent->mailbox = &cluster->thread.mailbox;
+	agent->signer = &cluster->proof.env;
 	STAILQ_INIT(&cluster->inbox);
-	door_init(&cluster->in, SWIM_MAX_DATAGRAM_BYTES + CONTENT_MAX_BYTES);
-	door_init(&cluster->out, SWIM_MAX_STREAM_BYTES);
+	door_init(&agent->in, SWIM_MAX_DATAGRAM_BYTES + CONTENT_MAX_BYTES);
+	door_init(&agent->out, SWIM_MAX_STREAM_BYTES);
 	loop_timer_init(&cluster->swim_timer, loop, on_swim_timer, cluster);
 	loop_timer_init(&cluster->tick_timer, loop, on_tick, cluster);
 	loop_timer_init(&cluster->second_timer, loop, on_second, cluster);
@@ -692,11 +707,8 @@ int drive_start(struct cluster *cluster)
 	cluster->work_task = (struct loop_task){ .fn = on_work, .arg = cluster };
 	cluster->turn_task = (struct loop_task){ .fn = on_turn_end, .arg = cluster };
 	cluster->started_at = cluster->refused_at = cluster->alone_at = now;
-	cluster->bytes = malloc(SWIM_MAX_STREAM_BYTES);
-	int r = cluster->bytes ? errands_new(&cluster->thread.mailbox, &cluster->errands)
-			       : err_new(-ENOMEM);
-	if (r == 0)
-		r = start_core(cluster);
+	agent->send_buf = malloc(SWIM_MAX_STREAM_BYTES);
+	int r = agent->send_buf ? start_core(cluster) : err_new(-ENOMEM);
 	if (r == 0)
 		r = start_transport(cluster);
 	if (r < 0)
@@ -704,38 +716,34 @@ int drive_start(struct cluster *cluster)
 	loop_timer_set(&cluster->swim_timer, now);
 	loop_timer_set(&cluster->tick_timer, now);
 	loop_timer_set(&cluster->second_timer, now);
-	say_who_we_are(cluster);
-	remembered_load(cluster);
-	r = drive_events_start(cluster);
+	while (r == 0 && cluster_channels[cluster->n_channels]) {
+		const struct cluster_channel *channel = cluster_channels[cluster->n_channels++];
+
+		r = channel->start ? channel->start(agent, start) : 0;
+	}
 	if (r == 0)
-		r = drive_secrets_start(cluster);
-	if (r == 0)
-		r = drive_feed_start(cluster);
-	publish_view(cluster);
+		publish_view(cluster);
 	return err_pass(r);
 }
 
-void drive_stop(struct cluster *cluster)
+void agent_stop(struct cluster *cluster)
 {
 	loop_timer_stop(&cluster->swim_timer);
 	loop_timer_stop(&cluster->tick_timer);
 	loop_timer_stop(&cluster->second_timer);
 	loop_timer_stop(&cluster->view_timer);
 	loop_undefer(cluster->thread.loop, &cluster->work_task);
-	drive_events_stop(cluster);
-	drive_secrets_stop(cluster);
-	drive_feed_stop(cluster);
-	drive_stale_stop(cluster);
+	CHANNELS_CALL(cluster, stop);
 	seeds_free(cluster->seeds);
 	tcp_free(cluster->tcp);
 	links_free(cluster->links);
 	udp_free(cluster->udp);
-	remembered_end(cluster);
-	groups_free(cluster->groups);
+	CHANNELS_CALL(cluster, finish);
+	groups_free(cluster->agent.groups);
 	loop_undefer(cluster->thread.loop, &cluster->turn_task);
 	while (cluster->n_inbox > 0)
 		inbox_drop_first(cluster);
-	door_fini(&cluster->in);
-	door_fini(&cluster->out);
-	free(cluster->bytes);
+	door_fini(&cluster->agent.in);
+	door_fini(&cluster->agent.out);
+	free(cluster->agent.send_buf);
 }

@@ -5,7 +5,6 @@
  */
 #include "cluster/agent/cluster_priv.h"
 #include "core/base/error.h"
-#include "core/base/obj.h"
 
 bool names_have(const char *names, struct span name)
 {
@@ -18,40 +17,24 @@ bool names_have(const char *names, struct span name)
 	return false;
 }
 
-bool drive_is_beyond_cut(const struct cluster *cluster, const struct member_id *id)
+bool agent_is_partitioned_from(const struct cluster *cluster, const struct member_id *id)
 {
-	const struct certificate *certificate = id ? drive_certificate(cluster, id) : NULL;
+	const struct certificate *certificate = id ? agent_certificate(&cluster->agent, id) : NULL;
 
 	return !cluster->cut.regions[0] || !certificate ||
 	       names_have(cluster->cut.regions, span_str(certificate->region));
 }
 
-struct cutting {
-	struct mail mail;
-	struct cluster *cluster;
-	struct cluster_cut cut;
-};
-
-static void on_cut_mail(struct mail *mail, bool dropped)
+static void on_partition(struct agent *agent, const void *args, struct span bytes)
 {
-	struct cutting *cutting = CONTAINER_OF(mail, struct cutting, mail);
+	struct cluster *cluster = cluster_of(agent_enter(agent));
 
-	if (!dropped) {
-		struct cluster *cluster = drive_enter(cutting->cluster);
-
-		cluster->cut = cutting->cut;
-		tcp_hang_up(cluster->tcp, cluster->cut.hangs_up);
-	}
-	free(cutting);
+	(void)bytes;
+	cluster->cut = *(const struct cluster_cut *)args;
+	tcp_hang_up(cluster->tcp, cluster->cut.hangs_up);
 }
 
 int cluster_cut(struct cluster *cluster, const struct cluster_cut *cut)
 {
-	struct cutting *cutting = malloc(sizeof(*cutting));
-
-	if (!cutting)
-		return err_new(-ENOMEM);
-	*cutting = (struct cutting){ .mail.fn = on_cut_mail, .cluster = cluster, .cut = *cut };
-	mailbox_post(&cluster->thread.mailbox, &cutting->mail);
-	return 0;
+	return err_pass(agent_post(cluster, on_partition, AGENT_ARGS(*cut), SPAN_NONE));
 }

@@ -8,10 +8,7 @@
 #include <time.h>
 
 #include "cluster/agent/cluster_priv.h"
-#include "cluster/codec/service_codec.h"
-#include "cluster/conf/cluster_conf.h"
 #include "core/base/error.h"
-#include "core/base/obj.h"
 #include "core/log/log.h"
 
 enum {
@@ -29,27 +26,45 @@ static int wrong(const char *what, const char *reason)
 	return err_new(-EINVAL);
 }
 
-static int open_identity(struct cluster *cluster, enum member_role role)
+static int open_identity(struct cluster *cluster)
 {
+	struct agent *agent = &cluster->agent;
 	char reterr[IDENTITY_ERROR_MAX] = "";
-	int r = keyring_load(cluster->conf->keyring, &cluster->keyring, reterr);
+	int r = keyring_load(agent->conf->keyring, &agent->keyring, reterr);
 
 	if (r < 0) {
-		(void)wrong(cluster->conf->keyring, reterr);
+		(void)wrong(agent->conf->keyring, reterr);
 		return err_pass(r);
 	}
-	r = identity_open(cluster->conf->identity, &cluster->keyring, time(NULL),
-			  &cluster->identity, reterr);
+	r = identity_open(agent->conf->identity, &agent->keyring, time(NULL), &agent->identity,
+			  reterr);
 	if (r < 0) {
-		(void)wrong(cluster->conf->identity, reterr);
+		(void)wrong(agent->conf->identity, reterr);
 		return err_pass(r);
 	}
-	cluster->self = (struct handshake_self){ &cluster->keyring, cluster->identity,
-						 &cluster->evictions };
-	memcpy(cluster->authority, cluster->keyring.cluster_public, CRYPTO_KEY_BYTES);
-	if (!node_matches_certificate(cluster->node, role, &cluster->identity->certificate, reterr))
-		return wrong(cluster->conf->identity, reterr);
-	return err_pass(drive_keys_load(cluster));
+	cluster->self =
+		(struct handshake_self){ &agent->keyring, agent->identity, &agent->evictions };
+	memcpy(cluster->authority, agent->keyring.cluster_public, CRYPTO_KEY_BYTES);
+	if (!node_matches_certificate(agent->node, agent->role, &agent->identity->certificate,
+				      reterr))
+		return wrong(agent->conf->identity, reterr);
+	return 0;
+}
+
+static int load_channels(struct cluster *cluster)
+{
+	int r = 0;
+
+	MUST(!cluster_channels[CLUSTER_MAX_CHANNELS]);
+	for (size_t i = 0; r == 0 && cluster_channels[i]; i++) {
+		const struct cluster_channel *channel = cluster_channels[i];
+
+		cluster->agent.channel_states[i] = calloc(1, channel->state_size);
+		if (!cluster->agent.channel_states[i])
+			return err_new(-ENOMEM);
+		r = channel->load ? channel->load(&cluster->agent) : 0;
+	}
+	return err_pass(r);
 }
 
 static struct sock_wish socket_wish(enum sock_type type, const struct addr *addr)
@@ -67,13 +82,14 @@ static struct sock_wish socket_wish(enum sock_type type, const struct addr *addr
  * TCP has that one free is luck, so it is asked again. */
 static int open_sockets(struct cluster *cluster, struct sock_registry *socks)
 {
-	bool chosen = addr_port(&cluster->conf->listen) == 0;
+	const struct cluster_conf *conf = cluster->agent.conf;
+	bool chosen = addr_port(&conf->listen) == 0;
 	struct sock_wish wish;
-	struct addr listen = cluster->conf->listen, bound, tcp_bound;
+	struct addr listen = conf->listen, bound, tcp_bound;
 	int r = 0;
 
 	if (addr_is_dual_stack(&listen)) /* a member gossips in one address family */
-		listen = addr_any(cluster->conf->advertise.any.sa_family, addr_port(&listen));
+		listen = addr_any(conf->advertise.any.sa_family, addr_port(&listen));
 	for (int tries = chosen ? MAX_PORT_TRIES : 1; tries > 0; tries--) {
 		wish = socket_wish(SOCK_TYPE_DATAGRAM, &listen);
 		r = sock_get(socks, &wish, &cluster->udp_fd, &bound);
@@ -90,7 +106,7 @@ static int open_sockets(struct cluster *cluster, struct sock_registry *socks)
 		sock_error_log(&wish, r);
 		return err_pass(r);
 	}
-	cluster->addr = cluster->conf->advertise.len != 0 ? cluster->conf->advertise : bound;
+	cluster->addr = conf->advertise.len != 0 ? conf->advertise : bound;
 	return 0;
 }
 
@@ -104,28 +120,30 @@ static void cluster_free(struct cluster *cluster)
 		SLIST_REMOVE_HEAD(&cluster->subscribers, entry);
 		free(subscriber);
 	}
-	view_unref(cluster->view);
-	identity_close(cluster->identity);
-	cluster_metrics_fini(&cluster->metrics);
-	crypto_wipe(&cluster->keyring, sizeof(cluster->keyring));
+	for (size_t i = 0; cluster_channels[i]; i++)
+		free(cluster->agent.channel_states[i]);
+	view_unref(cluster->agent.view);
+	identity_close(cluster->agent.identity);
+	cluster_metrics_fini(&cluster->agent.metrics);
+	crypto_wipe(&cluster->agent.keyring, sizeof(cluster->agent.keyring));
 	OBJ_FREE(cluster);
 }
 
 static void on_end(void *arg)
 {
-	drive_stop(OBJ_CAST(struct cluster, arg, CLUSTER_KIND));
+	agent_stop(OBJ_CAST(struct cluster, arg, CLUSTER_KIND));
 }
 
-static int start_thread(struct cluster *cluster, struct view **ret_view)
+static int start_thread(struct cluster *cluster, const struct cluster_start *start)
 {
-	int r = cluster_metrics_init(&cluster->metrics);
+	int r = cluster_metrics_init(&cluster->agent.metrics);
 
 	if (r == 0)
 		r = loop_thread_init(&cluster->thread, "cluster", on_end, cluster);
 	if (r == 0)
-		r = drive_start(cluster);
-	if (r == 0 && ret_view)
-		*ret_view = cluster->view ? view_ref(cluster->view) : NULL;
+		r = agent_start(cluster, start);
+	if (r == 0 && start->ret_view)
+		*start->ret_view = cluster->agent.view ? view_ref(cluster->agent.view) : NULL;
 	if (r == 0)
 		r = loop_thread_start(&cluster->thread);
 	return r < 0 ? err_pass(r) : 0;
@@ -137,32 +155,25 @@ int cluster_start(const struct cluster_start *start, struct cluster **ret_cluste
 
 	if (!cluster)
 		return err_new(-ENOMEM);
-	cluster->node = start->node;
-	cluster->conf = start->cluster;
-	cluster->role = start->role;
-	cluster->rescue_addr = start->rescue_addr;
-	cluster->is_draining = start->is_draining;
-	cluster->first_ports = start->ports;
-	cluster->reader = start->reader;
-	if (start->keeper)
-		cluster->keeper = *start->keeper;
-	if (start->surveyor)
-		cluster->surveyor = *start->surveyor;
-	if (start->doer)
-		cluster->doer = *start->doer;
+	cluster->agent.kind = AGENT_KIND;
+	cluster->agent.node = start->node;
+	cluster->agent.conf = start->cluster;
+	cluster->agent.role = start->role;
 	SLIST_INIT(&cluster->subscribers);
-	int r = open_identity(cluster, start->role);
+	int r = open_identity(cluster);
+	if (r == 0)
+		r = load_channels(cluster);
 	if (r == 0)
 		r = open_sockets(cluster, start->socks);
 	if (r == 0)
-		r = start_thread(cluster, start->ret_view);
+		r = start_thread(cluster, start);
 	if (r < 0) {
 		cluster_free(cluster);
 		return err_pass(r);
 	}
 	LOG_INFO("cluster.started", kv_str("member", start->node->name),
 		 kv_str("region", start->node->region), kv_addr("listen", &cluster->addr),
-		 kv_uint("incarnation", cluster->identity->incarnation));
+		 kv_uint("incarnation", cluster->agent.identity->incarnation));
 	*ret_cluster = cluster;
 	return 0;
 }
@@ -189,12 +200,12 @@ static void on_stop_mail(struct mail *mail, bool dropped)
 
 	if (dropped)
 		return;
-	if (!order->leave || groups_alone(cluster->groups)) {
+	if (!order->leave || groups_alone(cluster->agent.groups)) {
 		loop_stop(cluster->thread.loop);
 		return;
 	}
-	cluster->leaving = true;
-	drive_step(cluster, &event);
+	cluster->agent.leaving = true;
+	agent_step(&cluster->agent, &event);
 	loop_timer_init(&order->timer, cluster->thread.loop, on_left, cluster);
 	loop_timer_set(&order->timer, mono_add_ms(loop_now(cluster->thread.loop), LEAVE_MS));
 }
@@ -223,198 +234,82 @@ void cluster_hand_over(struct cluster *cluster)
 	end_thread(cluster, false);
 }
 
-struct subscribing {
-	struct mail mail;
-	struct cluster *cluster;
-	struct subscriber *subscriber;
-};
-
 static void on_subscribe_mail(struct mail *mail, bool dropped)
 {
-	struct subscribing *subscribing = CONTAINER_OF(mail, struct subscribing, mail);
-	struct cluster *cluster = subscribing->cluster;
+	struct subscriber *subscriber = CONTAINER_OF(mail, struct subscriber, mail);
+	struct cluster *cluster = subscriber->cluster;
 
 	if (dropped) {
-		free(subscribing->subscriber);
-	} else {
-		SLIST_INSERT_HEAD(&cluster->subscribers, subscribing->subscriber, entry);
-		if (cluster->view)
-			(void)view_give(cluster->view, subscribing->subscriber);
+		free(subscriber);
+		return;
 	}
-	free(subscribing);
+	SLIST_INSERT_HEAD(&cluster->subscribers, subscriber, entry);
+	if (cluster->agent.view)
+		(void)view_give(cluster->agent.view, subscriber);
 }
 
 int cluster_subscribe(struct cluster *cluster, struct mailbox *mailbox, cluster_view_fn fn,
 		      void *arg)
 {
-	struct subscribing *subscribing = calloc(1, sizeof(*subscribing));
-	struct subscriber *subscriber = calloc(1, sizeof(*subscriber));
+	struct subscriber *subscriber = malloc(sizeof(*subscriber));
 
-	if (!subscribing || !subscriber) {
-		free(subscribing);
-		free(subscriber);
+	if (!subscriber)
 		return err_new(-ENOMEM);
-	}
-	*subscriber = (struct subscriber){ .mailbox = mailbox, .fn = fn, .arg = arg };
-	subscribing->mail.fn = on_subscribe_mail;
-	subscribing->cluster = cluster;
-	subscribing->subscriber = subscriber;
-	mailbox_post(&cluster->thread.mailbox, &subscribing->mail);
+	*subscriber =
+		(struct subscriber){ .cluster = cluster, .mailbox = mailbox, .fn = fn, .arg = arg };
+	subscriber->mail.fn = on_subscribe_mail;
+	mailbox_post(&cluster->thread.mailbox, &subscriber->mail);
 	return 0;
 }
 
-/* --- reports -------------------------------------------------------------------------------- */
+/* --- for channels --------------------------------------------------------------------------- */
 
-struct report {
+struct agent *cluster_agent(struct cluster *cluster)
+{
+	return &OBJ_CAST(struct cluster, cluster, CLUSTER_KIND)->agent;
+}
+
+void *channel_state(const struct agent *agent, const struct cluster_channel *channel)
+{
+	size_t i = 0;
+
+	for (; cluster_channels[i] != channel; i++)
+		MUST(cluster_channels[i]); /* the channel has a row in the table */
+	return agent->channel_states[i];
+}
+
+struct agent_call {
 	struct mail mail;
-	struct cluster *cluster;
-	uint32_t key;
-	unsigned n_pages; /* of services: there are so many now; 0: says nothing of them */
-	size_t len;
-	uint8_t bytes[];
+	struct agent *agent;
+	agent_call_fn fn;
+	struct span bytes; /* in `data`, after the arguments */
+	max_align_t data[];
 };
 
-/* Pages that the last report had and this one has not become empty. */
-static void blank_pages(struct cluster *cluster, unsigned n_pages)
+static void on_agent_call(struct mail *mail, bool dropped)
 {
-	for (unsigned page = n_pages; page < cluster->n_service_pages; page++)
-		drive_publish(cluster, CONTENT_SERVICES + page, SPAN_NONE);
-	cluster->n_service_pages = n_pages;
+	struct agent_call *call = CONTAINER_OF(mail, struct agent_call, mail);
+
+	if (!dropped)
+		call->fn(call->agent, call->data, call->bytes);
+	free(call);
 }
 
-static void on_report_mail(struct mail *mail, bool dropped)
+int agent_post(struct cluster *cluster, agent_call_fn fn, struct span args, struct span bytes)
 {
-	struct report *report = CONTAINER_OF(mail, struct report, mail);
+	struct agent_call *call = malloc(sizeof(*call) + args.len + bytes.len);
 
-	if (!dropped && !report->cluster->leaving) {
-		drive_publish(report->cluster, report->key, span_of(report->bytes, report->len));
-		if (report->n_pages > 0)
-			blank_pages(report->cluster, report->n_pages);
-	}
-	free(report);
-}
-
-static int post_report(struct cluster *cluster, uint32_t key, struct span bytes, unsigned n_pages)
-{
-	struct report *report = malloc(sizeof(*report) + bytes.len);
-
-	if (!report)
+	if (!call)
 		return err_new(-ENOMEM);
-	*report = (struct report){
-		.cluster = cluster, .key = key, .n_pages = n_pages, .len = bytes.len
-	};
+	uint8_t *data = (uint8_t *)call->data;
+	*call = (struct agent_call){ { .fn = on_agent_call },
+				     cluster_agent(cluster),
+				     fn,
+				     span_of(data + args.len, bytes.len) };
+	if (args.len > 0)
+		memcpy(data, args.at, args.len);
 	if (bytes.len > 0)
-		memcpy(report->bytes, bytes.at, bytes.len);
-	report->mail.fn = on_report_mail;
-	mailbox_post(&cluster->thread.mailbox, &report->mail);
+		memcpy(data + args.len, bytes.at, bytes.len);
+	mailbox_post(&cluster->thread.mailbox, &call->mail);
 	return 0;
-}
-
-int cluster_report_services(struct cluster *cluster, const struct service_report *services,
-			    size_t n)
-{
-	CLEANUP(free_drop) struct view_service *rows = calloc(n + 1, sizeof(*rows));
-	struct service_pages pages;
-
-	if (!rows)
-		return err_new(-ENOMEM);
-	for (size_t i = 0; i < n; i++)
-		rows[i] = (struct view_service){ .name = services[i].name,
-						 .health = services[i].health,
-						 .share_pct = services[i].share_pct,
-						 .n_origins = services[i].n_origins,
-						 .n_origins_up = services[i].n_origins_up,
-						 .capacity_rps = services[i].capacity_rps };
-	int r = service_pages_pack(rows, n, &pages);
-	for (unsigned page = 0; r == 0 && page < pages.n; page++)
-		r = post_report(cluster, CONTENT_SERVICES + page, buf_span(&pages.pages[page]),
-				page + 1 == pages.n ? pages.n : 0);
-	service_pages_fini(&pages);
-	return err_pass(r);
-}
-
-int cluster_report_load(struct cluster *cluster, const struct load_report *all,
-			const struct service_load *services, size_t n)
-{
-	struct content_load load = { .requests_per_second = all->requests_per_second,
-				     .open_connections = all->open_connections,
-				     .busy_permille = all->busy_permille,
-				     .traffic = all->traffic };
-	uint8_t bytes[CONTENT_MAX_BYTES];
-
-	if (all->errors)
-		load.errors = *all->errors;
-	for (size_t i = 0; i < n; i++)
-		content_add_service_load(&load, services[i].name, services[i].requests_per_second);
-	return post_report(cluster, CONTENT_LOAD, span_of(bytes, content_pack_load(&load, bytes)),
-			   0);
-}
-
-int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports)
-{
-	uint8_t bytes[CONTENT_MAX_BYTES];
-
-	return post_report(cluster, CONTENT_NODE, drive_pack_node(cluster, ports, bytes), 0);
-}
-
-int cluster_report_note(struct cluster *cluster, enum note note, struct span bytes)
-{
-	if (bytes.len > NOTE_MAX_BYTES)
-		return err_new(-EINVAL);
-	return post_report(cluster, CONTENT_NOTES + note, bytes, 0);
-}
-
-/* --- what all must do ----------------------------------------------------------------------- */
-
-struct word {
-	struct mail mail;
-	struct cluster *cluster;
-	struct events_event event; /* its bytes are ours */
-	uint8_t bytes[];
-};
-
-/* Whoever has asked for it is told when it could not be said. */
-static void on_word_mail(struct mail *mail, bool dropped)
-{
-	struct word *word = CONTAINER_OF(mail, struct word, mail);
-
-	if (!dropped && !drive_events_step(word->cluster, &word->event))
-		drive_events_refuse(word->cluster, word->event.token);
-	free(word);
-}
-
-static int post_word(struct cluster *cluster, const struct events_event *event)
-{
-	struct word *word = malloc(sizeof(*word) + event->bytes.len);
-
-	MUST(cluster->doer.fn);
-	if (!word)
-		return err_new(-ENOMEM);
-	*word = (struct word){ .cluster = cluster, .event = *event };
-	if (event->bytes.len)
-		memcpy(word->bytes, event->bytes.at, event->bytes.len);
-	word->event.bytes = span_of(word->bytes, event->bytes.len);
-	word->mail.fn = on_word_mail;
-	mailbox_post(&cluster->thread.mailbox, &word->mail);
-	return 0;
-}
-
-int cluster_issue(struct cluster *cluster, enum cluster_event kind, struct span bytes, void *token)
-{
-	const struct events_event event = {
-		.kind = EVENTS_ISSUE, .what = kind, .bytes = bytes, .token = token
-	};
-
-	_Static_assert((int)CLUSTER_EVENT_BYTES == (int)EVENT_MAX_BYTES, "the core takes them");
-	MUST(bytes.len <= CLUSTER_EVENT_BYTES);
-	return err_pass(post_word(cluster, &event));
-}
-
-int cluster_done(struct cluster *cluster, const struct member_id *owner, uint64_t number, int r)
-{
-	const struct events_event event = { .kind = r < 0 ? EVENTS_FAILED : EVENTS_DONE,
-					    .owner = *owner,
-					    .number = number };
-
-	return err_pass(post_word(cluster, &event));
 }

@@ -49,8 +49,8 @@ int edge_tls_new(const struct cluster *cluster, bool is_server, struct tls_conte
 {
 	const struct tls_vouch_conf conf = {
 		.is_server = is_server,
-		.key = cluster->identity->key,
-		.voucher = identity_certificate(cluster->identity),
+		.key = cluster->agent.identity->key,
+		.voucher = identity_certificate(cluster->agent.identity),
 		.authority = cluster->authority,
 		.judge = judge,
 	};

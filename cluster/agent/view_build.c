@@ -5,26 +5,7 @@
 #include "cluster/agent/cluster_priv.h"
 #include "cluster/codec/fact_codec.h"
 #include "core/base/error.h"
-#include "core/base/obj.h"
-#include "core/base/small_file.h"
 #include "core/log/log.h"
-
-static void add_keyring(const struct keyring *keyring, struct view *view)
-{
-	uint8_t hash[CRYPTO_HASH_BYTES] = { 0 };
-
-	_Static_assert((int)VIEW_MAX_SECRETS == (int)KEYRING_MAX_SECRETS, "a view shows all");
-	view->keyring_revision = keyring->revision;
-	view->n_secrets = keyring->n_secrets;
-	for (size_t i = 0; i < keyring->n_secrets; i++) {
-		const struct keyring_secret *secret = &keyring->secrets[i];
-
-		(void)crypto_sha256(span_of(secret->bytes, CRYPTO_KEY_BYTES), hash);
-		view->secrets[i].id = secret->id;
-		view->secrets[i].in_use = i == keyring->in_use;
-		hex_write(span_of(hash, 4), view->secrets[i].mark);
-	}
-}
 
 static void keep_node(struct view_member *edge, const struct view_member *before)
 {
@@ -68,12 +49,12 @@ static void bridge_services(const struct view *last, struct view *view, struct v
 
 /* The first fact of an edge's successor ends all that the edge had said, and the others follow one
  * by one. Until each is here, what the last view had stands: nobody has stopped serving. */
-static void bridge_succession(const struct cluster *cluster, struct view_member *edge)
+static void bridge_succession(const struct agent *agent, struct view_member *edge)
 {
 	if (!(edge->roles & ROLE_EDGE) || edge->is_told || !member_is_known_live(edge))
 		return;
-	const struct view_member *before = view_member_by_id(cluster->view, &edge->id);
-	const struct member *member = groups_member(cluster->groups, &edge->id);
+	const struct view_member *before = view_member_by_id(agent->view, &edge->id);
+	const struct member *member = groups_member(agent->groups, &edge->id);
 	if (!member || !before || before->is_told || !member_is_known_live(before))
 		return;
 	if (!facts_find(&member->facts, CONTENT_NODE))
@@ -94,7 +75,8 @@ static void warn_of_old_members(struct cluster *cluster, const struct view *view
 			large = &view->members[i];
 	}
 	for (size_t i = 0; large && !old && i < view->n_members; i++) {
-		const struct member *member = groups_member(cluster->groups, &view->members[i].id);
+		const struct member *member =
+			groups_member(cluster->agent.groups, &view->members[i].id);
 
 		if (member && member_is_live(member->state) &&
 		    member->alive.protocol_max < SWIM_PROTOCOL_LARGE_REPORTS)
@@ -113,30 +95,25 @@ static void warn_of_old_members(struct cluster *cluster, const struct view *view
 
 struct view *view_build(struct cluster *cluster)
 {
-	struct view *view = groups_view(cluster->groups, cluster->past);
+	const struct agent *agent = &cluster->agent;
+	struct view *view = groups_view(agent->groups, agent->cached_members);
 
 	if (!view)
 		return NULL;
 	view->evicted = view_bytes(
-		view, span_of(cluster->evictions.ids, cluster->evictions.n * MEMBER_ID_BYTES));
-	if (cluster->evictions.n && !view->evicted.len) {
+		view, span_of(agent->evictions.ids, agent->evictions.n * MEMBER_ID_BYTES));
+	if (agent->evictions.n && !view->evicted.len) {
 		view_unref(view);
 		return NULL;
 	}
-	for (size_t i = 0; cluster->view && i < view->n_members; i++) {
-		bridge_succession(cluster, &view->members[i]);
-		bridge_services(cluster->view, view, &view->members[i]);
+	for (size_t i = 0; agent->view && i < view->n_members; i++) {
+		bridge_succession(agent, &view->members[i]);
+		bridge_services(agent->view, view, &view->members[i]);
 	}
 	warn_of_old_members(cluster, view);
-	for (size_t i = 0; cluster->events && i < view->n_members; i++)
-		view->members[i].confirmed =
-			events_confirmed(cluster->events, &view->members[i].id);
-	if (cluster->events)
-		view->beyond = *events_beyond(cluster->events);
-	add_keyring(&cluster->keyring, view);
-	if ((cluster->conf->n_join == 0 || cluster->is_only_seed) && groups_alone(cluster->groups))
+	if ((agent->conf->n_join == 0 || cluster->is_only_seed) && groups_alone(agent->groups))
 		view->is_joining = false; /* there is nobody to be joined */
-	view->is_deaf = drive_is_deaf(cluster);
+	view->is_deaf = agent_is_isolated(cluster);
 	view->number = ++cluster->view_number;
 	return view;
 }

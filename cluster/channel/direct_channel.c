@@ -4,7 +4,7 @@
  */
 #include <stdatomic.h>
 
-#include "cluster/agent/cluster_priv.h"
+#include "cluster/agent/channel.h"
 #include "cluster/codec/rpc_codec.h"
 #include "core/base/error.h"
 
@@ -13,48 +13,31 @@ enum { MAX_UNREAD_BYTES = 8 << 20 };
 /* The process's, for a letter may outlive its cluster. */
 static atomic_size_t unread_bytes;
 
-struct letter_mail {
-	struct mail mail;
-	struct letter letter;
-	struct cluster *cluster;      /* on its way out */
-	struct cluster_reader reader; /* on its way in, with: */
-	struct certificate from;
-	uint8_t bytes[];
+extern const struct cluster_channel direct_channel;
+struct direct_channel {
+	struct cluster_reader reader;
 };
 
-static struct letter_mail *copy_of(const struct letter *letter)
+static void on_out(struct agent *agent, const void *args, struct span bytes)
 {
-	struct letter_mail *copy = calloc(1, sizeof(*copy) + letter->bytes.len);
+	const struct letter *letter = args;
 
-	if (!copy)
-		return NULL;
-	copy->letter = *letter;
-	copy->letter.bytes.at = memcpy(copy->bytes, letter->bytes.at, letter->bytes.len);
-	return copy;
-}
-
-static void on_out(struct mail *mail, bool dropped)
-{
-	CLEANUP(free_drop) struct letter_mail *out = CONTAINER_OF(mail, struct letter_mail, mail);
-
-	if (dropped)
-		return;
-	struct cluster *cluster = drive_enter(out->cluster);
-	drive_send_anyway(cluster, &out->letter.peer, &out->letter.addr, SWIM_TCP,
-			  letter_encode(out->letter.bytes, cluster->bytes, SWIM_MAX_STREAM_BYTES));
+	agent_send_unfiltered(agent_enter(agent), &letter->peer, &letter->addr, SWIM_TCP,
+			      letter_encode(bytes, agent->send_buf, SWIM_MAX_STREAM_BYTES));
 }
 
 int cluster_send_letter(struct cluster *cluster, const struct letter *letter)
 {
-	struct letter_mail *out = copy_of(letter);
-
-	if (!out)
-		return err_new(-ENOMEM);
-	out->mail.fn = on_out;
-	out->cluster = cluster;
-	mailbox_post(&cluster->thread.mailbox, &out->mail);
-	return 0;
+	return err_pass(agent_post(cluster, on_out, AGENT_ARGS(*letter), letter->bytes));
 }
+
+struct letter_mail {
+	struct mail mail;
+	struct letter letter;
+	struct cluster_reader reader;
+	struct certificate from;
+	uint8_t bytes[];
+};
 
 static void on_in(struct mail *mail, bool dropped)
 {
@@ -66,25 +49,42 @@ static void on_in(struct mail *mail, bool dropped)
 	free(in);
 }
 
-bool drive_letters_hear(struct cluster *cluster, const struct member_id *from,
-			const struct addr *addr, struct span plain)
+static bool direct_channel_receive(struct agent *agent, const struct member_id *from,
+				   const struct addr *addr, struct span plain)
 {
-	const struct certificate *certificate = tcp_certificate(cluster->tcp, from);
+	struct direct_channel *channel = CHANNEL_STATE(agent, direct_channel);
+	const struct certificate *certificate = agent_tcp_certificate(agent, from);
 	struct letter letter = { .peer = *from, .addr = *addr };
 
-	if (!certificate || letter_decode(&cluster->in, plain, &letter.bytes) != WIRE_OK)
+	if (!certificate || letter_decode(&agent->in, plain, &letter.bytes) != WIRE_OK)
 		return false;
-	metric_add(cluster->metrics.block, CLUSTER_METRIC_MESSAGES_IN, 1);
-	struct letter_mail *in =
-		cluster->reader.fn && unread_bytes < MAX_UNREAD_BYTES ? copy_of(&letter) : NULL;
+	metric_add(agent->metrics.block, CLUSTER_METRIC_MESSAGES_IN, 1);
+	struct letter_mail *in = channel->reader.fn && unread_bytes < MAX_UNREAD_BYTES
+					 ? calloc(1, sizeof(*in) + letter.bytes.len)
+					 : NULL;
 	if (!in) {
-		cluster_metrics_rejected(&cluster->metrics, REJECT_BUSY);
+		cluster_metrics_rejected(&agent->metrics, REJECT_BUSY);
 		return true;
 	}
 	in->mail.fn = on_in;
-	in->reader = cluster->reader;
+	in->letter = letter;
+	in->letter.bytes.at = memcpy(in->bytes, letter.bytes.at, letter.bytes.len);
+	in->reader = channel->reader;
 	in->from = *certificate;
 	unread_bytes += sizeof(*in) + letter.bytes.len;
-	mailbox_post(cluster->reader.mailbox, &in->mail);
+	mailbox_post(channel->reader.mailbox, &in->mail);
 	return true;
 }
+
+static int direct_channel_start(struct agent *agent, const struct cluster_start *start)
+{
+	CHANNEL_STATE(agent, direct_channel)->reader = start->reader;
+	return 0;
+}
+
+const struct cluster_channel direct_channel = {
+	.state_size = sizeof(struct direct_channel),
+	.start = direct_channel_start,
+	.receive = direct_channel_receive,
+	.ignores_partition = true, /* an RPC ends the drill */
+};

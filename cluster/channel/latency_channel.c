@@ -2,69 +2,55 @@
  *
  * latency_channel: an edge's table of round-trip times, and the feed on lines and the clock.
  */
-#include "cluster/agent/cluster_priv.h"
+#include "cluster/agent/channel.h"
 #include "cluster/codec/rtt_codec.h"
+#include "cluster/latency/rtt_feed.h"
 #include "core/base/error.h"
-#include "core/base/obj.h"
+
+extern const struct cluster_channel latency_channel;
+struct latency_channel {
+	struct rtt_table *rtts;           /* only on an edge */
+	struct cluster_surveyor surveyor; /* fn NULL: there is none */
+	struct feed *feed;                /* NULL with neither a table nor a subscriber */
+	struct loop_timer timer;
+};
 
 static void on_timer(void *arg)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct agent *agent = agent_enter(arg);
+	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
 
-	loop_timer_set(&cluster->feed_timer,
-		       feed_run(cluster->feed, loop_now(cluster->thread.loop)));
-}
-
-static void run_soon(struct cluster *cluster)
-{
-	loop_timer_set(&cluster->feed_timer, loop_now(cluster->thread.loop));
+	loop_timer_set(&channel->timer, feed_run(channel->feed, loop_now(agent->loop)));
 }
 
 /* --- into the table ------------------------------------------------------------------------- */
 
-static void find_news(struct cluster *cluster)
+static void find_news(struct agent *agent, struct rtt_table *rtts)
 {
 	struct digest_row row;
 
-	while (rtt_table_next_news(cluster->rtts, loop_now(cluster->thread.loop), &row))
-		metric_add(cluster->metrics.block, CLUSTER_METRIC_LATENCY_NEWS, 1);
-	metric_set(cluster->metrics.block, CLUSTER_METRIC_LATENCY_NETS,
-		   (int64_t)rtt_table_n_nets(cluster->rtts));
+	while (rtt_table_next_news(rtts, loop_now(agent->loop), &row))
+		metric_add(agent->metrics.block, CLUSTER_METRIC_LATENCY_NEWS, 1);
+	metric_set(agent->metrics.block, CLUSTER_METRIC_LATENCY_NETS,
+		   (int64_t)rtt_table_n_nets(rtts));
 }
 
-struct samples_mail {
-	struct mail mail;
-	struct cluster *cluster;
-	size_t n;
-	struct rtt_sample samples[];
-};
-
-static void on_samples_mail(struct mail *mail, bool dropped)
+static void on_samples(struct agent *agent, const void *args, struct span bytes)
 {
-	CLEANUP(free_drop)
-	struct samples_mail *batch = CONTAINER_OF(mail, struct samples_mail, mail);
+	struct rtt_table *rtts = CHANNEL_STATE(agent_enter(agent), latency_channel)->rtts;
+	const struct rtt_sample *samples = (const void *)bytes.at;
 
-	if (dropped)
-		return;
-	struct cluster *cluster = drive_enter(batch->cluster);
-
-	for (size_t i = 0; i < batch->n; i++)
-		rtt_table_add(cluster->rtts, batch->samples[i].net, batch->samples[i].rtt_us,
-			      loop_now(cluster->thread.loop));
-	find_news(cluster);
+	(void)args;
+	for (size_t i = 0; i < bytes.len / sizeof(*samples); i++)
+		rtt_table_add(rtts, samples[i].net, samples[i].rtt_us, loop_now(agent->loop));
+	find_news(agent, rtts);
 }
 
 int cluster_report_rtts(struct cluster *cluster, const struct rtt_sample *samples, size_t n)
 {
-	struct samples_mail *batch = malloc(sizeof(*batch) + n * sizeof(*samples));
-
-	MUST(cluster->role == ROLE_EDGE);
-	if (!batch)
-		return err_new(-ENOMEM);
-	*batch = (struct samples_mail){ .mail.fn = on_samples_mail, .cluster = cluster, .n = n };
-	memcpy(batch->samples, samples, n * sizeof(*samples));
-	mailbox_post(&cluster->thread.mailbox, &batch->mail);
-	return 0;
+	MUST(cluster_agent(cluster)->role == ROLE_EDGE);
+	return err_pass(
+		agent_post(cluster, on_samples, SPAN_NONE, span_of(samples, n * sizeof(*samples))));
 }
 
 /* --- to the surveyor ------------------------------------------------------------------------ */
@@ -87,20 +73,21 @@ static void on_rows_mail(struct mail *mail, bool dropped)
 	free(batch);
 }
 
-static void give(struct cluster *cluster, const struct member_id *from,
-		 const struct digest_row *rows, size_t n)
+static void give(struct agent *agent, const struct member_id *from, const struct digest_row *rows,
+		 size_t n)
 {
-	const struct certificate *certificate = drive_certificate(cluster, from);
+	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
+	const struct certificate *certificate = agent_certificate(agent, from);
 	struct rows_mail *batch = certificate ? malloc(sizeof(*batch) + n * sizeof(*rows)) : NULL;
 
 	if (!batch)
 		return; /* what still has clients is told again within the hour */
 	*batch = (struct rows_mail){
-		.mail.fn = on_rows_mail, .to = cluster->surveyor, .from = *from, .n = n
+		.mail.fn = on_rows_mail, .to = channel->surveyor, .from = *from, .n = n
 	};
 	memcpy(batch->region, certificate->region, sizeof(batch->region));
 	memcpy(batch->rows, rows, n * sizeof(*rows));
-	mailbox_post(cluster->surveyor.mailbox, &batch->mail);
+	mailbox_post(channel->surveyor.mailbox, &batch->mail);
 }
 
 /* --- what the feed asks of us --------------------------------------------------------------- */
@@ -108,83 +95,102 @@ static void give(struct cluster *cluster, const struct member_id *from,
 static void on_take(void *arg, const struct member_id *from, const struct digest_row *rows,
 		    size_t n)
 {
-	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
+	struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
+	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
 
-	metric_add(cluster->metrics.block, CLUSTER_METRIC_LATENCY_ROWS_IN, n);
-	if (!cluster->rtts) {
-		give(cluster, from, rows, n);
+	metric_add(agent->metrics.block, CLUSTER_METRIC_LATENCY_ROWS_IN, n);
+	if (!channel->rtts) {
+		give(agent, from, rows, n);
 		return;
 	}
 	for (size_t i = 0; i < n; i++)
-		rtt_table_merge(cluster->rtts, &rows[i], loop_now(cluster->thread.loop));
-	find_news(cluster);
+		rtt_table_merge(channel->rtts, &rows[i], loop_now(agent->loop));
+	find_news(agent, channel->rtts);
 }
 
 static void on_send(void *arg, const struct member_id *to, const struct feed_message *message)
 {
-	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
-	const struct member *member = groups_member(cluster->groups, to);
+	struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
+	const struct member *member = groups_member(agent->groups, to);
 
 	if (!member || !member_is_live(member->state))
 		return;
-	metric_add(cluster->metrics.block, CLUSTER_METRIC_LATENCY_BYTES_OUT, message->rows.len);
-	drive_send(cluster, to, &member->alive.addr, SWIM_TCP,
-		   feed_encode(message, cluster->bytes, SWIM_MAX_STREAM_BYTES));
+	metric_add(agent->metrics.block, CLUSTER_METRIC_LATENCY_BYTES_OUT, message->rows.len);
+	agent_send(agent, to, &member->alive.addr, SWIM_TCP,
+		   feed_encode(message, agent->send_buf, SWIM_MAX_STREAM_BYTES));
 }
 
 static bool takes_part(void *arg, const struct member_id *id)
 {
-	const struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
-	const struct member *member = groups_member(cluster->groups, id);
+	const struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
+	const struct member *member = groups_member(agent->groups, id);
 
 	return member && member->alive.protocol_max >= SWIM_PROTOCOL_FEED;
 }
 
-bool drive_feed_hear(struct cluster *cluster, const struct member_id *from, struct span plain)
+static bool latency_channel_receive(struct agent *agent, const struct member_id *from,
+				    const struct addr *addr, struct span plain)
 {
+	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
 	struct feed_message message;
 
-	if (feed_decode(&cluster->in, plain, &message) != WIRE_OK)
+	(void)addr;
+	if (feed_decode(&agent->in, plain, &message) != WIRE_OK)
 		return false;
-	metric_add(cluster->metrics.block, CLUSTER_METRIC_MESSAGES_IN, 1);
-	if (!cluster->feed)
+	metric_add(agent->metrics.block, CLUSTER_METRIC_MESSAGES_IN, 1);
+	if (!channel->feed)
 		return true;
-	run_soon(cluster);
-	return feed_hear(cluster->feed, from, &message, loop_now(cluster->thread.loop));
+	loop_timer_set(&channel->timer, loop_now(agent->loop));
+	return feed_hear(channel->feed, from, &message, loop_now(agent->loop));
 }
 
-void drive_feed_members(struct cluster *cluster)
+static void latency_channel_members_changed(struct agent *agent)
 {
-	if (!cluster->feed)
+	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
+
+	if (!channel->feed)
 		return;
-	feed_set_view(cluster->feed, cluster->view);
-	run_soon(cluster);
+	feed_set_view(channel->feed, agent->view);
+	loop_timer_set(&channel->timer, loop_now(agent->loop));
 }
 
-int drive_feed_start(struct cluster *cluster)
+static int latency_channel_start(struct agent *agent, const struct cluster_start *start)
 {
-	struct feed_conf conf = { .bytes_per_s = cluster->conf->latency_bytes_per_s,
+	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
+	struct feed_conf conf = { .bytes_per_s = agent->conf->latency_bytes_per_s,
 				  .takes_part = takes_part,
 				  .send = on_send,
 				  .take = on_take,
-				  .arg = cluster };
+				  .arg = agent };
 	uint64_t seed;
 
-	if (cluster->role != ROLE_EDGE && !cluster->surveyor.fn)
+	if (start->surveyor)
+		channel->surveyor = *start->surveyor;
+	if (agent->role != ROLE_EDGE && !channel->surveyor.fn)
 		return 0;
-	loop_timer_init(&cluster->feed_timer, cluster->thread.loop, on_timer, cluster);
+	loop_timer_init(&channel->timer, agent->loop, on_timer, agent);
 	int r = crypto_random(&seed, sizeof(seed));
 	if (r == 0)
 		r = crypto_random(&conf.life, sizeof(conf.life));
-	if (r == 0 && cluster->role == ROLE_EDGE)
-		r = rtt_table_new(RTT_TABLE_EDGE_BYTES, seed, &cluster->rtts);
-	conf.table = cluster->rtts;
-	return r < 0 ? err_pass(r) : err_pass(feed_new(&conf, &cluster->feed));
+	if (r == 0 && agent->role == ROLE_EDGE)
+		r = rtt_table_new(RTT_TABLE_EDGE_BYTES, seed, &channel->rtts);
+	conf.table = channel->rtts;
+	return r < 0 ? err_pass(r) : err_pass(feed_new(&conf, &channel->feed));
 }
 
-void drive_feed_stop(struct cluster *cluster)
+static void latency_channel_stop(struct agent *agent)
 {
-	loop_timer_stop(&cluster->feed_timer);
-	feed_free(TAKE(cluster->feed));
-	rtt_table_free(TAKE(cluster->rtts));
+	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
+
+	loop_timer_stop(&channel->timer);
+	feed_free(TAKE(channel->feed));
+	rtt_table_free(TAKE(channel->rtts));
 }
+
+const struct cluster_channel latency_channel = {
+	.state_size = sizeof(struct latency_channel),
+	.start = latency_channel_start,
+	.stop = latency_channel_stop,
+	.receive = latency_channel_receive,
+	.members_changed = latency_channel_members_changed,
+};

@@ -5,12 +5,9 @@
  * take from it whom the first one does not know. A ward remembers his region, all others the WAN
  * group.
  */
-#include "cluster/channel/member_cache.h"
-
-#include "cluster/agent/cluster_priv.h"
+#include "cluster/agent/channel.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
-#include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "core/event/thread_pool.h"
 #include "core/log/log.h"
@@ -28,28 +25,39 @@ enum {
 	FACTS_A_MESSAGE = SWIM_MAX_STREAM_BYTES / SWIM_MAX_FACT_BYTES - 1,
 };
 
+extern const struct cluster_channel member_cache;
+struct member_cache {
+	struct swim *past; /* the file's members; NULL: there was no file, or it has expired */
+	struct swim_env past_env;
+	size_t n_recalls;
+	mono_t past_until, saved_at;
+	mono_t all_reported_at; /* the last time that no edge's report was missing */
+	uint64_t saved_stamp;
+	bool is_saving;
+	struct errands *errands;
+};
+
 struct saving {
 	struct errand errand;
-	struct cluster *cluster;
+	struct member_cache *cache;
 	char path[SMALL_FILE_PATH_MAX];
 	struct buf bytes;
 };
 
 /* --- saving --------------------------------------------------------------------------------- */
 
-static void add_message(struct cluster *cluster, const struct swim_message *message,
-			struct buf *out)
+static void add_message(struct agent *agent, const struct swim_message *message, struct buf *out)
 {
-	size_t len = wire_encode(&cluster->out, message, cluster->bytes, SWIM_MAX_STREAM_BYTES);
+	size_t len = wire_encode(&agent->out, message, agent->send_buf, SWIM_MAX_STREAM_BYTES);
 	uint32_t prefix = (uint32_t)len;
 
 	if (len == 0)
 		return;
 	buf_add(out, span_of((const uint8_t *)&prefix, LENGTH_BYTES));
-	buf_add(out, span_of(cluster->bytes, len));
+	buf_add(out, span_of(agent->send_buf, len));
 }
 
-static void add_member(struct cluster *cluster, const struct member *member, struct buf *out)
+static void add_member(struct agent *agent, const struct member *member, struct buf *out)
 {
 	struct swim_fact facts[FACTS_A_MESSAGE];
 	size_t next = 0;
@@ -62,25 +70,25 @@ static void add_member(struct cluster *cluster, const struct member *member, str
 
 		while (next < member->facts.n && message.n_facts < ARRAY_LEN(facts))
 			facts[message.n_facts++] = member->facts.all[next++]->said;
-		add_message(cluster, &message, out);
+		add_message(agent, &message, out);
 	} while (next < member->facts.n);
 }
 
-static struct saving *saving_new(struct cluster *cluster)
+static struct saving *saving_new(struct agent *agent)
 {
 	struct saving *saving = calloc(1, sizeof(*saving));
-	enum level level = groups_post(cluster->groups) == POST_WARD ? LEVEL_REGION : LEVEL_WAN;
+	enum level level = groups_post(agent->groups) == POST_WARD ? LEVEL_REGION : LEVEL_WAN;
 	size_t n;
-	const struct member *const *all = swim_members(groups_swim(cluster->groups, level), &n);
+	const struct member *const *all = swim_members(groups_swim(agent->groups, level), &n);
 
 	if (!saving)
 		return NULL;
 	buf_init(&saving->bytes, MAX_FILE_BYTES);
 	for (size_t i = 0; i < n; i++)
 		if (!all[i]->is_self && member_is_live(all[i]->state))
-			add_member(cluster, all[i], &saving->bytes);
+			add_member(agent, all[i], &saving->bytes);
 	if (saving->bytes.failed ||
-	    small_file_path(cluster->conf->identity, "remembered", saving->path) < 0) {
+	    small_file_path(agent->conf->identity, "remembered", saving->path) < 0) {
 		buf_fini(&saving->bytes);
 		free(saving);
 		return NULL;
@@ -109,7 +117,7 @@ static void on_written(struct mail *mail, bool dropped)
 	struct saving *saving = CONTAINER_OF(mail, struct saving, errand.mail);
 
 	if (!dropped)
-		saving->cluster->is_saving = false;
+		saving->cache->is_saving = false;
 	saving_free(saving);
 }
 
@@ -124,17 +132,17 @@ static bool knows_an_edge(const struct view *view)
 
 /* After an upgrade or restart, an edge's services are missing from its facts until it reports them
  * again. The view keeps the previous ones, but a file saved now would have none. */
-static bool is_report_missing(const struct cluster *cluster)
+static bool is_report_missing(const struct agent *agent)
 {
-	for (size_t i = 0; cluster->view && i < cluster->view->n_members; i++) {
-		const struct view_member *edge = &cluster->view->members[i];
+	for (size_t i = 0; agent->view && i < agent->view->n_members; i++) {
+		const struct view_member *edge = &agent->view->members[i];
 
 		if (edge->is_told && edge->services_incomplete && edge->n_services &&
 		    member_is_live(edge->state))
 			return true;
 		if (!edge->n_services || edge->is_told)
 			continue;
-		const struct member *member = groups_member(cluster->groups, &edge->id);
+		const struct member *member = groups_member(agent->groups, &edge->id);
 		if (member && !member->is_self && member_is_live(member->state) &&
 		    !groups_edge_has_reported(member))
 			return true;
@@ -143,21 +151,21 @@ static bool is_report_missing(const struct cluster *cluster)
 }
 
 /* Must be called every second: it records when the wait begins. */
-static bool waits_for_report(struct cluster *cluster)
+static bool waits_for_report(struct agent *agent, struct member_cache *channel)
 {
-	mono_t now = loop_now(cluster->thread.loop);
+	mono_t now = loop_now(agent->loop);
 
-	if (is_report_missing(cluster))
-		return mono_diff_ms(now, cluster->all_reported_at) < REPORT_WAIT_MS;
-	cluster->all_reported_at = now;
+	if (is_report_missing(agent))
+		return mono_diff_ms(now, channel->all_reported_at) < REPORT_WAIT_MS;
+	channel->all_reported_at = now;
 	return false;
 }
 
 /* Who is cut off, or has been told nothing yet, knows less than the file. */
-static bool knows_more(const struct cluster *cluster)
+static bool knows_more(const struct agent *agent)
 {
-	return !cluster->past && !groups_alone(cluster->groups) && knows_an_edge(cluster->view) &&
-	       !cluster->view->is_deaf;
+	return !agent->cached_members && !groups_alone(agent->groups) &&
+	       knows_an_edge(agent->view) && !agent->view->is_deaf;
 }
 
 /* Of what a successor would send clients to the wrong place without. */
@@ -180,17 +188,17 @@ static uint64_t news_stamp(const struct view *view)
 	return stamp;
 }
 
-static void save(struct cluster *cluster)
+static void save(struct agent *agent, struct member_cache *channel)
 {
-	struct saving *saving = saving_new(cluster);
+	struct saving *saving = saving_new(agent);
 
 	if (!saving)
 		return;
 	saving->errand.run = write_file;
 	saving->errand.mail.fn = on_written;
-	saving->cluster = cluster;
-	cluster->is_saving = errands_send(cluster->errands, &saving->errand) == 0;
-	if (!cluster->is_saving)
+	saving->cache = channel;
+	channel->is_saving = errands_send(channel->errands, &saving->errand) == 0;
+	if (!channel->is_saving)
 		saving_free(saving);
 }
 
@@ -207,12 +215,12 @@ static bool trust(void *arg, void *key, struct span bytes,
 	return true;
 }
 
-static void recall(struct cluster *cluster, struct span bytes)
+static void recall(struct agent *agent, struct swim *past, struct span bytes)
 {
 	struct swim_message message;
 	struct swim_actions actions;
 
-	if (wire_decode(&cluster->out, bytes, &message) != WIRE_OK ||
+	if (wire_decode(&agent->out, bytes, &message) != WIRE_OK ||
 	    message.kind != SWIM_SYNC_DATA || message.n_claims != 1)
 		return;
 	const struct swim_event event = { .kind = SWIM_RECEIVED,
@@ -220,10 +228,10 @@ static void recall(struct cluster *cluster, struct span bytes)
 					  .addr = message.claims[0].addr,
 					  .via = SWIM_TCP,
 					  .message = &message };
-	swim_step(cluster->past, loop_now(cluster->thread.loop), &event, &actions);
+	swim_step(past, loop_now(agent->loop), &event, &actions);
 }
 
-static void recall_all(struct cluster *cluster, struct span file)
+static void recall_all(struct agent *agent, struct swim *past, struct span file)
 {
 	while (file.len > LENGTH_BYTES) {
 		uint32_t len;
@@ -232,84 +240,90 @@ static void recall_all(struct cluster *cluster, struct span file)
 		file = span_from(file, LENGTH_BYTES);
 		if (len > file.len)
 			return;
-		recall(cluster, span_of(file.at, len));
+		recall(agent, past, span_of(file.at, len));
 		file = span_from(file, len);
 	}
 }
 
-void remembered_load(struct cluster *cluster)
+/* A missing or unusable file is not an error. */
+static int member_cache_start(struct agent *agent, const struct cluster_start *start)
 {
-	const struct swim_self self = drive_self(cluster);
+	struct member_cache *channel = CHANNEL_STATE(agent, member_cache);
 	char path[SMALL_FILE_PATH_MAX];
 	struct buf file;
 
-	cluster->past_env = cluster->proof.env;
-	cluster->past_env.verify = trust;
+	(void)start;
+	channel->past_env = *agent->signer;
+	channel->past_env.verify = trust;
 	buf_init(&file, MAX_FILE_BYTES);
-	if (small_file_path(cluster->conf->identity, "remembered", path) == 0 &&
+	if (small_file_path(agent->conf->identity, "remembered", path) == 0 &&
 	    format_read(&format_plain, path, &file) == 0 &&
-	    swim_new(&cluster->groups_conf.numbers[LEVEL_WAN], &cluster->past_env, &self, 1,
-		     &cluster->past) == 0)
-		recall_all(cluster, buf_span(&file));
+	    agent_new_swim(agent, &channel->past_env, &channel->past) == 0)
+		recall_all(agent, channel->past, buf_span(&file));
 	buf_fini(&file);
-	if (cluster->past && swim_n_live(cluster->past) > 1)
-		LOG_INFO("cluster.remembered", kv_uint("members", swim_n_live(cluster->past) - 1));
+	agent->cached_members = channel->past;
+	if (channel->past && swim_n_live(channel->past) > 1)
+		LOG_INFO("cluster.remembered", kv_uint("members", swim_n_live(channel->past) - 1));
+	return err_pass(errands_new(agent->mailbox, &channel->errands));
 }
 
 /* --- time ----------------------------------------------------------------------------------- */
 
-static void forget(struct cluster *cluster)
-{
-	swim_free(cluster->past);
-	cluster->past = NULL;
-	drive_view_changed(cluster);
-}
-
 /* Those of `join` may be the ones that are gone. */
-static void call_one(struct cluster *cluster)
+static void call_one(struct agent *agent, struct member_cache *channel)
 {
 	size_t n;
-	const struct member *const *all = swim_members(cluster->past, &n);
+	const struct member *const *all = swim_members(channel->past, &n);
 
-	drive_step(cluster,
+	agent_step(agent,
 		   &(struct swim_event){ .kind = SWIM_CALL,
-					 .addr = all[cluster->n_recalls++ % n]->alive.addr });
+					 .addr = all[channel->n_recalls++ % n]->alive.addr });
 }
 
-void remembered_second(struct cluster *cluster)
+static void member_cache_every_second(struct agent *agent)
 {
-	mono_t now = loop_now(cluster->thread.loop);
+	struct member_cache *channel = CHANNEL_STATE(agent, member_cache);
+	mono_t now = loop_now(agent->loop);
 
-	if (cluster->past && groups_alone(cluster->groups)) {
-		cluster->past_until = mono_add_ms(now, TELL_MS);
-		call_one(cluster);
-	} else if (cluster->past && !mono_before(now, cluster->past_until)) {
-		forget(cluster);
+	if (channel->past && groups_alone(agent->groups)) {
+		channel->past_until = mono_add_ms(now, TELL_MS);
+		call_one(agent, channel);
+	} else if (channel->past && !mono_before(now, channel->past_until)) {
+		agent->cached_members = NULL;
+		swim_free(TAKE(channel->past));
+		agent_view_changed(agent);
 	}
-	if (waits_for_report(cluster))
+	if (waits_for_report(agent, channel))
 		return;
-	int64_t age_ms = mono_diff_ms(now, cluster->saved_at);
-	if (cluster->is_saving || !knows_more(cluster) ||
-	    age_ms < SOON_MS + SOON_MEMBER_MS * (int64_t)cluster->view->n_members)
+	int64_t age_ms = mono_diff_ms(now, channel->saved_at);
+	if (channel->is_saving || !knows_more(agent) ||
+	    age_ms < SOON_MS + SOON_MEMBER_MS * (int64_t)agent->view->n_members)
 		return;
-	uint64_t stamp = news_stamp(cluster->view);
-	if (stamp == cluster->saved_stamp && age_ms < SAVE_MS)
+	uint64_t stamp = news_stamp(agent->view);
+	if (stamp == channel->saved_stamp && age_ms < SAVE_MS)
 		return;
-	cluster->saved_stamp = stamp;
-	cluster->saved_at = now;
-	save(cluster);
+	channel->saved_stamp = stamp;
+	channel->saved_at = now;
+	save(agent, channel);
 }
 
-void remembered_end(struct cluster *cluster)
+static void member_cache_finish(struct agent *agent)
 {
-	bool may_save = cluster->groups && knows_more(cluster) && !waits_for_report(cluster);
-	struct saving *saving = may_save ? saving_new(cluster) : NULL;
+	struct member_cache *channel = CHANNEL_STATE(agent, member_cache);
+	bool may_save = knows_more(agent) && !waits_for_report(agent, channel);
+	struct saving *saving = may_save ? saving_new(agent) : NULL;
 
-	errands_free(cluster->errands);
+	errands_free(channel->errands);
 	if (saving) {
 		write_file(&saving->errand);
 		saving_free(saving);
 	}
-	swim_free(cluster->past);
-	cluster->past = NULL;
+	swim_free(channel->past);
 }
+
+const struct cluster_channel member_cache = {
+	.state_size = sizeof(struct member_cache),
+	.start = member_cache_start,
+	.finish = member_cache_finish,
+	.every_second = member_cache_every_second,
+};

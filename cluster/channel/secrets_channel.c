@@ -2,11 +2,18 @@
  *
  * secrets_channel: gives the core of shared secrets what happens and does what it says.
  */
-#include "cluster/agent/cluster_priv.h"
+#include "cluster/agent/channel.h"
 #include "cluster/codec/secrets_codec.h"
+#include "cluster/secrets/shared_secrets.h"
 #include "core/base/error.h"
-#include "core/base/obj.h"
 #include "core/log/log.h"
+
+extern const struct cluster_channel secrets_channel;
+struct secrets_channel {
+	struct cluster_keeper keeper;
+	struct secrets *secrets; /* NULL without a subscriber */
+	struct loop_timer timer;
+};
 
 struct ring_mail {
 	struct mail mail;
@@ -24,115 +31,126 @@ static void on_ring(struct mail *mail, bool dropped)
 	free(ring_mail);
 }
 
-static void give(struct cluster *cluster)
+static void give(const struct agent *agent, const struct secrets_channel *channel)
 {
-	const struct secrets_ring *ring = secrets_ring(cluster->secrets);
+	const struct secrets_ring *ring = secrets_ring(channel->secrets);
 	struct ring_mail *mail = calloc(1, sizeof(*mail));
 
 	_Static_assert(sizeof(mail->secrets.keys) == sizeof(ring->keys), "they are the same");
-	LOG_INFO(
-		"cluster.secrets", kv_uint("version", ring->version),
-		kv_bool("ours", member_id_equal(&ring->maker, &cluster->identity->certificate.id)));
+	LOG_INFO("cluster.secrets", kv_uint("version", ring->version),
+		 kv_bool("ours", member_id_equal(&ring->maker, &agent->identity->certificate.id)));
 	if (!mail)
 		return; /* the next one comes */
 	mail->mail.fn = on_ring;
-	mail->keeper = &cluster->keeper;
+	mail->keeper = &channel->keeper;
 	memcpy(mail->secrets.keys, ring->keys, sizeof(ring->keys));
-	mailbox_post(cluster->keeper.mailbox, &mail->mail);
+	mailbox_post(channel->keeper.mailbox, &mail->mail);
 }
 
-static void step(struct cluster *cluster, const struct secrets_event *event)
+static void step(struct agent *agent, const struct secrets_event *event)
 {
+	struct secrets_channel *channel = CHANNEL_STATE(agent, secrets_channel);
 	struct secrets_actions actions;
 
-	secrets_step(cluster->secrets, loop_now(cluster->thread.loop), event, &actions);
+	secrets_step(channel->secrets, loop_now(agent->loop), event, &actions);
 	for (size_t i = 0; i < actions.n_sends; i++) {
-		size_t len = secrets_encode(cluster->role, secrets_ring(cluster->secrets),
-					    cluster->bytes, SWIM_MAX_DATAGRAM_BYTES);
+		size_t len = secrets_encode(agent->role, secrets_ring(channel->secrets),
+					    agent->send_buf, SWIM_MAX_DATAGRAM_BYTES);
 
-		drive_send(cluster, &actions.sends[i].id, &actions.sends[i].addr, SWIM_UDP, len);
+		agent_send(agent, &actions.sends[i].id, &actions.sends[i].addr, SWIM_UDP, len);
 	}
-	loop_timer_set(&cluster->secrets_timer, actions.next_at);
+	loop_timer_set(&channel->timer, actions.next_at);
 	if (actions.changed)
-		give(cluster);
+		give(agent, channel);
 }
 
 static void on_timer(void *arg)
 {
 	const struct secrets_event event = { .kind = SECRETS_TICK };
 
-	step(drive_enter(arg), &event);
+	step(agent_enter(arg), &event);
 }
 
 /* Only who is in our role has a say in it, and only as such. */
-bool drive_secrets_hear(struct cluster *cluster, const struct member_id *from,
-			const struct addr *addr, struct span plain)
+static bool secrets_channel_receive(struct agent *agent, const struct member_id *from,
+				    const struct addr *addr, struct span plain)
 {
-	const struct certificate *certificate = drive_certificate(cluster, from);
+	struct secrets_channel *channel = CHANNEL_STATE(agent, secrets_channel);
+	const struct certificate *certificate = agent_certificate(agent, from);
 	enum member_role role;
 	struct secrets_ring ring;
 
-	if (secrets_decode(&cluster->in, plain, &role, &ring) != WIRE_OK)
+	if (secrets_decode(&agent->in, plain, &role, &ring) != WIRE_OK)
 		return false;
 	const struct secrets_event event = { .kind = SECRETS_RECEIVED,
 					     .from = { .id = *from, .addr = *addr },
 					     .ring = &ring };
-	if (cluster->secrets && role == cluster->role && certificate &&
+	if (channel->secrets && role == agent->role && certificate &&
 	    (certificate->roles & (unsigned)role) != 0)
-		step(cluster, &event);
+		step(agent, &event);
 	crypto_wipe(&ring, sizeof(ring));
 	return true;
 }
 
-void drive_secrets_betrayed(struct cluster *cluster)
+static void secrets_channel_evictions_changed(struct agent *agent)
 {
-	const struct secrets_event event = { .kind = SECRETS_BETRAYED };
-
-	if (cluster->secrets)
-		step(cluster, &event);
+	if (CHANNEL_STATE(agent, secrets_channel)->secrets)
+		step(agent, &(struct secrets_event){ .kind = SECRETS_BETRAYED });
 }
 
-void drive_secrets_members(struct cluster *cluster)
+static void secrets_channel_members_changed(struct agent *agent)
 {
-	const struct view *view = cluster->view;
+	struct secrets_channel *channel = CHANNEL_STATE(agent, secrets_channel);
+	const struct view *view = agent->view;
 	struct secrets_event event = { .kind = SECRETS_MEMBERS,
-				       .post = groups_post(cluster->groups) };
+				       .post = groups_post(agent->groups) };
 	CLEANUP(free_drop)
 	struct secrets_member *members = calloc(view->n_members + 1, sizeof(*members));
 
-	if (!cluster->secrets || !members)
+	if (!channel->secrets || !members)
 		return; /* the next view tries again */
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
-		if ((member->roles & (unsigned)cluster->role) && member_is_live(member->state) &&
+		if ((member->roles & (unsigned)agent->role) && member_is_live(member->state) &&
 		    !member->is_told && !member_id_equal(&member->id, &view->self))
 			members[event.n_members++] =
 				(struct secrets_member){ member->id, member->gossip_addr,
 							 member->post == POST_WARD };
 	}
 	event.members = members;
-	step(cluster, &event);
+	step(agent, &event);
 }
 
-int drive_secrets_start(struct cluster *cluster)
+static int secrets_channel_start(struct agent *agent, const struct cluster_start *start)
 {
-	const struct secrets_conf conf = { .self = cluster->identity->certificate.id,
-					   .rotation_ms = cluster->keeper.rotation_ms,
-					   .random = crypto_random };
+	struct secrets_channel *channel = CHANNEL_STATE(agent, secrets_channel);
 	uint64_t seed;
 
-	if (!cluster->keeper.fn)
+	if (!start->keeper || !start->keeper->fn)
 		return 0;
-	loop_timer_init(&cluster->secrets_timer, cluster->thread.loop, on_timer, cluster);
+	const struct secrets_conf conf = { .self = agent->identity->certificate.id,
+					   .rotation_ms = start->keeper->rotation_ms,
+					   .random = crypto_random };
+	channel->keeper = *start->keeper;
+	loop_timer_init(&channel->timer, agent->loop, on_timer, agent);
 	int r = crypto_random(&seed, sizeof(seed));
-	return r < 0 ? err_pass(r) : err_pass(secrets_new(&conf, seed, &cluster->secrets));
+	return r < 0 ? err_pass(r) : err_pass(secrets_new(&conf, seed, &channel->secrets));
 }
 
-void drive_secrets_stop(struct cluster *cluster)
+static void secrets_channel_stop(struct agent *agent)
 {
-	if (!cluster->keeper.fn)
-		return;
-	loop_timer_stop(&cluster->secrets_timer);
-	secrets_free(TAKE(cluster->secrets));
+	struct secrets_channel *channel = CHANNEL_STATE(agent, secrets_channel);
+
+	loop_timer_stop(&channel->timer);
+	secrets_free(TAKE(channel->secrets));
 }
+
+const struct cluster_channel secrets_channel = {
+	.state_size = sizeof(struct secrets_channel),
+	.start = secrets_channel_start,
+	.stop = secrets_channel_stop,
+	.receive = secrets_channel_receive,
+	.members_changed = secrets_channel_members_changed,
+	.evictions_changed = secrets_channel_evictions_changed,
+};

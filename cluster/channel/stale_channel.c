@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * agent_stale: once per second the cluster thread sends the control thread a heartbeat, and
+ * stale_channel: once per second the cluster thread sends the control thread a heartbeat, and
  * publishes in the drain fact whether heartbeats are answered. The drain fact is gossiped urgently
  * and reaches the summaries of large regions.
  */
-#include "cluster/agent/cluster_priv.h"
+#include "cluster/agent/channel.h"
 #include "cluster/codec/fact_codec.h"
+#include "cluster/model/stale.h"
 #include "core/base/error.h"
-#include "core/base/obj.h"
 #include "core/log/log.h"
 
 /* Counted, because the control thread may read it after the cluster has stopped. */
@@ -16,47 +16,41 @@ struct heartbeat {
 	atomic_bool is_pending;
 };
 
-static void publish(struct cluster *cluster)
-{
-	uint8_t bytes[CONTENT_MAX_BYTES];
-	enum staleness staleness = cluster->stale.staleness;
+extern const struct cluster_channel stale_channel;
+struct stale_channel {
+	bool is_draining;
+	struct mailbox *control; /* the control thread's; NULL: it is not watched */
+	struct stale_watch watch;
+	struct heartbeat *heartbeat; /* a reference; NULL: none was sent yet */
+	bool has_stale_members;      /* in agent->view */
+};
 
-	if (staleness == REPORT_WITHDRAWN && cluster->is_draining)
+static void publish(struct agent *agent)
+{
+	struct stale_channel *channel = CHANNEL_STATE(agent, stale_channel);
+	uint8_t bytes[CONTENT_MAX_BYTES];
+	enum staleness staleness = channel->watch.staleness;
+
+	if (staleness == REPORT_WITHDRAWN && channel->is_draining)
 		staleness = REPORT_STALE;
-	size_t len = content_pack_drain(cluster->is_draining || staleness == REPORT_WITHDRAWN,
+	size_t len = content_pack_drain(channel->is_draining || staleness == REPORT_WITHDRAWN,
 					staleness, bytes);
-	if (!cluster->leaving)
-		drive_publish(cluster, CONTENT_DRAIN, span_of(bytes, len));
+	if (!agent->leaving)
+		agent_publish(agent, CONTENT_DRAIN, span_of(bytes, len));
 }
 
 /* ---- drains ---- */
 
-struct drain_mail {
-	struct mail mail;
-	struct cluster *cluster;
-	bool is_draining;
-};
-
-static void on_drain_mail(struct mail *mail, bool dropped)
+static void on_drain_report(struct agent *agent, const void *args, struct span bytes)
 {
-	struct drain_mail *drain = CONTAINER_OF(mail, struct drain_mail, mail);
-
-	if (!dropped) {
-		drain->cluster->is_draining = drain->is_draining;
-		publish(drain->cluster);
-	}
-	free(drain);
+	(void)bytes;
+	CHANNEL_STATE(agent, stale_channel)->is_draining = *(const bool *)args;
+	publish(agent);
 }
 
 int cluster_report_drain(struct cluster *cluster, bool draining)
 {
-	struct drain_mail *drain = malloc(sizeof(*drain));
-
-	if (!drain)
-		return err_new(-ENOMEM);
-	*drain = (struct drain_mail){ { .fn = on_drain_mail }, cluster, draining };
-	mailbox_post(&cluster->thread.mailbox, &drain->mail);
-	return 0;
+	return err_pass(agent_post(cluster, on_drain_report, AGENT_ARGS(draining), SPAN_NONE));
 }
 
 /* ---- heartbeats ---- */
@@ -74,42 +68,55 @@ static void on_heartbeat(struct snapshot *snapshot, void *arg)
 }
 
 /* False: the previous one is still unanswered. */
-static bool heartbeat_send(struct cluster *cluster)
+static bool heartbeat_send(struct stale_channel *channel)
 {
-	if (!cluster->heartbeat) {
-		cluster->heartbeat = calloc(1, sizeof(*cluster->heartbeat));
-		if (!cluster->heartbeat)
+	if (!channel->heartbeat) {
+		channel->heartbeat = calloc(1, sizeof(*channel->heartbeat));
+		if (!channel->heartbeat)
 			return true;
-		snapshot_init(&cluster->heartbeat->snapshot, heartbeat_free);
+		snapshot_init(&channel->heartbeat->snapshot, heartbeat_free);
 	}
-	struct heartbeat *heartbeat = cluster->heartbeat;
+	struct heartbeat *heartbeat = channel->heartbeat;
 	if (atomic_exchange(&heartbeat->is_pending, true))
 		return false;
-	if (snapshot_post(cluster->reader.mailbox, snapshot_ref(&heartbeat->snapshot), on_heartbeat,
+	if (snapshot_post(channel->control, snapshot_ref(&heartbeat->snapshot), on_heartbeat,
 			  NULL) < 0)
 		atomic_store(&heartbeat->is_pending, false);
 	return true;
 }
 
-void drive_stale_second(struct cluster *cluster)
+static void stale_channel_every_second(struct agent *agent)
 {
-	const struct view *view = cluster->view;
-	enum staleness before = cluster->stale.staleness;
+	struct stale_channel *channel = CHANNEL_STATE(agent, stale_channel);
+	const struct view *view = agent->view;
+	enum staleness before = channel->watch.staleness;
 
-	if (!cluster->reader.fn)
+	if (!channel->control)
 		return;
-	stale_watch_step(&cluster->stale, heartbeat_send(cluster),
+	stale_watch_step(&channel->watch, heartbeat_send(channel),
 			 view ? view_member_by_id(view, &view->self) : NULL);
-	if (before < REPORT_STALE && cluster->stale.staleness >= REPORT_STALE)
-		metric_add(cluster->metrics.block, CLUSTER_METRIC_STALLS, 1);
-	if (cluster->stale.staleness != before)
-		publish(cluster);
+	if (before < REPORT_STALE && channel->watch.staleness >= REPORT_STALE)
+		metric_add(agent->metrics.block, CLUSTER_METRIC_STALLS, 1);
+	if (channel->watch.staleness != before)
+		publish(agent);
 }
 
-void drive_stale_stop(struct cluster *cluster)
+static int stale_channel_start(struct agent *agent, const struct cluster_start *start)
 {
-	if (cluster->heartbeat)
-		snapshot_unref(&TAKE(cluster->heartbeat)->snapshot);
+	struct stale_channel *channel = CHANNEL_STATE(agent, stale_channel);
+
+	channel->is_draining = start->is_draining;
+	channel->control = start->reader.fn ? start->reader.mailbox : NULL;
+	publish(agent);
+	return 0;
+}
+
+static void stale_channel_stop(struct agent *agent)
+{
+	struct stale_channel *channel = CHANNEL_STATE(agent, stale_channel);
+
+	if (channel->heartbeat)
+		snapshot_unref(&TAKE(channel->heartbeat)->snapshot);
 }
 
 /* ---- views ---- */
@@ -130,8 +137,9 @@ static void log_change(const struct view_member *member, const struct view_membe
 			 kv_str("region", member->region));
 }
 
-void drive_stale_view(struct cluster *cluster, struct view *view)
+static void stale_channel_fill_view(struct agent *agent, struct view *view)
 {
+	struct stale_channel *channel = CHANNEL_STATE(agent, stale_channel);
 	int64_t n_stale = 0;
 
 	stale_apply(view);
@@ -139,9 +147,17 @@ void drive_stale_view(struct cluster *cluster, struct view *view)
 		const struct view_member *member = &view->members[i];
 
 		n_stale += member_is_stale(member);
-		if (cluster->view && (member_is_stale(member) || cluster->has_stale_members))
-			log_change(member, view_member_by_id(cluster->view, &member->id));
+		if (agent->view && (member_is_stale(member) || channel->has_stale_members))
+			log_change(member, view_member_by_id(agent->view, &member->id));
 	}
-	cluster->has_stale_members = n_stale > 0;
-	metric_set(cluster->metrics.block, CLUSTER_METRIC_MEMBERS_STALE, n_stale);
+	channel->has_stale_members = n_stale > 0;
+	metric_set(agent->metrics.block, CLUSTER_METRIC_MEMBERS_STALE, n_stale);
 }
+
+const struct cluster_channel stale_channel = {
+	.state_size = sizeof(struct stale_channel),
+	.start = stale_channel_start,
+	.stop = stale_channel_stop,
+	.every_second = stale_channel_every_second,
+	.fill_view = stale_channel_fill_view,
+};

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * channel_table: lists everything that the cluster replicates. The agent starts and stops the
+ * channels, and offers them messages, in this order. cluster/agent/channel.h is the interface.
+ */
+#include "cluster/agent/channel.h"
+
+extern const struct cluster_channel report_channel, stale_channel, key_channel, member_cache,
+	event_channel, secrets_channel, latency_channel, direct_channel;
+
+const struct cluster_channel *const cluster_channels[CLUSTER_MAX_CHANNELS + 1] = {
+	&report_channel,  /* facts: addresses, service health, load and records */
+	&stale_channel,   /* facts: drain state, and whether the control thread has stalled */
+	&key_channel,     /* facts: the keyring and evictions */
+	&member_cache,    /* on disk: the members, for the next start */
+	&event_channel,   /* messages: purges */
+	&secrets_channel, /* messages: secrets that the members of one role share */
+	&latency_channel, /* messages: round-trip times of clients */
+	&direct_channel,  /* messages: from one member to another, for RPC */
+};
