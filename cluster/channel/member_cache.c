@@ -5,7 +5,12 @@
  * take from it whom the first one does not know. A ward remembers his region, all others the WAN
  * group.
  */
+#include "cluster/channel/member_cache.h"
+
+#include <time.h>
+
 #include "cluster/agent/channel.h"
+#include "cluster/codec/fact_codec.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/small_file.h"
@@ -21,7 +26,7 @@ enum {
 	REPORT_WAIT_MS = 10000, /* the longest delay of a save for a restarted edge's report */
 	MAX_FILE_BYTES = 64 * 1024 * 1024,
 	FILE_MODE = 0600,
-	LENGTH_BYTES = 4,
+	MAX_MEMBERS = 16384, /* that --check reads */
 	FACTS_A_MESSAGE = SWIM_MAX_STREAM_BYTES / SWIM_MAX_FACT_BYTES - 1,
 };
 
@@ -53,7 +58,7 @@ static void add_message(struct agent *agent, const struct swim_message *message,
 
 	if (len == 0)
 		return;
-	buf_add(out, span_of((const uint8_t *)&prefix, LENGTH_BYTES));
+	buf_add(out, span_of(&prefix, sizeof(prefix)));
 	buf_add(out, span_of(agent->send_buf, len));
 }
 
@@ -215,6 +220,20 @@ static bool trust(void *arg, void *key, struct span bytes,
 	return true;
 }
 
+static bool next_message(struct span *file, struct span *ret_message)
+{
+	uint32_t len;
+
+	if (file->len < sizeof(len))
+		return false;
+	memcpy(&len, file->at, sizeof(len));
+	if (len > file->len - sizeof(len))
+		return false;
+	*ret_message = span_of(file->at + sizeof(len), len);
+	*file = span_from(*file, sizeof(len) + len);
+	return true;
+}
+
 static void recall(struct agent *agent, struct swim *past, struct span bytes)
 {
 	struct swim_message message;
@@ -231,20 +250,6 @@ static void recall(struct agent *agent, struct swim *past, struct span bytes)
 	swim_step(past, loop_now(agent->loop), &event, &actions);
 }
 
-static void recall_all(struct agent *agent, struct swim *past, struct span file)
-{
-	while (file.len > LENGTH_BYTES) {
-		uint32_t len;
-
-		memcpy(&len, file.at, LENGTH_BYTES);
-		file = span_from(file, LENGTH_BYTES);
-		if (len > file.len)
-			return;
-		recall(agent, past, span_of(file.at, len));
-		file = span_from(file, len);
-	}
-}
-
 /* A missing or unusable file is not an error. */
 static int member_cache_start(struct agent *agent, const struct cluster_start *start)
 {
@@ -258,8 +263,10 @@ static int member_cache_start(struct agent *agent, const struct cluster_start *s
 	buf_init(&file, MAX_FILE_BYTES);
 	if (small_file_path(agent->conf->identity, "remembered", path) == 0 &&
 	    format_read(&format_plain, path, &file) == 0 &&
-	    agent_new_swim(agent, &channel->past_env, &channel->past) == 0)
-		recall_all(agent, channel->past, buf_span(&file));
+	    agent_new_swim(agent, &channel->past_env, &channel->past) == 0) {
+		for (struct span rest = buf_span(&file), bytes; next_message(&rest, &bytes);)
+			recall(agent, channel->past, bytes);
+	}
 	buf_fini(&file);
 	agent->cached_members = channel->past;
 	if (channel->past && swim_n_live(channel->past) > 1)
@@ -327,3 +334,134 @@ const struct cluster_channel member_cache = {
 	.finish = member_cache_finish,
 	.every_second = member_cache_every_second,
 };
+
+/* ---- reading for --check ---- */
+
+struct reader {
+	struct verify_key *authority; /* owned */
+	struct door messages, facts;
+	struct view *view;
+	struct view_service services[CONTENT_MAX_SERVICES]; /* of the last member */
+	size_t n_services;
+};
+
+static int compare_services(const void *a, const void *b)
+{
+	return strcmp(((const struct view_service *)a)->name,
+		      ((const struct view_service *)b)->name);
+}
+
+static void end_member(struct reader *reader)
+{
+	size_t n = reader->n_services;
+	struct view_service *services = n ? view_services(reader->view, n) : NULL;
+
+	reader->view->is_incomplete |= n == ARRAY_LEN(reader->services); /* it may have more */
+	reader->n_services = 0;
+	if (!services)
+		return;
+	struct view_member *member = &reader->view->members[reader->view->n_members - 1];
+
+	memcpy(services, reader->services, n * sizeof(*services));
+	qsort(services, n, sizeof(*services), compare_services);
+	member->services = services;
+	member->n_services = n;
+}
+
+/* The last member, or a new one after it. NULL: its certificate is invalid. */
+static struct view_member *member_of(struct reader *reader, const struct swim_claim *claim)
+{
+	struct view *view = reader->view;
+	struct certificate certificate;
+	size_t n = view->n_members;
+
+	if (n && member_id_equal(&view->members[n - 1].id, &claim->subject))
+		return &view->members[n - 1];
+	end_member(reader);
+	if (certificate_check(reader->authority, claim->certificate, time(NULL), &certificate) !=
+	    CERTIFICATE_OK)
+		return NULL;
+	view->members[n] = (struct view_member){ .id = claim->subject,
+						 .name = view_str(view, certificate.name),
+						 .region = view_str(view, certificate.region),
+						 .roles = certificate.roles,
+						 .remembered = true };
+	if (!view->members[n].name || !view->members[n].region)
+		return NULL;
+	return &view->members[view->n_members++];
+}
+
+static void read_fact(struct reader *reader, struct view_member *member,
+		      const struct swim_fact *fact)
+{
+	struct content_node node;
+	size_t n;
+
+	/* The summaries of large regions are not read. */
+	reader->view->is_incomplete |= content_is_roster(fact->key) && fact->bytes.len;
+	if (fact->key == CONTENT_NODE && content_unpack_node(&reader->facts, fact->bytes, &node)) {
+		memcpy(member->addresses, node.addresses, sizeof(member->addresses));
+		member->n_addresses = node.n_addresses;
+		member->version = view_str(reader->view, node.version);
+	}
+	if (content_is_services(fact->key) &&
+	    reader->n_services + CONTENT_PAGE_SERVICES <= ARRAY_LEN(reader->services) &&
+	    content_unpack_services(&reader->facts, fact->bytes, reader->view,
+				    reader->services + reader->n_services, &n))
+		reader->n_services += n;
+}
+
+static void read_members(struct reader *reader, struct span file)
+{
+	struct swim_message message;
+	struct span bytes;
+	size_t max = 0;
+
+	for (struct span rest = file; max < MAX_MEMBERS && next_message(&rest, &bytes);)
+		max++;
+	reader->view = view_new(max);
+	if (!reader->view)
+		return;
+	reader->view->n_members = 0;
+	for (size_t i = 0; i < max && next_message(&file, &bytes); i++) {
+		if (wire_decode(&reader->messages, bytes, &message) != WIRE_OK ||
+		    message.n_claims != 1)
+			continue;
+		struct view_member *member = member_of(reader, &message.claims[0]);
+
+		for (size_t k = 0; member && k < message.n_facts; k++)
+			read_fact(reader, member, &message.facts[k]);
+	}
+	end_member(reader);
+}
+
+static bool read_authority(const char *keyring_path, struct verify_key **ret_key)
+{
+	char error[KEYRING_ERROR_MAX];
+	struct keyring keyring;
+	bool is_read = keyring_load(keyring_path, &keyring, error) == 0 &&
+		       verify_key_new(keyring.cluster_public, ret_key) == 0;
+
+	crypto_wipe(&keyring, sizeof(keyring));
+	return is_read;
+}
+
+struct view *remembered_view_read(const struct cluster_conf *conf)
+{
+	CLEANUP(free_drop) struct reader *reader = calloc(1, sizeof(*reader));
+	CLEANUP(buf_fini) struct buf file;
+	char path[SMALL_FILE_PATH_MAX];
+
+	buf_init(&file, MAX_FILE_BYTES);
+	if (!reader || small_file_path(conf->identity, "remembered", path) < 0 ||
+	    small_file_check_plain(path) < 0 || format_read(&format_plain, path, &file) < 0 ||
+	    !read_authority(conf->keyring, &reader->authority))
+		return NULL;
+	door_init(&reader->messages, SWIM_MAX_STREAM_BYTES);
+	door_init(&reader->facts, CONTENT_MAX_BYTES);
+	read_members(reader, buf_span(&file));
+	door_fini(&reader->messages);
+	door_fini(&reader->facts);
+	verify_key_free(reader->authority);
+	return reader->view;
+}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * member_cache_view: the members that this member last saved (see member_cache.h), read without
+ * member_cache: the members that this member last saved, read without
  * joining the cluster and without writing anything. For --check. Any thread; it blocks.
  */
 #pragma once
