@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * agent: gives the core what happens and does what it says. It is the only place where the core
- * meets sockets and the clock. Nothing here takes long: large messages are worked through in
- * pieces, and each turn is measured.
+ * agent: connects the pure membership protocol (cluster/groups) and the channels to the gossip
+ * sockets and the clock. Large messages are processed in pieces, and every loop iteration is timed.
  */
 #include "cluster/agent/cluster_priv.h"
 #include "cluster/codec/fact_codec.h"
@@ -10,11 +9,11 @@
 #include "core/log/log.h"
 
 enum {
-	WORK_US = 2000, /* of the inbox, in one turn */
-	LATE_US = 5000, /* a turn that is longer is counted */
+	WORK_US = 2000, /* the inbox's time budget in one loop iteration */
+	LATE_US = 5000, /* a longer iteration is counted as late */
 	REFUSED_SAY_MS = 5000,
 	REJECT_SAY_MS = 10000,
-	REJECT_MANY = 100, /* in that time */
+	REJECT_MANY = 100, /* routine rejections in that time that cause a log line */
 	ALONE_FIRST_MS = 10000,
 	ALONE_SAY_MS = 60000,
 	SECOND_MS = 1000,
@@ -25,7 +24,7 @@ static void count(struct cluster *cluster, enum cluster_metric which, uint64_t n
 	metric_add(cluster->agent.metrics.block, which, n);
 }
 
-/* --- how long turns take -------------------------------------------------------------------- */
+/* ---- timing of loop iterations ---- */
 
 static void on_turn_end(void *arg)
 {
@@ -54,7 +53,7 @@ struct agent *agent_enter(void *arg)
 	return &drive_enter(cluster_of(OBJ_CAST(struct agent, arg, AGENT_KIND)))->agent;
 }
 
-/* --- what the core says --------------------------------------------------------------------- */
+/* ---- membership actions ---- */
 
 void agent_send_unfiltered(struct agent *agent, const struct member_id *to, const struct addr *addr,
 			   enum swim_transport via, size_t len)
@@ -125,10 +124,10 @@ static void note_change(struct cluster *cluster, uint32_t group, const struct sw
 	const struct member *member = groups_member(cluster->agent.groups, &change->id);
 	const struct certificate *certificate = agent_certificate(&cluster->agent, &change->id);
 
-	/* Whoever comes back has no session of ours any more: greet at once. */
+	/* A member that comes back has lost the session, so the next packet starts a handshake. */
 	if (!member || !member_is_live(member->state))
 		links_forget(cluster->links, &change->id);
-	/* TCP tries ever more seldom: the line would be mute for minutes after a cut has healed. */
+	/* TCP backoff would keep the connection silent for minutes after a partition heals. */
 	if (member && member->state == MEMBER_DEAD && change->from != MEMBER_DEAD &&
 	    !change->is_new)
 		tcp_forget(cluster->tcp, &change->id);
@@ -178,7 +177,7 @@ static void on_view_timer(void *arg)
 		loop_timer_stop(&cluster->view_timer);
 }
 
-/* The first change is told at once, the next ones are gathered. */
+/* The first change is published at once, and later ones are batched. */
 void agent_view_changed(struct agent *agent)
 {
 	struct cluster *cluster = cluster_of(agent);
@@ -214,8 +213,8 @@ static void on_act(void *arg, const struct swim_actions *actions)
 		agent_view_changed(&cluster->agent);
 }
 
-/* A message is overdue three probe periods after our next probe. on_tick() counts the time down,
- * so that a stall of this process does not look like silence of the other members. */
+/* A message is overdue three probe periods after the next probe. on_transport_tick() counts the
+ * time down, so that a stall of this process does not look like silence of the other members. */
 static void reset_deaf_timer(struct cluster *cluster)
 {
 	enum { OVERDUE_PERIODS = 3 };
@@ -249,16 +248,16 @@ void agent_publish(struct agent *agent, uint32_t key, struct span bytes)
 	agent_step(agent, &event);
 }
 
-/* --- what comes in -------------------------------------------------------------------------- */
+/* ---- receiving ---- */
 
-/* Networks repeat packets and members restart: these are worth a line when there are many. */
+/* Networks duplicate packets and members restart, so these are logged only in large numbers. */
 static bool is_routine(enum reject why)
 {
 	return why == REJECT_REPLAYED || why == REJECT_NO_SESSION || why == REJECT_UNASKED ||
 	       why == REJECT_OURSELVES;
 }
 
-/* Once in a while for each reason. */
+/* Allows one log line for each reason in each interval. */
 static bool is_worth_a_line(struct cluster *cluster, enum reject why)
 {
 	struct rejections *seen = &cluster->rejections[why];
@@ -321,7 +320,7 @@ static void on_met(void *arg, const struct proven_member *other, const struct ad
 		  kv_addr("addr", addr));
 }
 
-/* Facts that their owner's roles do not allow are left out before the core would pass them on. */
+/* Removes the facts that their owner's roles do not allow, before gossip can forward them. */
 static void drop_disallowed(struct cluster *cluster, struct door *door,
 			    struct swim_message *message, const struct addr *from)
 {
@@ -356,7 +355,7 @@ static bool offer_to_channels(struct cluster *cluster, const struct member_id *f
 	return false;
 }
 
-/* False: it is not for the core of membership. */
+/* Returns false if the message went to a channel, or was dropped or rejected. */
 static bool decode(struct cluster *cluster, struct door *door, const struct member_id *from,
 		   const struct addr *addr, struct span plain, struct swim_message *message)
 {
@@ -419,7 +418,7 @@ static void send_packet(void *arg, const struct addr *to, struct span packet)
 	count(cluster, CLUSTER_METRIC_BYTES_OUT, packet.len);
 }
 
-/* --- the inbox ------------------------------------------------------------------------------ */
+/* ---- the queue of TCP messages ---- */
 
 static void inbox_drop_first(struct cluster *cluster)
 {
@@ -456,7 +455,7 @@ static void on_line_message(void *arg, const struct member_id *from, const struc
 	free(item);
 }
 
-/* The next piece of the first message. */
+/* Processes the next piece of the oldest message. */
 static void inbox_step(struct cluster *cluster)
 {
 	struct inbox_item *item = STAILQ_FIRST(&cluster->inbox);
@@ -503,7 +502,8 @@ static void on_work(void *arg)
 		loop_defer(cluster->thread.loop, &cluster->work_task);
 }
 
-/* It may be told from inside a step, so it waits for the end of the turn. */
+/* This can be called during a membership step, so the evidence waits for the end of the iteration.
+ */
 static void on_lost(void *arg, const struct member_id *id, const struct addr *addr,
 		    enum tcp_loss why)
 {
@@ -520,7 +520,7 @@ static void on_lost(void *arg, const struct member_id *id, const struct addr *ad
 	loop_defer(cluster->thread.loop, &cluster->work_task);
 }
 
-/* --- time ----------------------------------------------------------------------------------- */
+/* ---- timers ---- */
 
 static void on_swim_timer(void *arg)
 {
@@ -608,7 +608,7 @@ static void on_seeds(const struct addr *addrs, size_t n, void *arg)
 	agent_step(&cluster->agent, &event);
 }
 
-/* --- start and stop ------------------------------------------------------------------------- */
+/* ---- start and stop ---- */
 
 static const struct udp_out udp_out = { .received = on_datagram };
 static const struct links_out links_out = {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * agent_partition: see partition.h. The cores know nothing of it: they go through what a real one
- * does to them.
+ * agent_partition: simulates a network partition for a drill (cluster/model/partition.h). Messages
+ * are dropped below the protocols, which therefore react as they would to a real partition.
  */
 #include "cluster/agent/cluster_priv.h"
 #include "core/base/error.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cluster: the life of the cluster's thread, and the door through which others speak to it: every
- * call here becomes a mail.
+ * cluster: starts and stops the cluster thread, and carries calls from other threads to it.
  */
 #include "cluster/agent/cluster.h"
 
@@ -18,7 +17,7 @@ enum {
 	MAX_PORT_TRIES = 64,
 };
 
-/* --- start ---------------------------------------------------------------------------------- */
+/* ---- start ---- */
 
 static int wrong(const char *what, const char *reason)
 {
@@ -78,8 +77,8 @@ static struct sock_wish socket_wish(enum sock_type type, const struct addr *addr
 	};
 }
 
-/* UDP and TCP have the same port, also when the kernel chooses it: it chooses for UDP, and whether
- * TCP has that one free is luck, so it is asked again. */
+/* UDP and TCP use the same port. With port 0, the kernel picks the UDP port, which may be taken for
+ * TCP, so the bind is retried. */
 static int open_sockets(struct cluster *cluster, struct sock_registry *socks)
 {
 	const struct cluster_conf *conf = cluster->agent.conf;
@@ -178,7 +177,7 @@ int cluster_start(const struct cluster_start *start, struct cluster **ret_cluste
 	return 0;
 }
 
-/* --- orders --------------------------------------------------------------------------------- */
+/* ---- stop, and subscriptions ---- */
 
 struct order {
 	struct mail mail;
@@ -262,7 +261,7 @@ int cluster_subscribe(struct cluster *cluster, struct mailbox *mailbox, cluster_
 	return 0;
 }
 
-/* --- for channels --------------------------------------------------------------------------- */
+/* ---- for channels ---- */
 
 struct agent *cluster_agent(struct cluster *cluster)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cluster_metrics: one block for what has no label, and one for each reason.
+ * cluster_metrics: one metric block without labels, and one for each rejection reason.
  */
 #include "cluster/agent/cluster_metrics.h"
 

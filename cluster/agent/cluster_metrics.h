@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cluster_metrics: what the cluster's thread counts: cluster_metrics.def is the list; rejected
- * packets have a counter for each reason besides.
+ * cluster_metrics: the meridian_cluster_* metrics, which cluster_metrics.def lists.
  */
 #pragma once
 
@@ -14,7 +13,7 @@ enum cluster_metric {
 #define X(ID, kind, name, help) CLUSTER_METRIC_##ID,
 #include "cluster/agent/cluster_metrics.def"
 #undef X
-	CLUSTER_METRIC_SWIM, /* the core's first; the others follow */
+	CLUSTER_METRIC_SWIM, /* the first SWIM counter; the others follow */
 	CLUSTER_METRIC_N = CLUSTER_METRIC_SWIM + SWIM_N_COUNTERS
 };
 /* clang-format on */
@@ -25,9 +24,9 @@ struct cluster_metrics {
 	uint64_t swim_seen[SWIM_N_COUNTERS];
 };
 
-/* Any thread; then the cluster's own. Errors: -ENOMEM. */
+/* Any thread; afterwards only the cluster thread uses the metrics. Errors: -ENOMEM. */
 int cluster_metrics_init(struct cluster_metrics *metrics);
 void cluster_metrics_fini(struct cluster_metrics *metrics); /* a zeroed one is fine */
 void cluster_metrics_rejected(struct cluster_metrics *metrics, enum reject why);
-/* Takes over what the core has counted since it was last called. */
+/* Adds what the SWIM counters have gained since the last call. */
 void cluster_metrics_take(struct cluster_metrics *metrics, const struct groups *groups);

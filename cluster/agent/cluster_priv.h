@@ -17,19 +17,19 @@
 #define CLUSTER_KIND OBJ_KIND('c', 'l', 'u', 's')
 
 enum {
-	CLUSTER_MAX_INBOX = 32, /* messages from TCP that wait to be worked through */
+	CLUSTER_MAX_INBOX = 32, /* TCP messages that wait to be processed */
 	CLUSTER_MAX_EVIDENCE = 64,
-	CLUSTER_VIEW_MS = 100, /* between two views; one more for each ten members */
+	CLUSTER_VIEW_MS = 100, /* between two views, plus 1 ms for every ten members */
 };
 
-/* A message that came by TCP. Large ones are given to the core in pieces, so that checking hundreds
- * of signatures does not keep the thread from its probes. */
+/* A message that arrived over TCP. Large ones are processed in pieces, so that verifying hundreds
+ * of signatures does not delay the probes. */
 struct inbox_item {
 	STAILQ_ENTRY(inbox_item) entry;
 	struct member_id from;
 	struct addr addr;
 	struct door door;
-	struct swim_message message; /* the door's */
+	struct swim_message message; /* in the decoder's memory */
 	struct swim_rest rest;
 };
 
@@ -51,17 +51,17 @@ struct subscriber {
 struct cluster {
 	uint32_t kind;
 	struct agent agent;
-	size_t n_channels;         /* rows of the table whose start() was called */
-	struct loop_thread thread; /* reports and orders come by its mailbox */
-	int udp_fd, tcp_fd;        /* the registry's */
-	struct addr addr;          /* where others reach us */
+	size_t n_channels; /* rows of the table whose start() was called */
+	struct loop_thread thread;
+	int udp_fd, tcp_fd; /* owned by the socket registry */
+	struct addr addr;   /* the advertised address */
 
-	uint8_t authority[CRYPTO_KEY_BYTES]; /* the keyring's, for other threads */
+	uint8_t authority[CRYPTO_KEY_BYTES]; /* the CA's public key, for other threads */
 	struct handshake_self self;
 	struct proof proof;
 	struct groups_conf groups_conf;
-	enum member_post post; /* as the log has it */
-	size_t n_untold;       /* likewise */
+	enum member_post post; /* as last logged */
+	size_t n_untold;       /* as last logged */
 	struct udp *udp;
 	struct links *links;
 	struct tcp *tcp;
@@ -69,7 +69,7 @@ struct cluster {
 
 	struct loop_timer swim_timer, tick_timer, second_timer, view_timer;
 	struct loop_task work_task, turn_task;
-	bool in_turn; /* turn_task will measure it */
+	bool in_turn; /* timing_task is scheduled */
 	STAILQ_HEAD(, inbox_item) inbox;
 	size_t n_inbox;
 	struct evidence evidence[CLUSTER_MAX_EVIDENCE];
@@ -83,11 +83,11 @@ struct cluster {
 	mono_t started_at, refused_at, alone_at;
 	int64_t deaf_in_ms; /* running time left until silence counts as isolation */
 	struct rejections {
-		mono_t until; /* from then on they are counted anew */
+		mono_t until; /* the count restarts then */
 		unsigned n;
 	} rejections[N_REJECTS];
-	bool has_met;      /* a session with anybody */
-	bool is_only_seed; /* `join` names us, and nobody else */
+	bool has_met;      /* a session with any member was established */
+	bool is_only_seed; /* `join` names only this member */
 	struct cluster_cut cut;
 };
 

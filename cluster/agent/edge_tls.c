@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * edge_tls: the voucher is the member's certificate. Certificates are no secret, so it counts only
- * beside the key that it names.
+ * edge_tls: a member certificate is public, so it is accepted only with the TLS key that it names.
  */
 #include "cluster/agent/edge_tls.h"
 

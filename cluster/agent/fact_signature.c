@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fact_signature: a member's key is kept beside what its certificate says, for views ask that of
- * each member.
+ * fact_signature: each key is stored with its parsed certificate, which every view needs.
  */
 #include "cluster/agent/fact_signature.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fact_signature: signatures for the core (struct swim_env): ours by our identity, others' by the
- * key that their certificate, issued by the cluster key, names. The cluster's thread.
+ * fact_signature: signs this member's gossip with its identity, and verifies other members' with
+ * the keys in their CA-signed certificates (struct swim_env). Cluster thread only.
  */
 #pragma once
 
@@ -15,5 +15,5 @@ struct proof {
 };
 
 void proof_init(struct proof *proof, const struct identity *identity, struct loop *loop);
-/* What the certificate says behind a key that `env` has opened. Borrowed from it. */
+/* Returns the certificate of a key that `env` has opened. It is borrowed from that key. */
 const struct certificate *proof_certificate(void *key);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * view_build: a view is what the groups know, and what the other parts of the cluster's thread add.
+ * view_build: builds a view from the membership state, and posts it to subscribers.
  */
 #include "cluster/agent/cluster_priv.h"
 #include "cluster/codec/fact_codec.h"
@@ -47,8 +47,8 @@ static void bridge_services(const struct view *last, struct view *view, struct v
 	edge->n_services = n;
 }
 
-/* The first fact of an edge's successor ends all that the edge had said, and the others follow one
- * by one. Until each is here, what the last view had stands: nobody has stopped serving. */
+/* The first fact of an edge's new process invalidates all its earlier facts, and their replacements
+ * arrive one by one. Until then the previous view's values apply, as the edge is still serving. */
 static void bridge_succession(const struct agent *agent, struct view_member *edge)
 {
 	if (!(edge->roles & ROLE_EDGE) || edge->is_told || !member_is_known_live(edge))
@@ -63,8 +63,7 @@ static void bridge_succession(const struct agent *agent, struct view_member *edg
 		edge->draining = before->draining;
 }
 
-/* Logs once each time that the cluster gets both a large report and a member that cannot read it.
- */
+/* Logs once whenever the cluster gets both a large report and a member that cannot read it. */
 static void warn_of_old_members(struct cluster *cluster, const struct view *view)
 {
 	const struct view_member *large = NULL, *old = NULL;
@@ -112,7 +111,7 @@ struct view *view_build(struct cluster *cluster)
 	}
 	warn_of_old_members(cluster, view);
 	if ((agent->conf->n_join == 0 || cluster->is_only_seed) && groups_alone(agent->groups))
-		view->is_joining = false; /* there is nobody to be joined */
+		view->is_joining = false; /* there is no other member to join */
 	view->is_deaf = agent_is_isolated(cluster);
 	view->number = ++cluster->view_number;
 	return view;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * view_json: a view as the admin port shows it. meridianctl reads this form, and people do.
+ * view_json: formats a view as JSON for the admin API. meridianctl and operators read this format.
  */
 #include <stdio.h>
 

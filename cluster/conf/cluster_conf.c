@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cluster_conf: two tables, and the checks that need more than one key.
+ * cluster_conf: the key tables, and the checks that involve more than one key.
  */
 #include "cluster/conf/cluster_conf.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cluster_conf: the sections `node` and `cluster`, which are the same in all programs, bound to
- * struct node_conf and struct cluster_conf.
+ * cluster_conf: the `node`, `cluster` and `drills` configuration sections of all programs.
  */
 #pragma once
 
@@ -34,8 +33,8 @@ struct cluster_conf {
 	struct addr advertise; /* len 0: as listen */
 	const char **join;     /* "host:port" */
 	size_t n_join;
-	const char *keyring;  /* file: the group's secrets and the cluster's public key */
-	const char *identity; /* folder: this member's key and certificate, and its incarnation */
+	const char *keyring;  /* a file: the gossip secrets and the CA's public key */
+	const char *identity; /* a directory: the member's key, certificate and incarnation */
 	struct cluster_timing timing;
 	uint64_t latency_bytes_per_s;
 };
@@ -48,8 +47,8 @@ struct drills_conf {
 };
 extern const struct conf_section drills_section;
 
-/* What a table cannot say: names of members and regions, addresses that others cannot reach. Adds
- * to conf's errors. */
+/* These add to conf's errors what the key tables cannot check, such as invalid member names and
+ * addresses that other members cannot reach. */
 void node_section_check(struct conf *conf, const struct node_conf *node);
 void cluster_section_check(struct conf *conf, const struct cluster_conf *cluster);
 /* Warns if the keyring or the identity would fail the start. These are not errors, because a file
@@ -59,6 +58,6 @@ void cluster_credentials_check(struct conf *conf, const struct node_conf *node,
 void drills_section_check(struct conf *conf, const struct drills_conf *drills, bool has_cluster);
 
 struct certificate;
-/* If not, `reterr` (IDENTITY_ERROR_MAX) has the difference. */
+/* On a mismatch, `reterr` (IDENTITY_ERROR_MAX) describes it. */
 bool node_matches_certificate(const struct node_conf *node, enum member_role role,
 			      const struct certificate *certificate, char *reterr);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * timing: the keys of the configuration, from the table that the core is made of, too.
+ * timing: the keys are generated from the same table as struct swim_conf.
  */
 #include "cluster/conf/timing.h"
 
@@ -53,7 +53,7 @@ struct swim_conf timing_in_region(const struct cluster_timing *timing)
 	struct swim_conf conf;
 
 	near.preset = TIMING_LAN;
-	if (timing_resolve(&near, &conf)) /* what is set fits the other preset alone */
+	if (timing_resolve(&near, &conf)) /* the overrides are valid only with the other preset */
 		(void)timing_resolve(timing, &conf);
 	return conf;
 }

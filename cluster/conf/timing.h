@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * timing: what an operator says of the numbers by which the group lives: a preset, and single ones
- * that differ from it. The keys are those of cluster/swim/swim_conf.def.
+ * timing: the `cluster.timing` section: a preset of gossip timers and limits, and overrides of
+ * single values. cluster/swim/swim_conf.def lists the keys.
  */
 #pragma once
 
@@ -9,7 +9,7 @@
 
 enum timing_preset { TIMING_WAN, TIMING_LAN };
 
-/* 0: as the preset has it. */
+/* A field that is 0 takes the preset's value. */
 struct cluster_timing {
 	int preset;
 #define DURATION                 int64_t
@@ -27,7 +27,7 @@ struct conf_section;
 extern const struct conf_section timing_section; /* struct cluster_timing */
 
 struct swim_conf;
-/* NULL, or the key of a number that does not fit the others. */
+/* Returns NULL, or the key of a value that conflicts with the others. */
 const char *timing_resolve(const struct cluster_timing *timing, struct swim_conf *ret_conf);
-/* Of a region's own group: the preset `lan`, with what is set in a `timing` that resolves. */
+/* For a region's own group: the `lan` preset with the overrides of `timing`, which must resolve. */
 struct swim_conf timing_in_region(const struct cluster_timing *timing);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_digest: rows as bytes. Networks of one family and width make a run, in ascending order, so
- * that each is told by its distance from the one before. Numbers marked * have seven bits a byte,
- * the lowest first, and the top bit says that more follow.
+ * rtt_digest: the wire format. Networks of one family and width form a run, in ascending order, and
+ * each is encoded as its distance from the previous one. Fields marked * are LEB128 varints.
  *
  *     run: family (0, 1) x 3 + width | rows, 2 bytes | row ...
  *     row: distance* | median's step | spread's steps, 4 bits; log2 of samples, 4 bits | age in s*
@@ -106,7 +105,7 @@ int digest_pack(struct digest_row *rows, size_t n, struct buf *out)
 	return out->failed ? err_new(-ENOMEM) : 0;
 }
 
-/* Of 49 bits at most. */
+/* Reads at most 49 bits. */
 static uint64_t read_number(struct cursor *in)
 {
 	uint64_t number = 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_feed: all that matters is with the reader, so whatever is lost, a question that is asked
- * again mends it. A reader has one answer under way at most: nothing piles up before a slow one.
+ * rtt_feed: the reader holds all state that matters, so a repeated request repairs any loss. At
+ * most one reply to a reader is in flight, so nothing queues up for a slow reader.
  */
 #include "cluster/latency/rtt_feed.h"
 
@@ -13,20 +13,20 @@
 #define FEED_KIND OBJ_KIND('f', 'e', 'e', 'd')
 
 enum {
-	PACE_MS = 4,          /* between two runs that send: answers do not come all in one turn */
-	GATHER_MS = 1000,     /* who has read all lets news gather */
-	LOOK_MS = 500,        /* for news, while a question waits */
-	FIRST_AGAIN_MS = 500, /* a source may not have heard of us yet */
+	PACE_MS = 4,          /* between two runs that send, which spreads the replies out */
+	GATHER_MS = 1000,     /* a reader that is up to date lets changes accumulate */
+	LOOK_MS = 500,        /* between checks for changes while a request waits */
+	FIRST_AGAIN_MS = 500, /* a source may not know this member yet */
 	AGAIN_MS = 8000,
-	HOLD_MS = AGAIN_MS + 2000, /* a question */
-	MAX_SPEAKERS = 8,          /* two, and some who are about to give it up */
+	HOLD_MS = AGAIN_MS + 2000, /* how long a request waits */
+	MAX_SPEAKERS = 8,          /* two, and some that are about to give up the role */
 };
 
 struct source {
 	struct member_id id;
 	uint64_t incarnation, life;
 	struct rtt_bookmark mark;
-	uint32_t seq; /* of the question that is open; 0: none is */
+	uint32_t seq; /* of the pending request; 0: none */
 	int32_t again_ms;
 	mono_t ask_at;
 };
@@ -42,10 +42,10 @@ struct feed {
 	uint32_t kind;
 	struct feed_conf conf;
 	struct view *view;
-	struct source *sources; /* by id, as a view's members */
+	struct source *sources; /* sorted by id, like a view's members */
 	size_t n_sources;
 	uint32_t seq;
-	struct reader readers[FEED_MAX_READERS]; /* who wait for an answer */
+	struct reader readers[FEED_MAX_READERS]; /* those that wait for a reply */
 	size_t n_readers;
 	mono_t run_from, answer_from;
 	struct buf packed;
@@ -59,7 +59,7 @@ int feed_new(const struct feed_conf *conf, struct feed **ret_feed)
 	if (!feed)
 		return err_new(-ENOMEM);
 	feed->conf = *conf;
-	feed->seq = (uint32_t)conf->life; /* what was meant for our last life is not for us */
+	feed->seq = (uint32_t)conf->life; /* so replies to the previous process do not match */
 	buf_init(&feed->packed, DIGEST_MAX_BYTES);
 	*ret_feed = feed;
 	return 0;
@@ -75,7 +75,7 @@ void feed_free(struct feed *feed)
 	OBJ_FREE(feed);
 }
 
-/* When the budget has made up for an answer. */
+/* Returns when the bandwidth budget has recovered from a reply. */
 static mono_t paid_at(const struct feed *feed, const struct feed_message *answer, mono_t now)
 {
 	mono_t at = now;
@@ -85,14 +85,14 @@ static mono_t paid_at(const struct feed *feed, const struct feed_message *answer
 	return at;
 }
 
-/* --- whom we read --------------------------------------------------------------------------- */
+/* ---- choosing the sources ---- */
 
 struct speakers {
 	const struct view_member *of[MAX_SPEAKERS];
 	size_t n;
 };
 
-/* `region` NULL: of any. */
+/* A NULL `region` matches any region. */
 static bool is_edge_at_hand(const struct feed *feed, const struct view_member *member,
 			    const char *region)
 {
@@ -114,7 +114,7 @@ static struct speakers speakers_of(const struct feed *feed, const char *region)
 	return speakers;
 }
 
-/* By rendezvous. */
+/* Uses rendezvous hashing. */
 static const struct view_member *speaker_for(const struct speakers *speakers,
 					     const struct member_id *id)
 {
@@ -133,7 +133,7 @@ static const struct view_member *speaker_for(const struct speakers *speakers,
 	return best;
 }
 
-/* No speaker reads another, so no row goes round in a circle. */
+/* No reporter reads another reporter, so rows cannot loop. */
 static bool is_source(const struct feed *feed, const struct view_member *self,
 		      const struct speakers *speakers, const struct view_member *member)
 {
@@ -191,7 +191,7 @@ void feed_set_view(struct feed *feed, struct view *view)
 	feed->n_sources = n;
 }
 
-/* --- as a reader ---------------------------------------------------------------------------- */
+/* ---- as a reader ---- */
 
 static bool on_rows(struct feed *feed, const struct member_id *from,
 		    const struct feed_message *answer, mono_t now)
@@ -200,7 +200,7 @@ static bool on_rows(struct feed *feed, const struct member_id *from,
 	size_t n;
 
 	if (!source || source->seq == 0 || source->seq != answer->seq)
-		return true; /* we had asked twice, or read him no more */
+		return true; /* a duplicate reply, or no longer a source */
 	if (!digest_unpack(answer->rows, feed->rows, &n))
 		return false;
 	source->seq = 0;
@@ -214,7 +214,7 @@ static bool on_rows(struct feed *feed, const struct member_id *from,
 	return true;
 }
 
-/* Whose turn it is, if it is time. Returns when that is, or was. */
+/* Sends the earliest request if it is due. Returns `now` if it did, or else when it will be due. */
 static mono_t ask_next(struct feed *feed, mono_t now)
 {
 	struct source *source = feed->sources;
@@ -238,9 +238,9 @@ static mono_t ask_next(struct feed *feed, mono_t now)
 	return now;
 }
 
-/* --- as a source ---------------------------------------------------------------------------- */
+/* ---- as a source ---- */
 
-/* Where our clients are is nothing for the edges of other regions. */
+/* Edges of other regions must not learn where this edge's clients are. */
 static bool may_read(const struct view *view, const struct member_id *id)
 {
 	const struct view_member *member = view ? view_member_by_id(view, id) : NULL;
@@ -271,7 +271,7 @@ static void on_ask(struct feed *feed, const struct member_id *from,
 	reader->until = mono_add_ms(now, HOLD_MS);
 }
 
-/* False: nothing is new. */
+/* Returns false if there are no changes. */
 static bool tell(struct feed *feed, struct reader *reader, mono_t now)
 {
 	size_t n =
@@ -281,7 +281,7 @@ static bool tell(struct feed *feed, struct reader *reader, mono_t now)
 		return false;
 	buf_empty(&feed->packed);
 	if (digest_pack(feed->rows, n, &feed->packed) < 0)
-		return true; /* as if it were lost */
+		return true; /* treated as a lost reply */
 	const struct feed_message answer = { .kind = FEED_ROWS,
 					     .seq = reader->seq,
 					     .life = feed->conf.life,
@@ -293,7 +293,7 @@ static bool tell(struct feed *feed, struct reader *reader, mono_t now)
 	return true;
 }
 
-/* As ask_next(). */
+/* Like send_due_request(), for replies. */
 static mono_t answer_next(struct feed *feed, mono_t now)
 {
 	struct reader *reader = feed->readers;

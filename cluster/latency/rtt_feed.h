@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_feed: how rows get from the edges' tables to the GTMs. A *reader* asks a *source* what is new
- * since his bookmark; the source answers when something is and its budget allows; he asks again.
- * GTMs read edges, and speakers the other edges of their region. docs/internals/steering.md
+ * rtt_feed: carries client RTT measurements from edges to GTMs, by long polling. A reader requests
+ * the changes since its cursor. The source replies when it has changes and its bandwidth budget
+ * allows. GTMs read edges, and a region's reporters read its other edges. See
+ * docs/internals/steering.md.
  *
- * Pure. After any call, feed_run() is due. One thread at a time.
+ * Pure. Call rtt_feed_run() after any other call. One thread at a time.
  */
 #pragma once
 
@@ -12,27 +13,28 @@
 #include "cluster/model/view.h"
 
 enum {
-	FEED_MAX_SOURCES = 768, /* each takes a line */
+	FEED_MAX_SOURCES = 768, /* each needs a TCP connection */
 	FEED_MAX_READERS = 64,
-	FEED_OVERHEAD_BYTES = 96, /* of a message, sealed and framed, beside its rows: at most */
+	/* the most that a message, encrypted and framed, adds to its rows */
+	FEED_OVERHEAD_BYTES = 96,
 };
 
 enum feed_kind { FEED_ASK = 48, FEED_ROWS = 49 }; /* on the wire */
 
 struct feed_message {
 	enum feed_kind kind;
-	uint32_t seq;  /* of a question, and its answer */
-	uint64_t life; /* of the table that the bookmark is of */
+	uint32_t seq;  /* matches a reply to its request */
+	uint64_t life; /* identifies the table that the cursor refers to */
 	struct rtt_bookmark mark;
-	struct span rows; /* of digest_pack() */
+	struct span rows; /* from digest_pack() */
 };
 
 struct feed_conf {
-	struct rtt_table *table; /* an edge's; borrowed. NULL: we are a GTM */
-	uint64_t life;           /* drawn for this process */
-	uint64_t bytes_per_s;    /* to all readers together; and from each source */
-	/* None of these may call us; all is borrowed for the call. */
-	bool (*takes_part)(void *arg, const struct member_id *id); /* his version does */
+	struct rtt_table *table; /* an edge's, borrowed; NULL on a GTM */
+	uint64_t life;           /* random, for this process */
+	uint64_t bytes_per_s;    /* to all readers together, and from each source */
+	/* These must not call back into the feed. Their arguments are borrowed. */
+	bool (*takes_part)(void *arg, const struct member_id *id); /* by its protocol version */
 	void (*send)(void *arg, const struct member_id *to, const struct feed_message *message);
 	void (*take)(void *arg, const struct member_id *from, const struct digest_row *rows,
 		     size_t n);
@@ -45,10 +47,10 @@ struct feed;
 int feed_new(const struct feed_conf *conf, struct feed **ret_feed);
 void feed_free(struct feed *feed); /* NULL is fine */
 
-/* Says whom we read, and who may read us. A reference is taken. */
+/* Updates the sources and the permitted readers. Takes a reference to the view. */
 void feed_set_view(struct feed *feed, struct view *view);
-/* False: its rows are malformed. */
+/* Returns false if the message's rows are malformed. */
 bool feed_hear(struct feed *feed, const struct member_id *from, const struct feed_message *message,
 	       mono_t now);
-/* Sends one question and one answer at most. Returns when to run again. */
+/* Sends at most one request and one reply. Returns when to run again. */
 mono_t feed_run(struct feed *feed, mono_t now);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_table: a network has its last samples, a byte each, and a weight that halves with time. It
- * lives in one of two buckets and never moves, so a reader's place is the number of a slot. Each
- * width has buckets of its own: who loses his slot, or gets none, counts for the next wider
- * network.
+ * rtt_table: a network has its latest samples, one byte each, and an exponentially decaying weight.
+ * It lives in one of two buckets and never moves, so a cursor can be a slot number. Each width has
+ * its own buckets. A network that is evicted or gets no slot counts towards the next wider one.
  */
 #include "cluster/latency/rtt_table.h"
 
@@ -15,17 +14,17 @@
 #define NO_SLOT        UINT32_MAX
 
 enum {
-	BUCKET_SLOTS = 8, /* their keys are a cache line */
+	BUCKET_SLOTS = 8, /* their keys fill a cache line */
 	MAX_KEPT = DIGEST_MEDIAN_OF,
-	/* In the long run one sample is kept in this time: a median is not that of one burst. */
+	/* On average one sample is stored per interval, so that one burst cannot set the median. */
 	KEEP_EVERY_S = 2,
 	MAX_WEIGHT = UINT8_MAX,
 	HALF_LIFE_S = 4 * 3600,
 	RETELL_S = 3600,
 	NEWS_STEPS = 2,
-	GRACE_S = 120,    /* a new network cannot lose its slot */
-	MAX_IN_GRACE = 2, /* of a full bucket: the others are safe from any flood of new ones */
-	OUTDATED_S = 60,  /* a row that is so much older than ours adds nothing */
+	GRACE_S = 120,    /* a new network cannot be evicted for this long */
+	MAX_IN_GRACE = 2, /* in a full bucket, so a flood of new networks cannot evict the rest */
+	OUTDATED_S = 60,  /* a row this much older than the entry is ignored */
 };
 
 struct entry {
@@ -33,8 +32,8 @@ struct entry {
 	uint32_t next_touched; /* belongs to the slot, as does is_touched */
 	bool is_touched;
 	uint8_t weight;                               /* at last_s */
-	uint8_t credit;                               /* samples that may be kept just now */
-	uint8_t told_step, told_spread, told_samples; /* no samples: it has never been told */
+	uint8_t credit;                               /* samples that may be stored now */
+	uint8_t told_step, told_spread, told_samples; /* no samples: never reported */
 	bool is_due;
 	uint8_t n_kept;
 	uint8_t kept[MAX_KEPT]; /* steps, the newest first */
@@ -46,11 +45,11 @@ struct rtt_table {
 	uint32_t first_bucket[NET_WIDEST + 2]; /* of each width, and the end */
 	uint32_t n_slots, n_nets;
 	net_key *nets;      /* by slot; 0: free. Buckets fill from the front. */
-	uint32_t *editions; /* in which it was news last */
+	uint32_t *editions; /* by slot: the version of its last change */
 	struct entry *entries;
-	uint32_t first_touched, last_touched; /* the queue of those that may be news */
-	uint32_t edition;                     /* the last that anybody has begun to read */
-	bool has_news;                        /* for the next one */
+	uint32_t first_touched, last_touched; /* the queue of slots that may have changed */
+	uint32_t edition;                     /* the latest that a reader has started to read */
+	bool has_news;                        /* since that version */
 };
 
 int rtt_table_new(size_t max_bytes, uint64_t seed, struct rtt_table **ret_table)
@@ -95,14 +94,15 @@ size_t rtt_table_n_nets(const struct rtt_table *table)
 	return table->n_nets;
 }
 
-/* --- one network ---------------------------------------------------------------------------- */
+/* ---- one network ---- */
 
 static int32_t seconds(mono_t now)
 {
 	return (int32_t)(now.ns / (NS_PER_MS * MS_PER_S));
 }
 
-/* That have ended since its last sample. They count from its birth, so not all end at once. */
+/* Counts the periods since the last sample. They start at creation, so they do not all end at once.
+ */
 static int32_t periods(const struct entry *entry, int32_t now_s, int32_t period_s)
 {
 	if (now_s <= entry->last_s)
@@ -137,7 +137,7 @@ static void keep(struct entry *entry, unsigned step)
 		entry->n_kept++;
 }
 
-/* Samples that have the row's median and spread. */
+/* Stores synthetic samples that have the row's median and spread. */
 static void keep_like(struct entry *entry, const struct digest_row *row)
 {
 	unsigned step = digest_step(row->rtt_us);
@@ -149,7 +149,7 @@ static void keep_like(struct entry *entry, const struct digest_row *row)
 		keep(entry, like[i % ARRAY_LEN(like)]);
 }
 
-/* Half of the samples or more are in these steps. */
+/* Whether at least half of the samples are within these steps. */
 static bool has_half(const struct entry *entry, int least, int most)
 {
 	unsigned n = 0;
@@ -159,7 +159,7 @@ static bool has_half(const struct entry *entry, int least, int most)
 	return 2 * n >= entry->n_kept;
 }
 
-/* The least distance from a step within which half of them are. From 0, that is their median. */
+/* Returns the smallest distance from a step that covers half of the samples; from 0, the median. */
 static unsigned reach_of_half(const struct entry *entry, int from, int max)
 {
 	int reach = max;
@@ -187,7 +187,8 @@ static void retell(struct entry *entry)
 	entry->is_due = false;
 }
 
-/* As it was news last: GTMs that read at different times are to rank alike. */
+/* Returns the row as last reported, so that GTMs that read at different times rank regions alike.
+ */
 static struct digest_row row_of(const struct rtt_table *table, uint32_t slot, int32_t now_s)
 {
 	const struct entry *entry = &table->entries[slot];
@@ -201,9 +202,10 @@ static struct digest_row row_of(const struct rtt_table *table, uint32_t slot, in
 	};
 }
 
-/* --- who has a slot ------------------------------------------------------------------------- */
+/* ---- slots and eviction ---- */
 
-/* The lighter of `other` and those of a full bucket that may have to go. */
+/* Returns the slot with the lowest weight among `other` and the evictable slots of a full bucket.
+ */
 static uint32_t lightest(const struct rtt_table *table, uint32_t first, uint32_t other,
 			 int32_t now_s)
 {
@@ -226,7 +228,8 @@ static uint32_t lightest(const struct rtt_table *table, uint32_t first, uint32_t
 	return n_in_grace < MAX_IN_GRACE ? found : other;
 }
 
-/* Its own, else a free one of the emptier bucket, else one that it may take, else NO_SLOT. */
+/* Returns the network's slot, else a free one in the emptier bucket, else a victim, else NO_SLOT.
+ */
 static uint32_t slot_for(const struct rtt_table *table, net_key net, int32_t now_s)
 {
 	const uint32_t *range = &table->first_bucket[net_width_of(net)];
@@ -237,7 +240,7 @@ static uint32_t slot_for(const struct rtt_table *table, net_key net, int32_t now
 		(range[0] + (uint32_t)((hash & UINT32_MAX) * n_buckets >> 32)) * BUCKET_SLOTS,
 	};
 
-	/* No slot becomes free again, so it cannot be behind one that is. */
+	/* Slots are never freed, so the network cannot be behind a free slot. */
 	for (uint32_t i = 0; i < 2 * BUCKET_SLOTS; i++) {
 		uint32_t slot = first[i % 2] + i / 2;
 
@@ -247,7 +250,7 @@ static uint32_t slot_for(const struct rtt_table *table, net_key net, int32_t now
 	return lightest(table, first[1], lightest(table, first[0], NO_SLOT, now_s), now_s);
 }
 
-/* The slot is this network's from now on, and is about to get samples of that time. */
+/* Assigns the slot to the network, and prepares it for samples from the time `at_s`. */
 static struct entry *touch(struct rtt_table *table, uint32_t slot, net_key net, int32_t at_s)
 {
 	struct entry *entry = &table->entries[slot];
@@ -273,7 +276,7 @@ static struct entry *touch(struct rtt_table *table, uint32_t slot, net_key net, 
 	return entry;
 }
 
-/* Rows repeat samples that were told before: all that is sure is that each has one more. */
+/* A row repeats samples that were reported before, so only one of them is certainly new. */
 static void take(struct entry *entry, const struct digest_row *row, int32_t at_s)
 {
 	uint32_t weight = MAX(entry->weight + 1U, row->n_samples);
@@ -289,7 +292,8 @@ static void take(struct entry *entry, const struct digest_row *row, int32_t at_s
 	}
 }
 
-/* False: there was no room for all, and `row` is now what is left over: itself, or another. */
+/* Returns false if a row is left without a slot. `row` is then that row: this one, or its victim.
+ */
 static bool place(struct rtt_table *table, struct digest_row *row, int32_t now_s)
 {
 	const struct digest_row comer = *row;
@@ -301,7 +305,7 @@ static bool place(struct rtt_table *table, struct digest_row *row, int32_t now_s
 	bool has_room = table->nets[slot] == comer.net || table->nets[slot] == 0;
 
 	if (!has_room && !table->entries[slot].told_samples)
-		retell(&table->entries[slot]); /* it has come a moment ago, with an age */
+		retell(&table->entries[slot]); /* it was just merged, with an age */
 	if (!has_room)
 		*row = row_of(table, slot, now_s);
 	take(touch(table, slot, comer.net, at_s), &comer, at_s);
@@ -315,7 +319,7 @@ void rtt_table_merge(struct rtt_table *table, const struct digest_row *row, mono
 	MUST(net_width_of(rest.net) <= NET_WIDEST);
 	while (!place(table, &rest, seconds(now)) && net_width_of(rest.net) < NET_WIDEST) {
 		rest.net = net_widen(rest.net, net_width_of(rest.net) + 1);
-		rest.n_samples = 1; /* one voice among its neighbours */
+		rest.n_samples = 1; /* it counts once among its neighbours */
 	}
 }
 
@@ -326,7 +330,7 @@ void rtt_table_add(struct rtt_table *table, net_key net, uint32_t rtt_us, mono_t
 	rtt_table_merge(table, &row, now);
 }
 
-/* --- telling -------------------------------------------------------------------------------- */
+/* ---- reporting ---- */
 
 bool rtt_table_next_news(struct rtt_table *table, mono_t now, struct digest_row *ret_row)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_table: the round-trip times of an edge's clients, by their networks, in bounded memory; and
- * what of that is worth telling. Pure. One thread at a time.
+ * rtt_table: stores the round-trip times of an edge's clients by network, in bounded memory, and
+ * finds the changes that are worth reporting. Pure. One thread at a time.
  */
 #pragma once
 
@@ -16,31 +16,30 @@ enum {
 		7700 * 1000, /* holds 100,000 narrow networks, and 10,000 wider ones */
 };
 
-/* It never has more than `max_bytes`, at least RTT_TABLE_MIN_BYTES. `seed`: of its hashes, which
- * clients must not guess. Errors: -ENOMEM. */
+/* The table never exceeds `max_bytes`, which is at least RTT_TABLE_MIN_BYTES. `seed` keys its hash,
+ * and clients must not be able to guess it. Errors: -ENOMEM. */
 int rtt_table_new(size_t max_bytes, uint64_t seed, struct rtt_table **ret_table);
 void rtt_table_free(struct rtt_table *table); /* NULL is fine */
 
-/* One connection from a narrow network. */
+/* Adds one connection from a /24 or /48. */
 void rtt_table_add(struct rtt_table *table, net_key net, uint32_t rtt_us, mono_t now);
 
-/* What another table has told. */
+/* Adds a row that another table has reported. */
 void rtt_table_merge(struct rtt_table *table, const struct digest_row *row, mono_t now);
 size_t rtt_table_n_nets(const struct rtt_table *table);
 
-/* The next row that is news since it was last given: its median has moved by two steps, its samples
- * have doubled, or it has had one after an hour. False: none is. */
+/* Returns the next row that has changed since it was last returned: its median moved by two steps,
+ * its samples doubled, or it has a new sample after an hour. Returns false if there is none. */
 bool rtt_table_next_news(struct rtt_table *table, mono_t now, struct digest_row *ret_row);
 
-/* How far one reader has come; the table keeps nothing of him. Zero: he knows nothing. Any value is
- * safe. */
+/* A reader's position; the table keeps no reader state. Zero is the start. Any value is safe. */
 struct rtt_bookmark {
-	uint32_t known;   /* he has all up to this edition */
-	uint32_t reading; /* ... and up to this one, before the slot */
-	uint32_t slot;    /* 0: he has read to the end */
+	uint32_t known;   /* the reader has everything up to this version */
+	uint32_t reading; /* ... and up to this one in the slots before `slot` */
+	uint32_t slot;    /* 0: the reader has reached the end */
 };
 
-/* At most `max` (not 0) of the rows that rtt_table_next_news() has given since the bookmark, each
- * as it was then, but for its age. Moves the bookmark. Returns how many. */
+/* Copies at most `max` (not 0) rows that rtt_table_next_change() has returned since the cursor, as
+ * they were then except for their age. Advances the cursor, and returns the number of rows. */
 size_t rtt_table_read(struct rtt_table *table, struct rtt_bookmark *mark, mono_t now, size_t max,
 		      struct digest_row *ret_rows);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rpc_client: those that we make. Each waits in a list for a letter with its number, from whom it
- * went to.
+ * rpc_client: a pending call waits for a response with its number, from the member that it went to.
  */
 #include <stdio.h>
 
@@ -15,16 +14,16 @@ struct call {
 	struct calls *calls;
 	uint64_t number;
 	char at[VIEW_NAME_MAX];
-	struct member_id peer; /* zeros: we */
+	struct member_id peer; /* zero: this member */
 	bool is_passed_on;
-	struct buf unread;  /* a letter to ourselves, until the next turn */
-	const char *no_way; /* to be said in the next turn */
+	struct buf unread;  /* a request to this member, until the next loop iteration */
+	const char *no_way; /* to be reported in the next loop iteration */
 	struct loop_timer timer;
 	call_fn fn;
 	void *arg;
 };
 
-/* ---- whom ---- */
+/* ---- routing ---- */
 
 static bool is_meant(const char *at, const char *name, unsigned roles)
 {
@@ -37,14 +36,15 @@ bool calls_mean_us(const struct calls *calls, const char *at)
 	return is_meant(at, calls->self.name, calls->self.roles);
 }
 
-/* Any edge can put any name into a roster: a certificate is believed before that. */
+/* Lower is better. Any edge can put any name into a region summary, so a certificate ranks first.
+ */
 static unsigned doubt_of(const struct view_member *member)
 {
 	return 2 * (unsigned)member->state + member->is_told;
 }
 
-/* The most alive of those who are meant; `at` NULL: our speakers are. The dead are tried, too: they
- * may only play it. */
+/* Returns the healthiest member that matches `at`, or a reporter if `at` is NULL. Dead members
+ * count too, because a drill may be simulating the failure. */
 static const struct view_member *find(const struct view *view, const char *at)
 {
 	const struct view_member *best = NULL;
@@ -61,7 +61,7 @@ static const struct view_member *find(const struct view *view, const char *at)
 	return best;
 }
 
-/* NULL, or why there is no way. */
+/* Returns NULL, or why the target is unreachable. */
 static const char *address(const struct calls *calls, const struct call_request *request,
 			   struct call_message *message, struct letter *letter)
 {
@@ -95,7 +95,7 @@ static const char *address(const struct calls *calls, const struct call_request 
 	return NULL;
 }
 
-/* ---- a call's life ---- */
+/* ---- one call ---- */
 
 void call_cancel(struct call *call)
 {
@@ -236,7 +236,7 @@ void calls_take_answer(struct calls *calls, const struct member_id *from,
 	}
 }
 
-/* ---- all of them ---- */
+/* ---- all calls ---- */
 
 void calls_hang_up(void *arg)
 {
@@ -252,7 +252,7 @@ void calls_hang_up(void *arg)
 
 int calls_new(const struct calls_setup *setup, struct calls **ret_calls)
 {
-	uint64_t first; /* what our predecessor is still told is not for us */
+	uint64_t first; /* random, so that responses to the previous process do not match */
 	int r = crypto_random(&first, sizeof(first));
 
 	if (r < 0)

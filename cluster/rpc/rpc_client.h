@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rpc_client: one member asks for an admin page of another, by letter: for itself, or for an
- * operator who has said `at=MEMBER`. So one admin port reaches the whole cluster, and none has to
- * be open to the network. What may be asked, and by which role, each page says: admin_share().
- * Nothing is sent twice; a change that has no answer may have been made. The control thread's.
+ * rpc_client: calls an admin route of another member, by direct message, for this member or for an
+ * operator who passed `at=MEMBER`. One admin port thus reaches the whole cluster, and none has to
+ * be exposed to the network. Each route declares which roles may call it (admin_route_share()).
+ * Requests are not retried, and an unanswered change may have been applied. Control thread only.
  */
 #pragma once
 
@@ -15,24 +15,25 @@ enum { CALL_TIMEOUT_MS = 5000 };
 struct calls;
 struct call;
 
-/* All is borrowed until the end. */
+/* Everything is borrowed until rpc_free(). */
 struct calls_setup {
 	struct loop *loop;
-	struct admin *admin; /* … or until it is closed, which is before */
+	struct admin *admin; /* only until it closes, which must be before rpc_free() */
 	const struct node_conf *node;
 	enum member_role role;
-	/* Of the program, which may have neither yet, or any more: NULL. */
+	/* These point to the program's variables, which are NULL while it has no cluster or view.
+	 */
 	struct cluster *const *cluster;
 	struct view *const *view;
 };
 /* Errors: -ENOMEM, -EIO. */
 int calls_new(const struct calls_setup *setup, struct calls **ret_calls);
-void calls_free(struct calls *calls); /* nobody is called back; NULL is fine */
+void calls_free(struct calls *calls); /* runs no callbacks; NULL is fine */
 const struct calls_setup *calls_home(const struct calls *calls);
-/* For struct cluster_reader. */
+/* The callback for struct direct_msg_handler. */
 void calls_read(const struct letter *letter, const struct certificate *from, void *calls);
 
-/* Who has called us can be called back, whatever our view has of him. */
+/* A member that has called this one. It can be called back even if the view lacks it. */
 struct call_peer {
 	char name[VIEW_NAME_MAX];
 	struct member_id id;
@@ -40,24 +41,25 @@ struct call_peer {
 };
 
 struct call_request {
-	/* A member's name; "@gtm", "@edge": we if we are one, else one that lives. A ward reads
-	 * from those whom he does not know through his speaker, who sees all, and is nobody to
-	 * them. */
+	/* A member's name, or "@gtm" or "@edge": this member if it has the role, else a live one.
+	 * An edge that gossips only in its region reads from unknown members through its reporter,
+	 * which sees the responses. The target gives such a request no member's permissions. */
 	const char *at;
 	enum admin_method method;
 	const char *target; /* "/path?query" */
 	struct span body;
-	const struct call_peer *peer; /* who `at` is; NULL: the view says it */
+	const struct call_peer *peer; /* the member `at`; NULL: look it up in the view */
 };
 struct call_answer {
-	int status; /* the page's; 502: there is no way, 504: no answer; with {"error": …} */
+	int status; /* the route's, or 502 (unreachable) or 504 (timeout) with {"error": …} */
 	struct span body; /* borrowed for the call */
 	bool is_json, is_routine;
 };
 typedef void (*call_fn)(const struct call_answer *answer, void *arg);
 
-/* All is copied. fn runs once, in a later turn, unless cancelled; so does a page of our own.
- * Errors: -ENOMEM, -EMSGSIZE, -EBUSY (thousands wait). */
+/* Copies the request. fn runs once, in a later loop iteration, unless the call is cancelled; a
+ * local route also runs later. Errors: -ENOMEM, -EMSGSIZE, -EBUSY (thousands of calls are pending).
+ */
 int call_start(struct calls *calls, const struct call_request *request, call_fn fn, void *arg,
 	       struct call **ret_call);
-void call_cancel(struct call *call); /* before its fn has begun; NULL is fine */
+void call_cancel(struct call *call); /* only before its fn starts; NULL is fine */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rpc_priv: what rpc_client.c (those that we make) and rpc_server.c (those that we get, or pass on)
- * share.
+ * rpc_priv: the state that rpc_client.c and rpc_server.c share.
  */
 #pragma once
 
@@ -15,24 +14,24 @@ enum { CALLS_MAX_DEBTORS = 16 };
 
 struct calls {
 	uint32_t kind;
-	struct calls_setup home; /* admin NULL: it is closed */
-	struct certificate
-		self; /* for calls to ourselves: name, region and role; the id is zeros */
+	struct calls_setup home; /* its admin is NULL once closed */
+	struct certificate self; /* for local calls: name, region and role; the id is zero */
 	LIST_HEAD(, call) waiting;
 	size_t n_waiting;
 	uint64_t next_number;
-	mono_t owed_until; /* the time that others' calls have taken, paid off */
+	mono_t owed_until; /* when the time spent serving calls is paid off */
 	struct debtor {
 		struct member_id id;
-		mono_t owed_until;    /* likewise, of all his letters */
-	} debtors[CALLS_MAX_DEBTORS]; /* who have taken the most */
+		mono_t owed_until;    /* the same, for all messages of this member */
+	} debtors[CALLS_MAX_DEBTORS]; /* the members that used the most time */
 };
 
 bool calls_mean_us(const struct calls *calls, const char *at);
-/* As call_start(), on somebody's behalf: fn runs for certain, at the latest in calls_hang_up(). */
+/* Like rpc_call_start(), for another caller. fn always runs, at the latest in rpc_on_admin_close().
+ */
 int call_pass_on(struct calls *calls, const struct call_request *request,
 		 const struct admin_caller *caller, call_fn fn, void *arg);
-void calls_hang_up(void *calls); /* the admin is being closed */
+void calls_hang_up(void *calls);
 void calls_take_answer(struct calls *calls, const struct member_id *from,
 		       const struct call_message *answer);
 

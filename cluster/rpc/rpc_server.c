@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rpc_server: the calls that we get, and those that we pass on for an operator or a ward.
+ * rpc_server: serves admin requests from other members, and forwards those of operators and of
+ * edges that gossip only in their region.
  */
 #include <stdio.h>
 
@@ -10,17 +11,19 @@
 
 enum {
 	MAX_OWED_MS = 2000,
-	MAX_OWED_BY_ONE_MS = 3000, /* more: who only reads too much is told so, and may change */
+	/* higher, so that a heavy reader gets a 503 and can still write */
+	MAX_OWED_BY_ONE_MS = 3000,
 };
 
-/* ---- an operator's ---- */
+/* ---- from an operator ---- */
 
 static void say_answer(struct admin_request *request, void *arg)
 {
 	const struct call_answer *answer = arg;
 
 	request->status = answer->status;
-	/* Never what a browser would run: it is another member's word. */
+	/* The body comes from another member, so it never gets a type that a browser would execute.
+	 */
 	request->content_type = answer->is_json ? "application/json" : NULL;
 	request->is_routine = answer->is_routine;
 	buf_add(request->out, answer->body);
@@ -65,7 +68,7 @@ bool calls_relay(struct admin_request *request, const char *at, void *arg)
 	return true;
 }
 
-/* ---- a member's ---- */
+/* ---- from a member ---- */
 
 struct way_back {
 	struct calls *calls;
@@ -86,7 +89,7 @@ static int send_back(struct way_back *way, const struct call_answer *answer)
 
 	buf_init(&bytes, LETTER_MAX_BYTES);
 	if (!way->calls->home.admin)
-		return 0; /* the program is being taken apart */
+		return 0; /* the program is shutting down */
 	if (way->is_ours) {
 		calls_take_answer(way->calls, &way->letter.peer, &message);
 		return 0;
@@ -96,7 +99,7 @@ static int send_back(struct way_back *way, const struct call_answer *answer)
 	return err_pass(r == 0 && cluster ? cluster_send_letter(cluster, &way->letter) : r);
 }
 
-/* The way is moved. */
+/* Frees `route`. */
 static void on_answer(const struct call_answer *answer, void *way)
 {
 	int r = send_back(way, answer);
@@ -123,7 +126,7 @@ static void serve(struct way_back *way, const struct certificate *from,
 
 	snprintf(who, sizeof(who), "%.180s%s%s", message->who, for_itself ? "" : " through ",
 		 from->name);
-	if (message->onward[0]) { /* he gets none of our rights */
+	if (message->onward[0]) { /* it gets none of this member's permissions */
 		const struct call_request call = { .at = message->onward,
 						   .method = ADMIN_GET,
 						   .target = message->target };
@@ -152,7 +155,7 @@ static void serve(struct way_back *way, const struct certificate *from,
 	admin_serve(way->calls->home.admin, &request);
 }
 
-/* Readers get half of this thread's time at most: it has health checks or steering to do. */
+/* Reads get at most half of this thread's time, which also runs health checks or steering. */
 static bool has_time(const struct calls *calls, const struct call_message *message)
 {
 	return message->method != ADMIN_GET ||
@@ -190,7 +193,7 @@ static void read_letter(struct calls *calls, const struct letter *letter,
 	owe(&calls->owed_until, began);
 }
 
-/* One who is new takes the place of him who owes the least. */
+/* A new member replaces the one with the smallest debt. */
 static struct debtor *debtor_of(struct calls *calls, const struct member_id *id)
 {
 	struct debtor *least = &calls->debtors[0];
@@ -205,8 +208,8 @@ static struct debtor *debtor_of(struct calls *calls, const struct member_id *id)
 	return least;
 }
 
-/* A letter of some bytes may take milliseconds before it is known to be refused, or nobody's
- * answer. So no member gets more than half of the time, whatever he writes. */
+/* A small message can take milliseconds before it turns out to be refused or unsolicited. Each
+ * member therefore gets at most half of the thread's time, whatever it sends. */
 void calls_read(const struct letter *letter, const struct certificate *from, void *arg)
 {
 	struct calls *calls = OBJ_CAST(struct calls, arg, CALLS_KIND);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * shared_secrets: nobody is elected: whoever has the lowest id makes a new ring when it is time,
- * and the next one a while later if he did not. Two who do it at once do no harm, for of their
- * rings one counts, and the key in use is the same in both.
+ * shared_secrets: there is no election. The member with the lowest id generates a ring when one is
+ * due, and the next member follows later if it did not. Two simultaneous rotations are harmless:
+ * one ring wins, and both have the same current key.
  */
 #include "cluster/secrets/shared_secrets.h"
 
@@ -11,18 +11,17 @@
 #include "core/base/obj.h"
 #include "core/base/rng.h"
 
-/* No ring is so far ahead but one that is to be the last. */
+/* A ring this far ahead can only be an attempt to exhaust the version numbers. */
 #define MAX_AHEAD    (UINT64_C(1) << 32)
 #define SECRETS_KIND OBJ_KIND('s', 'c', 'r', 't')
 
 enum {
-	FIRST_MS = 2000,   /* until one who has heard of none makes the first */
-	TURN_MS = 3000,    /* and the next in the order */
-	COMPARE_MS = 5000, /* with one by lot */
-	RENEW_MS = 5000,   /* until all know who was thrown out: before, he might be told */
-	ASK_MS = 250,    /* while we have none: a lost datagram must not make us think that there is
-			    none */
-	MAX_GREETED = 4, /* newcomers, in one step */
+	FIRST_MS = 2000,   /* until a member without a ring generates the first */
+	TURN_MS = 3000,    /* added for each member that ranks earlier */
+	COMPARE_MS = 5000, /* between exchanges with a random member */
+	RENEW_MS = 5000,   /* until all know of an eviction, so that none sends it the new keys */
+	ASK_MS = 250,      /* without a ring: one lost datagram must not suggest that none exists */
+	MAX_GREETED = 4,   /* new members that get the ring in one step */
 };
 
 struct secrets {
@@ -82,7 +81,7 @@ static void tell(struct secrets *secrets, const struct secrets_member *member)
 		secrets->sends[secrets->n_sends++] = *member;
 }
 
-/* Whoever made the next one has not heard yet that somebody was thrown out. */
+/* Whether `next` keeps a key of `old` in use, because its generator did not know of an eviction. */
 static bool goes_on(const struct secrets_ring *old, const struct secrets_ring *next)
 {
 	bool known = false;
@@ -109,7 +108,7 @@ static bool was_there(const struct secrets *secrets, const struct member_id *id)
 	return false;
 }
 
-/* Some newcomers are told at once, which is how we hear theirs when it is newer. */
+/* Sends the ring to a few new members at once. They reply if theirs is newer. */
 static void members_take(struct secrets *secrets, const struct secrets_event *event)
 {
 	size_t size = event->n_members * sizeof(struct secrets_member), n_greeted = 0;
@@ -131,7 +130,7 @@ static void members_take(struct secrets *secrets, const struct secrets_event *ev
 	secrets->post = event->post;
 }
 
-/* Its maker has told all whom he knows: a speaker's wards are not among them. */
+/* The generator sent the ring to all members that it knows, which excludes region-local ones. */
 static void take_and_pass_on(struct secrets *secrets, const struct secrets_ring *ring)
 {
 	take(secrets, ring);
@@ -168,7 +167,7 @@ static void apply(struct secrets *secrets, const struct secrets_event *event)
 	UNREACHABLE();
 }
 
-/* How many would make it before us: wards come last. */
+/* Counts the members that would generate a ring before this one. Region-local members rank last. */
 static size_t turn(const struct secrets *secrets)
 {
 	size_t n = 0;
@@ -191,7 +190,7 @@ static void make(struct secrets *secrets)
 	struct secrets_ring ring = { .version = old->version + 1, .maker = secrets->conf.self };
 
 	if (secrets->conf.random(ring.keys, sizeof(ring.keys)) < 0 || ring.version > INT64_MAX) {
-		secrets->changed_at = secrets->now; /* later, then */
+		secrets->changed_at = secrets->now; /* retry later */
 		return;
 	}
 	if (old->version && !secrets->betrayed) {

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * shared_secrets: keys that all members of one role have, so that what one has sealed another can
- * open: session tickets of edges, cookies of GTMs. One member makes them; the others have them from
- * him or from each other, over sessions that only the two can read, and nobody else ever sees them.
+ * shared_secrets: rotates the keys that all members of one role share, for the TLS session tickets
+ * of edges and the DNS cookies of GTMs. One member generates them. They spread only within the
+ * role, over sessions that only the two members can decrypt.
  *
- * Only the newest *ring* counts. It overlaps the one before: a key is known everywhere for a whole
- * rotation before it is used, and for another one behind that. A pure core, as cluster/swim:
- * events and the time go in, actions come out. One thread at a time.
+ * Only the newest ring of keys counts. A key is distributed one rotation before its use, and kept
+ * for one rotation after it. A pure state machine, like cluster/swim. One thread at a time.
  */
 #pragma once
 
@@ -17,8 +16,8 @@ enum { SECRETS_KEYS = 3, SECRETS_KEY_BYTES = 32 };
 
 enum secrets_key { SECRETS_NOW, SECRETS_NEXT, SECRETS_BEFORE };
 
-/* Of two the later in the order (version, maker, keys) counts: one who was restarted may make
- * another with his own number. */
+/* The greater ring by (version, generator, keys) wins, because a restarted member may generate a
+ * different ring with the same version. */
 struct secrets_ring {
 	uint64_t version; /* 0: none; at most INT64_MAX */
 	struct member_id maker;
@@ -28,7 +27,7 @@ struct secrets_ring {
 struct secrets_conf {
 	struct member_id self;
 	int64_t rotation_ms;
-	int (*random)(void *at, size_t len); /* good ones. Errors: <0 */
+	int (*random)(void *at, size_t len); /* cryptographically secure. Errors: <0 */
 };
 
 struct secrets;
@@ -40,14 +39,14 @@ void secrets_free(struct secrets *secrets); /* wiped; NULL is fine */
 struct secrets_member {
 	struct member_id id;
 	struct addr addr;
-	bool is_ward; /* known in our region alone (cluster/groups) */
+	bool is_ward; /* gossips only in this region (cluster/groups) */
 };
 
 enum secrets_event_kind {
 	SECRETS_TICK,
-	SECRETS_RECEIVED, /* a ring, from a member in our role */
-	SECRETS_MEMBERS,  /* who lives in our role, without us: replaces what was there */
-	SECRETS_BETRAYED, /* one who has them was thrown out: soon all keys are others */
+	SECRETS_RECEIVED, /* a ring, from a member of the same role */
+	SECRETS_MEMBERS,  /* the other live members of the role; replaces the previous list */
+	SECRETS_BETRAYED, /* a member that may have the keys was evicted: replace them all soon */
 };
 
 struct secrets_event {
@@ -56,7 +55,7 @@ struct secrets_event {
 	const struct secrets_ring *ring;      /* RECEIVED */
 	const struct secrets_member *members; /* MEMBERS */
 	size_t n_members;
-	enum member_post post; /* MEMBERS: ours */
+	enum member_post post; /* MEMBERS: this member's */
 };
 
 enum { SECRETS_MAX_SENDS = 4096 };
@@ -64,9 +63,9 @@ enum { SECRETS_MAX_SENDS = 4096 };
 struct secrets_actions {
 	mono_t next_at;
 	const struct secrets_member
-		*sends; /* they are to get our ring; borrowed until the next step */
+		*sends; /* the recipients of the ring; borrowed until the next step */
 	size_t n_sends;
-	bool changed; /* our ring is another */
+	bool changed; /* the ring has changed */
 };
 
 void secrets_step(struct secrets *secrets, mono_t now, const struct secrets_event *event,
