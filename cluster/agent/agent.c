@@ -315,7 +315,7 @@ static void on_met(void *arg, const struct proven_member *other, const struct ad
 	struct cluster *cluster = drive_enter(arg);
 
 	cluster->has_met = true;
-	count(cluster, CLUSTER_METRIC_GREETINGS, 1);
+	count(cluster, CLUSTER_METRIC_SESSIONS, 1);
 	LOG_DEBUG("cluster.session", kv_str("member", other->certificate.name),
 		  kv_addr("addr", addr));
 }
@@ -509,7 +509,7 @@ static void on_lost(void *arg, const struct member_id *id, const struct addr *ad
 {
 	struct cluster *cluster = drive_enter(arg);
 
-	count(cluster, CLUSTER_METRIC_LINES_LOST, 1);
+	count(cluster, CLUSTER_METRIC_CONNS_LOST, 1);
 	if (why == TCP_REJECTED || cluster->n_evidence == CLUSTER_MAX_EVIDENCE)
 		return;
 	cluster->evidence[cluster->n_evidence++] = (struct evidence){

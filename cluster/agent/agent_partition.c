@@ -25,7 +25,7 @@ bool agent_is_partitioned_from(const struct cluster *cluster, const struct membe
 	       names_have(cluster->cut.regions, span_str(certificate->region));
 }
 
-static void on_partition(struct agent *agent, const void *args, struct span bytes)
+static void on_partition_change(struct agent *agent, const void *args, struct span bytes)
 {
 	struct cluster *cluster = cluster_of(agent_enter(agent));
 
@@ -36,5 +36,5 @@ static void on_partition(struct agent *agent, const void *args, struct span byte
 
 int cluster_cut(struct cluster *cluster, const struct cluster_cut *cut)
 {
-	return err_pass(agent_post(cluster, on_partition, AGENT_ARGS(*cut), SPAN_NONE));
+	return err_pass(agent_post(cluster, on_partition_change, AGENT_ARGS(*cut), SPAN_NONE));
 }

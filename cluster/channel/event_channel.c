@@ -75,8 +75,8 @@ static int give_one(struct agent *agent, const struct events_todo *said)
 		todo.kind = event->kind;
 		todo.bytes = event->bytes;
 	}
-	metric_add(agent->metrics.block, CLUSTER_METRIC_EVENTS_TODO, event != NULL);
-	metric_add(agent->metrics.block, CLUSTER_METRIC_EVENTS_DOUBTS, said->doubt != 0);
+	metric_add(agent->metrics.block, CLUSTER_METRIC_EVENTS_IN, event != NULL);
+	metric_add(agent->metrics.block, CLUSTER_METRIC_REVALIDATIONS, said->doubt != 0);
 	return err_pass(give(agent, &todo));
 }
 
@@ -116,7 +116,7 @@ static void write_down(struct agent *agent, const struct signed_event *issued)
 		journal_put(&records, &agent->out, issued);
 	for (size_t i = 0; is_whole && (event = events_own(channel->events, i)); i++)
 		journal_put(&records, &agent->out, event);
-	metric_add(agent->metrics.block, CLUSTER_METRIC_EVENTS_OWN, issued != NULL);
+	metric_add(agent->metrics.block, CLUSTER_METRIC_EVENTS_ISSUED, issued != NULL);
 	if (journal_write(channel->journal, &records, is_whole, number) < 0)
 		LOG_ERROR("cluster.event_unsaved", kv_uint("number", number));
 }

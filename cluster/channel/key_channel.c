@@ -307,7 +307,7 @@ static void watch_certificate(struct agent *agent, struct key_channel *channel)
 	int64_t left_s = agent->identity->certificate.not_after_s - loop_wall_s(agent->loop);
 
 	left_s = MAX(left_s, INT64_C(0));
-	metric_set(agent->metrics.block, CLUSTER_METRIC_CERTIFICATE_END,
+	metric_set(agent->metrics.block, CLUSTER_METRIC_CERT_EXPIRY,
 		   agent->identity->certificate.not_after_s);
 	if (left_s > ENDS_SOON_S || mono_before(now, channel->certificate_said_at))
 		return;
@@ -334,7 +334,7 @@ static void key_channel_every_second(struct agent *agent)
 
 /* --- orders --------------------------------------------------------------------------------- */
 
-struct keyring_order {
+struct keyring_command {
 	enum keyring_change change;
 	uint8_t id;
 };
@@ -370,17 +370,17 @@ static const char *change_problem(int r)
 	}
 }
 
-static void on_keyring_order(struct agent *agent, const void *args, struct span bytes)
+static void on_keyring_command(struct agent *agent, const void *args, struct span bytes)
 {
-	const struct keyring_order *order = args;
+	const struct keyring_command *command = args;
 	struct keyring changed = agent->keyring;
-	int r = apply_change(&changed, order->change, order->id);
+	int r = apply_change(&changed, command->change, command->id);
 
 	(void)bytes;
 	if (r == 0)
 		change_keyring(agent, &changed, "an operator");
 	else
-		LOG_WARN("cluster.keyring_unchanged", kv_uint("secret", order->id),
+		LOG_WARN("cluster.keyring_unchanged", kv_uint("secret", command->id),
 			 kv_str("error", change_problem(r)),
 			 kv_str("msg", "the keyring was not changed; see meridianctl keyring"));
 	crypto_wipe(&changed, sizeof(changed));
@@ -388,9 +388,9 @@ static void on_keyring_order(struct agent *agent, const void *args, struct span 
 
 int cluster_change_keyring(struct cluster *cluster, enum keyring_change change, uint8_t id)
 {
-	const struct keyring_order order = { change, id };
+	const struct keyring_command command = { change, id };
 
-	return err_pass(agent_post(cluster, on_keyring_order, AGENT_ARGS(order), SPAN_NONE));
+	return err_pass(agent_post(cluster, on_keyring_command, AGENT_ARGS(command), SPAN_NONE));
 }
 
 /* An older list means that the CA directory was restored from a backup. */

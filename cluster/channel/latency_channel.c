@@ -30,12 +30,12 @@ static void find_news(struct agent *agent, struct rtt_table *rtts)
 	struct digest_row row;
 
 	while (rtt_table_next_news(rtts, loop_now(agent->loop), &row))
-		metric_add(agent->metrics.block, CLUSTER_METRIC_LATENCY_NEWS, 1);
+		metric_add(agent->metrics.block, CLUSTER_METRIC_RTT_CHANGES, 1);
 	metric_set(agent->metrics.block, CLUSTER_METRIC_LATENCY_NETS,
 		   (int64_t)rtt_table_n_nets(rtts));
 }
 
-static void on_samples(struct agent *agent, const void *args, struct span bytes)
+static void on_rtt_samples(struct agent *agent, const void *args, struct span bytes)
 {
 	struct rtt_table *rtts = CHANNEL_STATE(agent_enter(agent), latency_channel)->rtts;
 	const struct rtt_sample *samples = (const void *)bytes.at;
@@ -49,8 +49,8 @@ static void on_samples(struct agent *agent, const void *args, struct span bytes)
 int cluster_report_rtts(struct cluster *cluster, const struct rtt_sample *samples, size_t n)
 {
 	MUST(cluster_agent(cluster)->role == ROLE_EDGE);
-	return err_pass(
-		agent_post(cluster, on_samples, SPAN_NONE, span_of(samples, n * sizeof(*samples))));
+	return err_pass(agent_post(cluster, on_rtt_samples, SPAN_NONE,
+				   span_of(samples, n * sizeof(*samples))));
 }
 
 /* --- to the surveyor ------------------------------------------------------------------------ */

@@ -34,7 +34,8 @@ static void on_fact_report(struct agent *agent, const void *args, struct span by
 	channel->n_service_pages = report->n_pages;
 }
 
-static int post_report(struct cluster *cluster, uint32_t key, struct span bytes, unsigned n_pages)
+static int send_fact_report(struct cluster *cluster, uint32_t key, struct span bytes,
+			    unsigned n_pages)
 {
 	const struct fact_report report = { key, n_pages };
 
@@ -78,8 +79,8 @@ int cluster_report_services(struct cluster *cluster, const struct service_report
 						 .capacity_rps = services[i].capacity_rps };
 	int r = service_pages_pack(rows, n, &pages);
 	for (unsigned page = 0; r == 0 && page < pages.n; page++)
-		r = post_report(cluster, CONTENT_SERVICES + page, buf_span(&pages.pages[page]),
-				page + 1 == pages.n ? pages.n : 0);
+		r = send_fact_report(cluster, CONTENT_SERVICES + page, buf_span(&pages.pages[page]),
+				     page + 1 == pages.n ? pages.n : 0);
 	service_pages_fini(&pages);
 	return err_pass(r);
 }
@@ -97,23 +98,23 @@ int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 		load.errors = *all->errors;
 	for (size_t i = 0; i < n; i++)
 		content_add_service_load(&load, services[i].name, services[i].requests_per_second);
-	return post_report(cluster, CONTENT_LOAD, span_of(bytes, content_pack_load(&load, bytes)),
-			   0);
+	return send_fact_report(cluster, CONTENT_LOAD,
+				span_of(bytes, content_pack_load(&load, bytes)), 0);
 }
 
 int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports)
 {
 	uint8_t bytes[CONTENT_MAX_BYTES];
 
-	return post_report(cluster, CONTENT_NODE,
-			   pack_node_fact(cluster_agent(cluster), ports, bytes), 0);
+	return send_fact_report(cluster, CONTENT_NODE,
+				pack_node_fact(cluster_agent(cluster), ports, bytes), 0);
 }
 
 int cluster_report_note(struct cluster *cluster, enum note note, struct span bytes)
 {
 	if (bytes.len > NOTE_MAX_BYTES)
 		return err_new(-EINVAL);
-	return post_report(cluster, CONTENT_NOTES + note, bytes, 0);
+	return send_fact_report(cluster, CONTENT_NOTES + note, bytes, 0);
 }
 
 static int report_channel_start(struct agent *agent, const struct cluster_start *start)

@@ -41,7 +41,7 @@ static void publish(struct agent *agent)
 
 /* ---- drains ---- */
 
-static void on_drain_report(struct agent *agent, const void *args, struct span bytes)
+static void on_drain_change(struct agent *agent, const void *args, struct span bytes)
 {
 	(void)bytes;
 	CHANNEL_STATE(agent, stale_channel)->is_draining = *(const bool *)args;
@@ -50,7 +50,7 @@ static void on_drain_report(struct agent *agent, const void *args, struct span b
 
 int cluster_report_drain(struct cluster *cluster, bool draining)
 {
-	return err_pass(agent_post(cluster, on_drain_report, AGENT_ARGS(draining), SPAN_NONE));
+	return err_pass(agent_post(cluster, on_drain_change, AGENT_ARGS(draining), SPAN_NONE));
 }
 
 /* ---- heartbeats ---- */
