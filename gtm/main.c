@@ -2,7 +2,7 @@
  *
  * main: meridian-gtm.
  */
-#include "cluster/agent/member_cache_view.h"
+#include "cluster/channel/member_cache.h"
 #include "core/process/cli.h"
 #include "gtm/control/control.h"
 #include "gtm/steer/warnings.h"

@@ -13,7 +13,7 @@ target_link_libraries(test-steer-world PUBLIC gtm-lib)
 
 meridian_unit_test(cluster/agent/test_cluster.c cluster THREADS)
 meridian_unit_test(cluster/agent/test_cluster_metrics.c cluster)
-meridian_unit_test(cluster/agent/test_event_journal.c cluster THREADS)
+meridian_unit_test(cluster/channel/test_event_journal.c cluster THREADS)
 meridian_unit_test(cluster/agent/test_fact_signature.c cluster)
 meridian_unit_test(cluster/agent/test_view_json.c cluster)
 meridian_unit_test(cluster/codec/test_event_codec.c cluster)
