@@ -27,19 +27,7 @@ static void unref_plan(void *plan)
 
 static enum process_exit serve(const struct program_start *start)
 {
-	const struct control_setup setup = {
-		.loop = start->loop,
-		.path = start->path,
-		.plan = start->plan,
-		.ready_fd = start->ready_fd,
-	};
-	struct control *control = NULL;
-	enum process_exit status = PROCESS_EXIT_FAILED;
-
-	if (control_new(&setup, &control, &status) == 0)
-		status = control_run(control);
-	control_free(control);
-	return status;
+	return daemon_main(&edge_daemon_ops, start);
 }
 
 int main(int argc, char **argv)

@@ -71,8 +71,10 @@ int control_logs_open(struct control *control, struct edge_plan *plan)
 	return err_pass(r);
 }
 
-void control_logs_reopen(struct control *control)
+void control_logs_reopen(void *arg)
 {
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
 	sweep(control);
 	for (size_t i = 0; i < control->n_logs; i++) {
 		int r = access_log_writer_reopen(control->logs[i]);

@@ -16,8 +16,8 @@ static void on_tokens(struct snapshot *tokens, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
-	for (size_t i = 0; i < control->n_workers; i++) {
-		int r = worker_set_tokens(control->workers[i], tokens);
+	for (size_t i = 0; i < control->daemon.n_workers; i++) {
+		int r = worker_set_tokens(control->daemon.workers[i], tokens);
 		if (r < 0)
 			LOG_ERROR("acme.unanswered", kv_uint("worker", i), kv_err(r));
 	}
@@ -28,9 +28,9 @@ int control_acme_start(struct control *control)
 	const struct acme_keeper_setup setup = {
 		.loop = control->loop,
 		.node = control->first->edge->node.name,
-		.cluster = control->cluster,
-		.view = &control->view,
-		.calls = control->calls,
+		.cluster = control->daemon.cluster,
+		.view = &control->daemon.view,
+		.calls = control->daemon.rpc,
 		.on_files = on_files,
 		.on_tokens = on_tokens,
 		.arg = control,
@@ -83,16 +83,16 @@ static void on_bundle(struct admin_request *request, void *arg)
 
 int control_acme_pages(struct control *control)
 {
-	int r = admin_page(control->admin, "/certificates", ADMIN_GET | ADMIN_POST, on_certificates,
-			   control,
+	int r = admin_page(control->daemon.admin, "/certificates", ADMIN_GET | ADMIN_POST,
+			   on_certificates, control,
 			   "certificates and their expiry dates; POST ?name= starts an ACME order");
 
 	if (r == 0)
-		r = admin_page(control->admin, ACME_BUNDLE_PAGE, ADMIN_POST, on_bundle, control,
-			       "certificate transfer between edges");
+		r = admin_page(control->daemon.admin, ACME_BUNDLE_PAGE, ADMIN_POST, on_bundle,
+			       control, "certificate transfer between edges");
 	if (r < 0)
 		return err_pass(r);
-	admin_share(control->admin, "/certificates", ROLE_GTM);
-	admin_share(control->admin, ACME_BUNDLE_PAGE, ROLE_EDGE);
+	admin_share(control->daemon.admin, "/certificates", ROLE_GTM);
+	admin_share(control->daemon.admin, ACME_BUNDLE_PAGE, ROLE_EDGE);
 	return 0;
 }

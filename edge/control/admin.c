@@ -10,6 +10,7 @@
 #include "core/base/json.h"
 #include "core/base/obj.h"
 #include "edge/control/admin_priv.h"
+#include "edge/control/control_priv.h"
 
 static json_t *services_json(const struct control *control)
 {
@@ -73,7 +74,8 @@ static void on_status(struct admin_request *request, void *arg)
 	if (root) {
 		json_object_set_new(root, "stores", stores_json(control));
 		json_object_set_new(root, "probes", control_probes_json(control));
-		json_object_set_new(root, "drill_fault", control_fault_json(control));
+		json_object_set_new(root, "drill_fault",
+				    fault_point_to_json(control->daemon.faults));
 		json_object_set_new(root, "busy_permille", control_busy_json(control));
 		json_object_set_new(root, "certificates", control_certificates_json(control));
 		json_object_set_new(root, "rescue", control_rescue_json(control));

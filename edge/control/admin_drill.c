@@ -92,10 +92,10 @@ static void on_page(struct admin_request *request, void *arg)
 
 int drill_settings_page(struct control *control)
 {
-	int r = admin_page(control->admin, "/drill/settings", ADMIN_GET, on_page, control,
+	int r = admin_page(control->daemon.admin, "/drill/settings", ADMIN_GET, on_page, control,
 			   "?service=: the public port and health check timings, for drills");
 
 	if (r == 0)
-		admin_share(control->admin, "/drill/settings", ROLE_GTM);
+		admin_share(control->daemon.admin, "/drill/settings", ROLE_GTM);
 	return err_pass(r);
 }

@@ -25,9 +25,9 @@ static void on_sweep(void *arg)
 		sum.bytes += stats.bytes;
 		sum.n_flights += stats.n_flights;
 	}
-	metric_set(control->metrics, CONTROL_METRIC_CACHE_OBJECTS, (int64_t)sum.n_objects);
-	metric_set(control->metrics, CONTROL_METRIC_CACHE_BYTES, (int64_t)sum.bytes);
-	metric_set(control->metrics, CONTROL_METRIC_CACHE_FLIGHTS, (int64_t)sum.n_flights);
+	metric_set(control->daemon.metrics, CONTROL_METRIC_CACHE_OBJECTS, (int64_t)sum.n_objects);
+	metric_set(control->daemon.metrics, CONTROL_METRIC_CACHE_BYTES, (int64_t)sum.bytes);
+	metric_set(control->daemon.metrics, CONTROL_METRIC_CACHE_FLIGHTS, (int64_t)sum.n_flights);
 	control_purge_look(control);
 	loop_timer_set(&control->sweep, mono_add_ms(loop_now(control->loop), SWEEP_MS));
 }

@@ -63,14 +63,14 @@ static void certs_watch(struct control *control, const struct edge_certs *certs)
 	if (r < 0)
 		LOG_ERROR("certificates.unwatched", kv_err(r));
 	control->loader.stamp_loaded = certs->stamp;
-	metric_add(control->metrics, CONTROL_METRIC_CERTS_PARSED, certs->n_loaded);
+	metric_add(control->daemon.metrics, CONTROL_METRIC_CERTS_PARSED, certs->n_loaded);
 	certs_staple(control, certs);
 }
 
 static void certs_send(struct control *control, struct edge_certs *certs)
 {
-	for (size_t i = 0; i < control->n_workers; i++) {
-		int r = worker_set_certs(control->workers[i], certs);
+	for (size_t i = 0; i < control->daemon.n_workers; i++) {
+		int r = worker_set_certs(control->daemon.workers[i], certs);
 		if (r < 0) /* this one goes on with the old; the next change mends it */
 			LOG_ERROR("certificates.send", kv_uint("worker", i), kv_err(r));
 	}
@@ -128,7 +128,7 @@ static void certs_job_finish(struct control *control, const struct certs_job *jo
 		certs_send(control, job->certs);
 	}
 	if (job->reads)
-		metric_add(control->metrics,
+		metric_add(control->daemon.metrics,
 			   job->certs ? CONTROL_METRIC_CERTS : CONTROL_METRIC_CERTS_FAILED, 1);
 	if (control->loader.must_read_certs)
 		control_certs_renew(control);
@@ -181,7 +181,7 @@ static void on_look(void *arg)
 
 	if (control->acme)
 		acme_keeper_mend(control->acme);
-	if (control->phase != CONTROL_STARTING)
+	if (control->daemon.phase != DAEMON_STARTING)
 		certs_check(control);
 	loop_timer_set(&control->certs_timer, mono_add_ms(loop_now(control->loop), LOOK_MS));
 }

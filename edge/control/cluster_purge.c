@@ -146,7 +146,7 @@ static int todo_do(struct control *control, const struct cluster_todo *todo, uns
 	int r = 0;
 
 	*ret_n = 0;
-	if (!control_is_settled(control))
+	if (!daemon_is_settled(&control->daemon))
 		return err_new(-EAGAIN);
 	if (todo->doubt) {
 		say_doubt(control->plan, todo->doubt);
@@ -171,7 +171,7 @@ static int todo_do(struct control *control, const struct cluster_todo *todo, uns
 static void tell(const struct control *control, const struct member_id *owner, uint64_t number,
 		 int r)
 {
-	if (control->cluster && cluster_done(control->cluster, owner, number, r) < 0)
+	if (control->daemon.cluster && cluster_done(control->daemon.cluster, owner, number, r) < 0)
 		LOG_ERROR("cluster.event_untold", kv_uint("number", number));
 }
 
@@ -234,7 +234,7 @@ int control_purge_all(struct control *control, const struct edge_purge *purge, c
 {
 	struct buf bytes;
 
-	if (!control_is_settled(control))
+	if (!daemon_is_settled(&control->daemon))
 		return err_pass(control_purge_refuse(reterr));
 	int r = edge_purge_check(control->plan, purge, reterr);
 	if (r < 0)
@@ -244,8 +244,9 @@ int control_purge_all(struct control *control, const struct edge_purge *purge, c
 		return err_new(-ENOMEM);
 	buf_init(&bytes, CLUSTER_EVENT_BYTES);
 	purge_event_put(&bytes, purge);
-	r = bytes.failed ? err_new(-ENOMEM)
-			 : cluster_issue(control->cluster, CLUSTER_PURGE, buf_span(&bytes), deed);
+	r = bytes.failed
+		    ? err_new(-ENOMEM)
+		    : cluster_issue(control->daemon.cluster, CLUSTER_PURGE, buf_span(&bytes), deed);
 	buf_fini(&bytes);
 	if (r < 0)
 		deed_free(deed);
@@ -309,7 +310,7 @@ int control_events_start(struct control *control, struct cluster_doer *ret_doer,
 	size_t n = positions_read(control, positions);
 	positions_settle(control, positions, n);
 	*ret_doer = (struct cluster_doer){
-		.mailbox = &control->mailbox,
+		.mailbox = &control->daemon.mailbox,
 		.fn = on_todo,
 		.arg = control,
 		.positions = positions,

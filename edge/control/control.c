@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * control: the life of the process, from the first socket to the last exchange.
- *
- * Sockets come first (a busy port stops everything, and privileges are given up after it), then the
- * names of origins, so that the first request finds them; then the cluster, workers, and the word
- * that we serve, which also tells an old process that it may go.
+ * control: the edge's hooks for daemon/lifecycle: what it adds to start-up, binary upgrade and
+ * shutdown. The edge serves only when its origins are resolved and checked, or after
+ * RESOLVE_WAIT_MS, so that the first request finds them.
  */
 #include "edge/control/control.h"
 
@@ -16,7 +14,7 @@
 #include "edge/control/control_priv.h"
 #include "edge/trace/exporter.h"
 
-enum { RESOLVE_WAIT_MS = 3000, HEIR_LOOK_MS = 100, OWN_FDS = 64 };
+enum { RESOLVE_WAIT_MS = 3000, OWN_FDS = 64 };
 
 /* clang-format off */
 static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
@@ -32,255 +30,43 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 };
 /* clang-format on */
 
-/* ---- phases ------------------------------------------------------------------------------------
- */
+/* ---- start-up -------------------------------------------------------------------------------- */
 
-#define TO(NAME) (1u << CONTROL_##NAME)
-/* clang-format off */
-const unsigned control_may_follow[CONTROL_N_PHASES] = {
-	[CONTROL_STARTING] = TO(SERVING) | TO(ENDED),
-	[CONTROL_SERVING]  = TO(NOTICE) | TO(DRAINING) | TO(ENDED),
-	[CONTROL_NOTICE]   = TO(DRAINING) | TO(ENDED),
-	[CONTROL_DRAINING] = TO(ENDED),
-	[CONTROL_ENDED]    = 0,
-};
-/* clang-format on */
-#undef TO
-
-const char *control_phase_name(enum control_phase phase)
+static struct daemon *edge_create(const struct program_start *start)
 {
-	static const char *const names[] = {
-#define X(NAME) #NAME,
-		CONTROL_PHASES(X)
-#undef X
+	struct control *control = OBJ_NEW(struct control, CONTROL_KIND);
+
+	if (!control)
+		return NULL;
+	control->loop = start->loop;
+	control->first = edge_plan_ref(start->plan);
+	control->plan = edge_plan_ref(start->plan);
+	TAILQ_INIT(&control->purge_waits);
+	control_rescue_init(control);
+	const struct edge_conf *edge = control->first->edge;
+	control->daemon.arg = control;
+	control->daemon.conf = (struct daemon_conf){
+		.file = control->first->conf,
+		.node = &edge->node,
+		.admin = &edge->admin,
+		.process = &edge->process,
+		.cluster = edge->cluster.set ? &edge->cluster.conf : NULL,
+		.n_workers = edge->workers,
 	};
-
-	MUST((size_t)phase < ARRAY_LEN(names));
-	return names[phase];
+	return &control->daemon;
 }
 
-static void phase_goto(struct control *control, enum control_phase next)
-{
-	MUST(control_may_follow[control->phase] & (1u << next));
-	LOG_INFO("edge.phase", kv_str("from", control_phase_name(control->phase)),
-		 kv_str("to", control_phase_name(next)));
-	control->phase = next;
-	loop_timer_stop(&control->timer);
-}
-
-static void phase_wait(struct control *control, int64_t wait_ms)
-{
-	loop_timer_set(&control->timer, mono_add_ms(loop_now(control->loop), wait_ms));
-}
-
-static void end(struct control *control, enum process_exit status)
-{
-	if (control->phase == CONTROL_ENDED)
-		return;
-	control->exit = status;
-	phase_goto(control, CONTROL_ENDED);
-	loop_stop(control->loop);
-}
-
-/* ---- the end -----------------------------------------------------------------------------------
- */
-
-static void on_worker_drained(void *arg)
+static int edge_init(void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	int r = errands_new(&control->daemon.mailbox, &control->readers);
 
-	control->n_drained++;
-	if (control->phase == CONTROL_DRAINING && control->n_drained == control->n_workers)
-		end(control, PROCESS_EXIT_OK);
-}
-
-static void drain(struct control *control, bool close_sockets)
-{
-	phase_goto(control, CONTROL_DRAINING);
-	for (size_t i = 0; i < control->n_workers; i++) {
-		if (worker_drain(control->workers[i], close_sockets) < 0) {
-			end(control, PROCESS_EXIT_FAILED);
-			return;
-		}
-	}
-	phase_wait(control, control->plan->edge->timeouts.drain_ms);
-}
-
-static void on_stop(void *arg, bool at_once)
-{
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-
-	if (at_once || control->phase == CONTROL_STARTING) {
-		end(control, PROCESS_EXIT_OK);
-		return;
-	}
-	if (control->phase != CONTROL_SERVING)
-		return;
-	reload_stop(control->reload);
-	process_notify("STOPPING=1");
-	phase_goto(control, CONTROL_NOTICE);
-	control_set_drain(control, DRAIN_TO_STOP, true);
-	control_drill_close(control);
-	phase_wait(control, control->plan->edge->timeouts.drain_notice_ms);
-}
-
-static void on_heir(void *arg)
-{
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-
-	state_writer_flush(control->state_writer); /* the new process reads these files next */
-	control_origins_bequeath(control);
-}
-
-/* A successor has our sockets and serves. It is the same member of the cluster, so we say nothing
- * there; nor do we close what it listens on. The operator speaks to it alone: what he would have us
- * purge, it would go on serving. */
-static void on_taken(void *arg)
-{
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-
-	if (control->phase == CONTROL_ENDED) /* in this very turn */
-		return;
-	control_drill_close(control);
-	if (control->cluster)
-		cluster_hand_over(TAKE(control->cluster));
-	reload_stop(control->reload);
-	watchdog_stop(&control->watchdog);
-	prober_free(TAKE(control->prober));
-	control_acme_stop(control);
-	control_purge_forget(control);
-	control_cache_hand_over(control);
-	dashboard_free(TAKE(control->dashboard));
-	admin_close(TAKE(control->admin));
-	drain(control, false);
-}
-
-/* The sockets that we shut are a successor's, too. So one who is beginning is waited for, and none
- * comes after. */
-static void notice_end(struct control *control)
-{
-	if (sock_offer_has_heir(control->offer)) {
-		phase_wait(control, HEIR_LOOK_MS);
-		return;
-	}
-	sock_offer_close(TAKE(control->offer));
-	drain(control, true);
-}
-
-static void on_timer(void *arg)
-{
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-
-	switch (control->phase) {
-	case CONTROL_STARTING:
-		LOG_WARN("origins.slow", kv_uint("waited_ms", RESOLVE_WAIT_MS));
-		control_origins_known(control);
-		return;
-	case CONTROL_NOTICE:
-		notice_end(control);
-		return;
-	case CONTROL_DRAINING:
-		LOG_WARN("edge.drain-timeout",
-			 kv_uint("workers_left", control->n_workers - control->n_drained));
-		end(control, PROCESS_EXIT_OK);
-		return;
-	case CONTROL_SERVING:
-	case CONTROL_ENDED:
-		return;
-	}
-	UNREACHABLE();
-}
-
-/* ---- the beginning -----------------------------------------------------------------------------
- */
-
-static int workers_start(struct control *control)
-{
-	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
-	size_t n_listeners = control->plan->edge->n_listeners;
-	int r = control_sockets(control, control->plan, &sockets);
-
-	if (r < 0)
-		return err_pass(r);
-	for (size_t i = 0; i < control->n_workers; i++) {
-		const struct worker_orders orders = {
-			.plan = control->plan,
-			.origins = control->origins,
-			.sockets = &sockets[i * n_listeners],
-		};
-		r = worker_set_plan(control->workers[i], &orders);
-		if (r == 0)
-			r = worker_start(control->workers[i], &control->watchdog);
-		if (r < 0)
-			return err_pass(r);
-	}
-	return 0;
-}
-
-static int offer_open(struct control *control)
-{
-	const char *path = control->first->edge->process.takeover;
-
-	if (!path)
-		return 0;
-	int r = sock_offer_open(control->socks, control->loop, path, on_taken, control,
-				&control->offer);
 	if (r == 0)
-		sock_offer_on_heir(control->offer, on_heir);
+		r = state_writer_new(&control->state_writer);
+	if (r == 0)
+		r = errands_new_toil(&control->daemon.mailbox, &control->loader.thread);
+	control_loader_keep(&control->loader, control->first->certs);
 	return err_pass(r);
-}
-
-static int serve(struct control *control, enum process_exit *ret_exit)
-{
-	control_cache_start(control);
-	int r = control_cluster_start(control, ret_exit);
-	if (r == 0)
-		r = control_acme_start(control);
-	if (r == 0)
-		r = control_rescue_equip(control, control->plan);
-	if (r == 0) {
-		control_rescue_renew(control); /* by what is remembered, for the first request */
-		r = workers_start(control);
-	}
-	if (r == 0)
-		r = offer_open(control);
-	if (r < 0)
-		return err_pass(r);
-	sock_drop_unclaimed(control->socks);
-	process_succeed(TAKE(control->heir));
-	control_report_services(control);
-	control_report_start(control);
-	process_ready(control->ready_fd);
-	reload_start(control->reload);
-	return 0;
-}
-
-void control_origins_known(struct control *control)
-{
-	enum process_exit status = PROCESS_EXIT_FAILED;
-	int r = serve(control, &status);
-
-	if (r < 0) {
-		LOG_ERROR("edge.start", kv_err(r));
-		end(control, status);
-		return;
-	}
-	phase_goto(control, CONTROL_SERVING);
-}
-
-static void on_reload(void *arg)
-{
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-
-	reload_ask(control->reload);
-}
-
-static void on_reopen(void *arg)
-{
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-
-	log_reopen();
-	control_logs_reopen(control);
 }
 
 /* Of the process's descriptors some are for this thread alone, so that health checks and the admin
@@ -294,136 +80,41 @@ static void fds_share(int *ret_client_max, int *ret_origin_max)
 	*ret_client_max = *ret_origin_max - limit / 8;
 }
 
-static int workers_make(struct control *control)
+static int edge_listen(void *arg, size_t n_workers)
 {
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 	const struct edge_conf *edge = control->first->edge;
-	size_t n = process_n_workers(edge->workers, sock_n_slots(control->socks, "http"));
-	int client_max_fd, origin_max_fd;
-
-	fds_share(&client_max_fd, &origin_max_fd);
-	int r = crowd_counts_new(&control->counts);
-	if (r < 0)
-		return err_pass(r);
-	control->workers = calloc(n, sizeof(struct worker *));
-	if (!control->workers)
-		return err_new(-ENOMEM);
-	control->outcomes.n_workers = n;
-	while (control->n_workers < n) {
-		const struct worker_setup setup = {
-			.slot = (unsigned)control->n_workers,
-			.node = edge->node.name,
-			.region = edge->node.region,
-			.max_blocks = (size_t)(edge->limits.buffers_bytes / BLOCK_BYTES),
-			.n_open = &control->n_open,
-			.counts = control->counts,
-			.client_max_fd = client_max_fd,
-			.origin_max_fd = origin_max_fd,
-			.control = &control->mailbox,
-			.on_drained = on_worker_drained,
-			.socks = control->socks,
-			.outcomes = edge->cluster.set ? &control->outcomes : NULL,
-			.on_samples = edge->cluster.set ? control_report_rtts : NULL,
-			.arg = control,
-		};
-		r = worker_new(&setup, &control->workers[control->n_workers]);
-		if (r < 0)
-			return err_pass(r);
-		control->n_workers++;
-	}
-	return 0;
-}
-
-static int dashboard_open(struct control *control)
-{
-	const struct dashboard_setup setup = {
-		.loop = control->loop,
-		.admin = control->admin,
-		.calls = control->calls,
-		.name = control->first->edge->node.name,
-		.cluster = &control->cluster,
-		.view = &control->view,
-	};
-
-	return err_pass(dashboard_new(&setup, &control->dashboard));
-}
-
-/* All that can be busy, and all that root is needed for. */
-static int sockets_bind(struct control *control)
-{
 	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
-	int r = control_sockets(control, control->first, &sockets);
+	struct worker_setup setup = {
+		.max_blocks = (size_t)(edge->limits.buffers_bytes / BLOCK_BYTES),
+		.n_open = &control->n_open,
+		.outcomes = edge->cluster.set ? &control->outcomes : NULL,
+		.on_samples = edge->cluster.set ? control_report_rtts : NULL,
+	};
+	int r = 0;
 
-	if (r == 0)
-		r = admin_open(control->loop, control->socks, &control->first->edge->admin,
-			       &control->admin);
-	if (r == 0)
-		r = calls_new(&(struct calls_setup){ control->loop, control->admin,
-						     &control->first->edge->node, ROLE_EDGE,
-						     &control->cluster, &control->view },
-			      &control->calls);
-	if (r == 0)
-		r = dashboard_open(control);
-	if (r == 0)
-		r = edge_admin_pages(control->admin, control);
+	fds_share(&setup.client_max_fd, &setup.origin_max_fd);
+	control->outcomes.n_workers = n_workers;
+	for (size_t i = 0; r == 0 && i < n_workers; i++)
+		r = worker_new(&control->daemon, &setup);
+	return err_pass(r < 0 ? r : control_sockets(control, control->first, &sockets));
+}
+
+static int edge_add_routes(void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	int r = edge_admin_pages(control->daemon.admin, control);
+
 	if (r == 0)
 		r = control_drill_open(control);
-	if (r == 0)
-		r = control_acme_pages(control);
-	if (r == 0)
-		r = reload_pages(control->reload, control->admin);
-	control->keyring_pages =
-		(struct keyring_pages){ .cluster = &control->cluster, .view = &control->view };
-	if (r == 0)
-		r = keyring_pages_open(control->admin, &control->keyring_pages);
-	return err_pass(r);
+	return err_pass(r < 0 ? r : control_acme_pages(control));
 }
 
-static int process_make(struct control *control)
+static int edge_prepare(void *arg)
 {
-	const struct process_handlers handlers = {
-		.on_stop = on_stop,
-		.on_reload = on_reload,
-		.on_reopen = on_reopen,
-		.arg = control,
-	};
-	int r = mailbox_open(&control->mailbox, control->loop);
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	int r = control_logs_open(control, control->plan);
 
-	if (r == 0)
-		r = metric_block_new(metric_defs, CONTROL_METRIC_N, NULL, &control->metrics);
-	if (r == 0)
-		r = process_new(control->loop, &handlers, &control->process);
-	if (r == 0)
-		r = errands_new(&control->mailbox, &control->readers);
-	if (r == 0)
-		r = state_writer_new(&control->state_writer);
-	if (r == 0)
-		r = control_reload_new(control);
-	process_raise_fd_limit();
-	control_gauges_start(control);
-	return err_pass(r);
-}
-
-static int control_make(struct control *control, enum process_exit *ret_exit)
-{
-	int r = process_make(control);
-
-	*ret_exit = PROCESS_EXIT_FAILED;
-	if (r == 0)
-		r = process_sockets(&control->first->edge->process, &control->socks,
-				    &control->heir);
-	if (r == 0)
-		r = workers_make(control);
-	if (r < 0)
-		return err_pass(r);
-	r = sockets_bind(control);
-	if (r < 0) {
-		if (r == -EADDRINUSE)
-			*ret_exit = PROCESS_EXIT_BUSY;
-		return err_pass(r);
-	}
-	r = process_settle(control->process, &control->first->edge->process, control->first->conf);
-	if (r == 0)
-		r = control_logs_open(control, control->plan);
 	if (r == 0)
 		r = control_traces_equip(control, control->plan);
 	if (r == 0)
@@ -440,57 +131,152 @@ static int control_make(struct control *control, enum process_exit *ret_exit)
 		r = control_watch(control, control->plan);
 	if (r == 0)
 		r = control_guards_start(control);
-	return err_pass(r);
-}
-
-int control_new(const struct control_setup *setup, struct control **ret_control,
-		enum process_exit *ret_exit)
-{
-	struct control *control = OBJ_NEW(struct control, CONTROL_KIND);
-
-	*ret_exit = PROCESS_EXIT_FAILED;
-	if (!control)
-		return err_new(-ENOMEM);
-	control->phase = CONTROL_STARTING;
-	control->loop = setup->loop;
-	control->path = setup->path;
-	control->ready_fd = setup->ready_fd;
-	control->first = edge_plan_ref(setup->plan);
-	control->plan = edge_plan_ref(setup->plan);
-	control->mailbox.fd = -1;
-	TAILQ_INIT(&control->purge_waits);
-	control_rescue_init(control);
-	loop_timer_init(&control->timer, setup->loop, on_timer, control);
-	int r = control_make(control, ret_exit);
-	if (r < 0) {
-		LOG_ERROR("edge.start", kv_err(r));
-		control_free(control);
+	if (r < 0)
 		return err_pass(r);
-	}
-	watchdog_start(&control->watchdog, control->loop);
 	control_certs_start(control);
 	control_traces_taken(control);
-	phase_wait(control, RESOLVE_WAIT_MS);
-	*ret_control = control;
 	return 0;
 }
 
-enum process_exit control_run(struct control *control)
+static int edge_join_cluster(struct control *control)
 {
-	int r = loop_run(control->loop);
+	const struct edge_conf *edge = control->first->edge;
+	CLEANUP(free_drop) struct cluster_position *positions = NULL;
+	struct cluster_doer doer = { .fn = NULL };
+	const struct cluster_keeper keeper = { .mailbox = &control->daemon.mailbox,
+					       .fn = control_tickets_share,
+					       .arg = control,
+					       .rotation_ms = edge->tls.ticket_rotation_ms };
+	const struct cluster_start start = {
+		.rescue_addr = edge_conf_rescue_addr(edge),
+		.ports = edge_conf_public_ports(edge),
+		.is_draining = control_is_draining(control),
+		.doer = &doer,
+		.keeper = &keeper,
+	};
+	int r = edge->cluster.set ? control_events_start(control, &doer, &positions) : 0;
 
-	if (r < 0)
-		LOG_ERROR("control.loop", kv_err(r));
-	return r < 0 ? PROCESS_EXIT_FAILED : control->exit;
+	return err_pass(r < 0 ? r : daemon_join_cluster(&control->daemon, start));
 }
 
-void control_free(struct control *control)
+static int report_probe_record(enum note record, struct span bytes, void *arg)
 {
-	if (!control)
-		return;
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	return err_pass(cluster_report_note(control->daemon.cluster, record, bytes));
+}
+
+static int edge_joined(void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	return err_pass(prober_new(control->loop, report_probe_record, control, &control->prober));
+}
+
+static int edge_start(void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
+
+	control_cache_start(control);
+	int r = edge_join_cluster(control);
+	if (r == 0)
+		r = control_acme_start(control);
+	if (r == 0)
+		r = control_rescue_equip(control, control->plan);
+	if (r < 0)
+		return err_pass(r);
+	control_rescue_renew(control); /* from the member cache, for the first request */
+	r = control_sockets(control, control->plan, &sockets);
+	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++) {
+		r = worker_set_plan(control->daemon.workers[i], control->plan, control->origins,
+				    sockets);
+		if (r == 0)
+			r = worker_thread_start(control->daemon.workers[i]);
+	}
+	return err_pass(r);
+}
+
+static void edge_announce(void *arg)
+{
+	control_report_services(arg);
+	control_report_start(arg);
+}
+
+static void edge_start_failed(void *arg, int r)
+{
+	(void)arg;
+	LOG_ERROR("edge.start", kv_err(r));
+}
+
+/* ---- events ---------------------------------------------------------------------------------- */
+
+static void edge_phase_changed(void *arg, enum daemon_phase from)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	LOG_INFO("edge.phase", kv_str("from", daemon_phase_names[from]),
+		 kv_str("to", daemon_phase_names[control->daemon.phase]));
+	if (control->daemon.phase == DAEMON_NOTICE)
+		control_set_drain(control, DRAIN_TO_STOP, true);
+}
+
+static int64_t edge_phase_ms(void *arg)
+{
+	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	const struct timeouts_conf *timeouts = &control->plan->edge->timeouts;
+
+	if (control->daemon.phase == DAEMON_STARTING)
+		return RESOLVE_WAIT_MS;
+	return control->daemon.phase == DAEMON_NOTICE ? timeouts->drain_notice_ms
+						      : timeouts->drain_ms;
+}
+
+static void edge_timed_out(void *arg)
+{
+	const struct daemon *daemon = &OBJ_CAST(struct control, arg, CONTROL_KIND)->daemon;
+
+	if (daemon->phase == DAEMON_STARTING)
+		LOG_WARN("origins.slow", kv_uint("waited_ms", RESOLVE_WAIT_MS));
+	else
+		LOG_WARN("edge.drain-timeout",
+			 kv_uint("workers_left", daemon->n_workers - daemon->n_drained));
+}
+
+static void edge_view_changed(void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	if (control->prober)
+		prober_take_view(control->prober, control->daemon.view);
+	control_rescue_renew(control);
+}
+
+static void edge_upgrade_begins(void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	state_writer_flush(control->state_writer); /* the new process reads these files next */
+	control_origins_bequeath(control);
+}
+
+static void edge_upgrade_complete(void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
+	prober_free(TAKE(control->prober));
+	control_acme_stop(control);
+	control_purge_forget(control);
+	control_cache_hand_over(control);
+}
+
+/* ---- shutdown -------------------------------------------------------------------------------- */
+
+static void edge_stop(void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
 	control->loader.is_stopping = true;
-	loop_timer_stop(&control->timer);
-	control_drill_close(control);
 	loop_timer_stop(&control->report);
 	loop_timer_stop(&control->sweep);
 	prober_free(TAKE(control->prober));
@@ -498,22 +284,23 @@ void control_free(struct control *control)
 	control_acme_stop(control);
 	control_certs_stop(control);
 	control_guards_stop(control);
-	cluster_stop(TAKE(control->cluster));
-	for (size_t i = 0; i < control->n_workers; i++)
-		worker_stop(control->workers[i]);
+}
+
+static void edge_join_threads(void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
 	errands_free(control->loader.thread);
 	errands_free(control->readers);
 	edge_certs_unref(control->loader.certs);
 	edge_certs_unref(control->loader.retired);
-	if (control->mailbox.fd >= 0)
-		mailbox_close(&control->mailbox); /* with what the workers said last */
+}
+
+static void edge_fini(void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
 	control_events_stop(control);
-	for (size_t i = 0; i < control->n_workers; i++)
-		worker_free(control->workers[i]);
-	free(control->workers);
-	reload_free(control->reload);
-	watchdog_fini(&control->watchdog);
-	crowd_counts_free(control->counts);
 	control_logs_end(control);
 	trace_exporter_free(control->exporter);
 	ejector_free(control->ejector);
@@ -523,23 +310,47 @@ void control_free(struct control *control)
 	origin_view_unref(control->origins);
 	origin_stats_table_free(control->stats);
 	origin_edits_free(control->edits);
-	view_unref(control->view);
 	control_rescue_fini(control);
 	outcome_windows_fini(&control->outcomes.windows);
-	sock_offer_close(control->offer);
-	sock_heir_give_up(control->heir, control->socks);
-	dashboard_free(control->dashboard);
-	admin_close(control->admin);
-	calls_free(control->calls);
-	control_drill_free(control);
-	sock_registry_free(control->socks);
-	process_free(control->process);
-	metric_source_remove(&control->gauges);
-	metric_block_free(control->metrics);
+}
+
+static void edge_destroy(void *arg)
+{
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+
 	edge_plan_unref(control->plan);
 	edge_plan_unref(control->first);
 	OBJ_FREE(control);
 }
+
+const struct daemon_ops edge_daemon_ops = {
+	.role = ROLE_EDGE,
+	.socket_purpose = "http",
+	.reload = &edge_reload_program,
+	.metric_defs = metric_defs,
+	.n_metrics = CONTROL_METRIC_N,
+	.gauges = edge_write_gauges,
+	.create = edge_create,
+	.init = edge_init,
+	.listen = edge_listen,
+	.add_routes = edge_add_routes,
+	.prepare = edge_prepare,
+	.start = edge_start,
+	.joined = edge_joined,
+	.announce = edge_announce,
+	.start_failed = edge_start_failed,
+	.phase_changed = edge_phase_changed,
+	.view_changed = edge_view_changed,
+	.reopen_logs = control_logs_reopen,
+	.upgrade_begins = edge_upgrade_begins,
+	.upgrade_complete = edge_upgrade_complete,
+	.phase_ms = edge_phase_ms,
+	.timed_out = edge_timed_out,
+	.stop = edge_stop,
+	.join_threads = edge_join_threads,
+	.fini = edge_fini,
+	.destroy = edge_destroy,
+};
 
 /* ---- for the operator's pages ------------------------------------------------------------------
  */
@@ -556,12 +367,12 @@ const struct origin_view *control_origins(const struct control *control)
 
 bool control_has_cluster(const struct control *control)
 {
-	return control->cluster != NULL;
+	return control->daemon.cluster != NULL;
 }
 
 const struct view *control_view(const struct control *control)
 {
-	return control->view;
+	return control->daemon.view;
 }
 
 bool control_origin_report(const struct control *control, uint64_t id,
@@ -578,11 +389,6 @@ const struct discover *control_discover(const struct control *control, size_t i)
 const struct outlier *control_outlier(const struct control *control, uint64_t id)
 {
 	return ejector_find(control->ejector, id);
-}
-
-bool control_is_settled(const struct control *control)
-{
-	return control->phase != CONTROL_STARTING && !sock_offer_has_heir(control->offer);
 }
 
 bool control_is_draining(const struct control *control)

@@ -1,54 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * control: the main thread: it reads the configuration and reloads it, watches origins, tells the
- * cluster how we are, answers the operator, and leads the workers through the life of the process.
- * docs/internals/fsm/control.dot draws that life.
+ * control: the edge's control thread. It loads and reloads the configuration, watches the origins,
+ * reports to the cluster and serves the admin port. daemon/lifecycle drives it through the hooks.
  */
 #pragma once
 
-#include "core/admin/admin.h"
-#include "core/process/process.h"
+#include "daemon/lifecycle/daemon.h"
 #include "edge/conf/compiled.h"
 #include "edge/control/purge_request.h"
 #include "edge/origin/origin_watch.h"
 
 struct control;
-
-/* clang-format off */
-#define CONTROL_PHASES(X) \
-	X(STARTING)    /* sockets are bound, names are being resolved                                */ \
-	X(SERVING)                                                                                      \
-	X(NOTICE)      /* asked to stop: everything is served while the GTMs move clients away       */ \
-	X(DRAINING)    /* nothing new is accepted, what is under way ends                            */ \
-	X(ENDED)       /* the loop stops                                                             */
-/* clang-format on */
-
 struct outlier; /* edge/balance/outlier_detection.h */
 
-enum control_phase {
-#define X(NAME) CONTROL_##NAME,
-	CONTROL_PHASES(X)
-#undef X
-};
-enum { CONTROL_N_PHASES = CONTROL_ENDED + 1 };
-const char *control_phase_name(enum control_phase phase);
-extern const unsigned control_may_follow[CONTROL_N_PHASES]; /* bits: 1 << phase */
-
-struct control_setup {
-	struct loop *loop;
-	const char *path;       /* of the configuration; for reloads */
-	struct edge_plan *plan; /* a reference is taken */
-	int ready_fd;           /* -1: none */
-};
-
-/* Binds all sockets, or takes them over from the process that serves now. What is wrong is logged.
- * *ret_exit is the exit status to end with on failure. Main thread, before any other starts. */
-int control_new(const struct control_setup *setup, struct control **ret_control,
-		enum process_exit *ret_exit);
-/* Runs until the process shall end; the exit status. */
-enum process_exit control_run(struct control *control);
-/* Ends threads and closes everything. NULL is fine. */
-void control_free(struct control *control);
+extern const struct daemon_ops edge_daemon_ops;
 
 /* For the operator's pages. All borrowed until the next turn of the loop. */
 const struct edge_plan *control_plan(const struct control *control);
@@ -78,9 +43,6 @@ int control_change_origin(struct control *control, enum origin_change change,
 int control_save_origins(const struct control *control);
 const struct origin_edits *control_edits(const struct control *control);
 json_t *control_rescue_json(const struct control *control); /* the caller's; null: it has no part */
-/* Not while we begin, nor while our successor does: whoever begins has read what was purged and
- * drained so far, and would not know of more. */
-bool control_is_settled(const struct control *control);
 #define CONTROL_UNSETTLED "a binary upgrade is in progress; try again"
 bool control_is_draining(const struct control *control);
 /* It drains while there is any cause. */
@@ -108,8 +70,6 @@ bool control_has_cluster(const struct control *control);
 struct service_report control_service_report(const struct control *control, size_t i);
 /* What we see of other regions as a vantage point. Owned by the caller. */
 json_t *control_probes_json(const struct control *control);
-/* What a drill does to us, or null. Owned by the caller. */
-json_t *control_fault_json(const struct control *control);
 /* How full each limit of `node.capacity` is. Likewise. */
 json_t *control_busy_json(const struct control *control);
 /* When certificates end, and how it stands with those by ACME. Likewise. */

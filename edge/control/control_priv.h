@@ -5,13 +5,7 @@
  */
 #pragma once
 
-#include "cluster/agent/cluster.h"
-#include "cluster/rpc/rpc_client.h"
 #include "core/base/crypto.h"
-#include "core/metrics/metrics.h"
-#include "core/process/reload.h"
-#include "daemon/admin/admin_keyring.h"
-#include "daemon/dashboard/dashboard.h"
 #include "daemon/probe/region_prober.h"
 #include "edge/balance/outlier_ejector.h"
 #include "edge/control/control.h"
@@ -26,28 +20,13 @@
 
 struct control {
 	uint32_t kind;
-	enum control_phase phase;
-	enum process_exit exit;
-	struct loop *loop;
-	const char *path;
-	int ready_fd;
-	struct mailbox mailbox;
-	struct process *process;
-	struct watchdog watchdog;
-	struct reload *reload;
+	struct daemon daemon;
+	struct loop *loop; /* the daemon's */
 	struct control_loader loader;
 	struct errands *readers;           /* for files of guards and discovery */
 	struct state_writer *state_writer; /* for files in state_folder */
-	struct sock_registry *socks;
-	struct sock_heir *heir;   /* the old process, until we serve; NULL: none */
-	struct sock_offer *offer; /* for the next one; NULL: none */
-	struct dashboard *dashboard;
-	struct admin *admin;
-	struct calls *calls;
-	struct edge_plan *first; /* what node, cluster and admin were started from */
+	struct edge_plan *first;           /* what node, cluster and admin were started from */
 	struct edge_plan *plan;
-	struct metric_block *metrics;
-	struct metric_source gauges; /* gauges.c */
 
 	/* Origins: reload.c. */
 	uint8_t secret[CRYPTO_KEY_BYTES]; /* of cookies, where the configuration has none */
@@ -60,10 +39,7 @@ struct control {
 	struct ejector *ejector;
 
 	/* The cluster: load_report.c. */
-	struct cluster *cluster; /* NULL: alone, or handed over */
-	struct view *view;
-	struct keyring_pages keyring_pages;
-	struct prober *prober; /* NULL when `cluster` is */
+	struct prober *prober; /* NULL without a cluster */
 	unsigned drain_causes; /* who only stops serves to the end; else requests are rescued */
 	struct loop_timer report;
 	uint64_t n_requests; /* at the last report */
@@ -75,13 +51,8 @@ struct control {
 
 	struct access_log_writer **logs; /* access_logs.c */
 	size_t n_logs;
-	struct control_drill *drill;     /* owned */
 	struct trace_exporter *exporter; /* tracing.c; NULL: none was needed yet */
-	struct worker **workers;
-	_Atomic int64_t n_open;      /* clients' connections, of all workers */
-	struct crowd_counts *counts; /* the same by client */
-	size_t n_workers, n_drained;
-	struct loop_timer timer; /* of the phase */
+	_Atomic int64_t n_open;          /* clients' connections, of all workers */
 
 	struct loop_timer sweep;              /* of the stores: cache.c */
 	LIST_HEAD(, deed) deeds;              /* what the cluster has us do: cluster_purge.c */
@@ -90,6 +61,13 @@ struct control {
 	/* drain.c. */
 	json_t *drains;
 	struct loop_timer drains_timer;
+
+	/* drill_faults.c. */
+	struct control_drill {
+		struct fault_dose dose;
+		struct origin_view
+			*marked; /* a reference: some of these play dead; NULL: none does */
+	} drill;
 
 	/* rescue.c. */
 	struct control_rescue {
@@ -122,12 +100,6 @@ enum control_metric {
 	CONTROL_METRIC_N
 };
 
-/* ---- control.c ---------------------------------------------------------------------------------
- */
-
-/* The names of all origins were asked for once, or that took too long: begin to serve. */
-void control_origins_known(struct control *control);
-
 /* ---- reload.c ----------------------------------------------------------------------------
  */
 
@@ -140,12 +112,11 @@ int control_watch(struct control *control, const struct edge_plan *plan);
 int control_ejector_new(struct control *control);
 /* The plan and the origins at hand are what counts from now on. */
 void control_origins_taken(struct control *control);
-/* Errors: -ENOMEM. */
-int control_reload_new(struct control *control);
+extern const struct reload_program edge_reload_program;
 
 /* ---- gauges.c ----------------------------------------------------------------------- */
 
-void control_gauges_start(struct control *control);
+void edge_write_gauges(struct metric_sheet *sheet, void *control);
 
 /* ---- access_logs.c ----------------------------------------------------------------------------
  */
@@ -153,7 +124,7 @@ void control_gauges_start(struct control *control);
 /* The plan's access logs get their writers: those that are open, or new ones. Errors: those of
  * access_log_writer_new(), which were logged. */
 int control_logs_open(struct control *control, struct edge_plan *plan);
-void control_logs_reopen(struct control *control); /* SIGUSR1 */
+void control_logs_reopen(void *control); /* SIGUSR1 */
 /* After the workers: all their lines are written. */
 void control_logs_end(struct control *control);
 
@@ -227,9 +198,7 @@ void control_rescue_weigh(struct control *control, const struct service_load *lo
 
 /* ---- drill_faults.c ------------------------------------------------------------------------ */
 
-int control_drill_open(struct control *control);   /* Errors: -ENOMEM. */
-void control_drill_close(struct control *control); /* as fault_point_close() */
-void control_drill_free(struct control *control);
+int control_drill_open(struct control *control); /* Errors: -ENOMEM. */
 /* What the cluster is to hear of a service's capacity: less while a drill cuts it. */
 uint32_t control_drill_capacity_rps(const struct control *control,
 				    const struct service_conf *service);
@@ -269,8 +238,6 @@ void control_events_stop(struct control *control);   /* when nothing can come an
 /* ---- load_report.c --------------------------------------------------------------------------
  */
 
-/* Errors were logged; *ret_exit says how to end. */
-int control_cluster_start(struct control *control, enum process_exit *ret_exit);
 void control_report_rtts(const struct rtt_sample *samples, size_t n, void *arg);
 bool service_uses_pool(const struct service_conf *service, const char *pool);
 void control_report_services(struct control *control);

@@ -66,7 +66,7 @@ static bool save(const struct control *control)
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	if (!path_of(control, path) || !control->admin) /* or it is a successor's by now */
+	if (!path_of(control, path) || !control->daemon.admin) /* or it is a successor's by now */
 		return true;
 	json_into(&text, control->drains);
 	int r = text.failed ? err_new(-ENOMEM)
@@ -178,7 +178,7 @@ static void on_page(struct admin_request *request, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
-	if (request->method == ADMIN_POST && !control_is_settled(control)) {
+	if (request->method == ADMIN_POST && !daemon_is_settled(&control->daemon)) {
 		admin_fail(request, 503, CONTROL_UNSETTLED);
 		return;
 	}
@@ -206,13 +206,14 @@ static void on_page(struct admin_request *request, void *arg)
 
 int control_drains_start(struct control *control)
 {
-	int r = admin_page(control->admin, "/drain", ADMIN_GET | ADMIN_POST, on_page, control,
+	int r = admin_page(control->daemon.admin, "/drain", ADMIN_GET | ADMIN_POST, on_page,
+			   control,
 			   "the drains of this edge and its origins; POST "
 			   "?on=1|0[&pool=&server=][&for=&reason=]");
 
 	if (r < 0)
 		return err_pass(r);
-	admin_share(control->admin, "/drain", ROLE_GTM);
+	admin_share(control->daemon.admin, "/drain", ROLE_GTM);
 	control->drains = recall(control);
 	if (!control->drains)
 		return err_new(-ENOMEM);

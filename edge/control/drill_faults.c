@@ -4,16 +4,9 @@
  * it follows reloads and origins that come and go.
  */
 #include "core/base/error.h"
-#include "daemon/drill/fault_injection.h"
 #include "edge/control/admin_drill.h"
 #include "edge/control/control_priv.h"
 #include "edge/exchange/drill_brownout.h"
-
-struct control_drill {
-	struct fault_point *point;
-	struct fault_dose dose;
-	struct origin_view *marked; /* a reference: some of these play dead; NULL: none does */
-};
 
 /* ---- capacity ---- */
 
@@ -26,7 +19,7 @@ static uint32_t capacity_of(const struct edge_conf *edge, const struct service_c
 uint32_t control_drill_capacity_rps(const struct control *control,
 				    const struct service_conf *service)
 {
-	const struct fault_dose *dose = &control->drill->dose;
+	const struct fault_dose *dose = &control->drill.dose;
 
 	if (!dose->capacity_cut_pct || !fault_dose_is_for(dose, service->name))
 		return service->capacity.requests_per_second;
@@ -35,7 +28,7 @@ uint32_t control_drill_capacity_rps(const struct control *control,
 
 uint32_t control_drill_busy_permille(const struct control *control)
 {
-	const struct fault_dose *dose = &control->drill->dose;
+	const struct fault_dose *dose = &control->drill.dose;
 	uint32_t left_rps = fault_dose_capacity_rps(
 		dose, control->plan->edge->node.capacity.requests_per_second);
 
@@ -88,7 +81,7 @@ static bool dose_hits_pool(const struct edge_conf *edge, const struct fault_dose
 /* An origin that has left the view may come back, with the same stats. */
 static void mark_origins(struct control *control)
 {
-	struct control_drill *drill = control->drill;
+	struct control_drill *drill = &control->drill;
 	struct origin_view *origins = drill->dose.origins_pct ? control->origins : NULL;
 
 	for (size_t i = 0; drill->marked && drill->marked != origins && i < drill->marked->n_pools;
@@ -114,9 +107,9 @@ static int suffer(const struct fault_effect *effect, void *arg)
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 	const struct edge_plan *plan = control->plan;
 	const struct fault_dose *dose = &effect->dose;
-	bool capacity_changes = dose->capacity_cut_pct != control->drill->dose.capacity_cut_pct;
+	bool capacity_changes = dose->capacity_cut_pct != control->drill.dose.capacity_cut_pct;
 
-	control->drill->dose = *dose;
+	control->drill.dose = *dose;
 	control_set_drain(control, DRAIN_FOR_DRILL, effect->drains);
 	for (size_t i = 0; i < plan->edge->n_services; i++) {
 		bool is_hit = fault_dose_is_for(dose, plan->edge->services[i].name);
@@ -168,30 +161,10 @@ static const struct drills_conf *conf_of(void *arg)
 
 int control_drill_open(struct control *control)
 {
-	const struct fault_host host = { control->calls, control->socks, conf_of,
-					 judge,          suffer,         control };
+	const struct fault_host host = {
+		control->daemon.rpc, control->daemon.socks, conf_of, judge, suffer, control
+	};
+	int r = fault_point_new(&host, &control->daemon.faults);
 
-	control->drill = calloc(1, sizeof(*control->drill));
-	if (!control->drill)
-		return err_new(-ENOMEM);
-	int r = fault_point_new(&host, &control->drill->point);
 	return err_pass(r < 0 ? r : drill_settings_page(control));
-}
-
-void control_drill_close(struct control *control)
-{
-	if (control->drill)
-		fault_point_close(control->drill->point);
-}
-
-void control_drill_free(struct control *control)
-{
-	if (control->drill)
-		fault_point_free(control->drill->point);
-	free(TAKE(control->drill));
-}
-
-json_t *control_fault_json(const struct control *control)
-{
-	return fault_point_to_json(control->drill->point);
 }

@@ -26,7 +26,7 @@ static void say_pool(struct metric_sheet *sheet, const struct origin_pool_fact *
 	metric_say(sheet, &defs[POOL_ORIGINS_UP], labels, share.n_up);
 }
 
-static void on_asked(struct metric_sheet *sheet, void *arg)
+void edge_write_gauges(struct metric_sheet *sheet, void *arg)
 {
 	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
@@ -35,10 +35,4 @@ static void on_asked(struct metric_sheet *sheet, void *arg)
 	metric_say(sheet, &defs[MAX_CONNECTIONS], NULL, control->plan->edge->limits.connections);
 	for (size_t i = 0; i < control->origins->n_pools; i++)
 		say_pool(sheet, &control->origins->pools[i]);
-}
-
-void control_gauges_start(struct control *control)
-{
-	control->gauges = (struct metric_source){ .fn = on_asked, .arg = control };
-	metric_source_add(&control->gauges);
 }

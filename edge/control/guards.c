@@ -21,15 +21,15 @@ static void on_outlast(struct snapshot *snapshot, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
-	for (size_t i = 0; i < control->n_workers; i++)
-		worker_outlast(control->workers[i], snapshot);
+	for (size_t i = 0; i < control->daemon.n_workers; i++)
+		worker_outlast(control->daemon.workers[i], snapshot);
 }
 
 /* Once a second, and at once for a new plan: the region's limits are divided anew. */
 void control_guards_share(const struct control *control)
 {
 	const struct edge_plan *plan = control->plan;
-	uint32_t share = region_share(control->view);
+	uint32_t share = region_share(control->daemon.view);
 
 	for (size_t i = 0; i < plan->edge->n_guards; i++)
 		guard_share(plan->guards[i], share);

@@ -29,9 +29,9 @@ static uint32_t take_busy(struct control *control, uint32_t n_open)
 	struct busy_sample sample = { .at = loop_now(control->loop), .n_open = n_open };
 	size_t n_processors = process_n_workers(0, 0);
 
-	for (size_t i = 0; i < control->n_workers; i++)
-		sample.cpu_ns += worker_cpu_ns(control->workers[i]) /
-				 (int64_t)MIN(control->n_workers, n_processors);
+	for (size_t i = 0; i < control->daemon.n_workers; i++)
+		sample.cpu_ns += loop_thread_cpu_ns(&control->daemon.workers[i]->thread) /
+				 (int64_t)MIN(control->daemon.n_workers, n_processors);
 	control->busy_permille =
 		busy_take(&control->busy, &control->plan->edge->node.capacity, &sample);
 	control->busy_permille = MAX(control->busy_permille, control_drill_busy_permille(control));
@@ -106,7 +106,7 @@ static void report_load(struct control *control, uint32_t n_open)
 					 .busy_permille = take_busy(control, n_open),
 					 .traffic = traffic,
 					 .errors = &errors };
-	int r = cluster_report_load(control->cluster, &all, loads, n);
+	int r = cluster_report_load(control->daemon.cluster, &all, loads, n);
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
 }
@@ -121,11 +121,11 @@ static void on_report(void *arg)
 	double now_per_s = (double)(n_requests - control->n_requests) * MS_PER_S / REPORT_MS;
 
 	control->n_requests = n_requests;
-	metric_set(control->metrics, CONTROL_METRIC_POOLS_OLD, pools_old(control));
+	metric_set(control->daemon.metrics, CONTROL_METRIC_POOLS_OLD, pools_old(control));
 	control->requests_per_s = demand_smooth(control->requests_per_s, now_per_s);
 	loop_timer_set(&control->report, mono_add_ms(loop_now(control->loop), REPORT_MS));
 	control_guards_share(control);
-	if (control->cluster)
+	if (control->daemon.cluster)
 		report_load(control, n_open > 0 ? (uint32_t)n_open : 0);
 	outcome_windows_advance(&control->outcomes.windows);
 }
@@ -146,19 +146,13 @@ void control_set_drain(struct control *control, enum drain_cause cause, bool hol
 	control->drain_causes ^= cause;
 	bool draining = control_is_draining(control);
 	LOG_INFO("edge.drain", kv_bool("draining", draining));
-	if (control->admin)
-		admin_set_unhealthy(control->admin, draining ? "draining" : NULL);
+	if (control->daemon.admin)
+		admin_set_unhealthy(control->daemon.admin, draining ? "draining" : NULL);
 	control_rescue_renew(control);
-	int r = control->cluster ? cluster_report_drain(control->cluster, draining) : 0;
+	int r = control->daemon.cluster ? cluster_report_drain(control->daemon.cluster, draining)
+					: 0;
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
-}
-
-static int on_probe_note(enum note note, struct span bytes, void *arg)
-{
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-
-	return err_pass(cluster_report_note(control->cluster, note, bytes));
 }
 
 json_t *control_probes_json(const struct control *control)
@@ -166,61 +160,11 @@ json_t *control_probes_json(const struct control *control)
 	return prober_to_json(control->prober);
 }
 
-static void on_view(struct view *view, void *arg)
-{
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-
-	view_unref(control->view);
-	control->view = view;
-	if (control->prober)
-		prober_take_view(control->prober, view);
-	control_rescue_renew(control);
-}
-
 /* Without memory they are lost: others come. */
 void control_report_rtts(const struct rtt_sample *samples, size_t n, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
-	if (control->cluster)
-		(void)cluster_report_rtts(control->cluster, samples, n);
-}
-
-int control_cluster_start(struct control *control, enum process_exit *ret_exit)
-{
-	const struct edge_conf *edge = control->first->edge;
-	CLEANUP(free_drop) struct cluster_position *positions = NULL;
-	struct cluster_doer doer = { .fn = NULL };
-	const struct cluster_keeper keeper = { .mailbox = &control->mailbox,
-					       .fn = control_tickets_share,
-					       .arg = control,
-					       .rotation_ms = edge->tls.ticket_rotation_ms };
-	const struct cluster_start start = {
-		.node = &edge->node,
-		.cluster = &edge->cluster.conf,
-		.role = ROLE_EDGE,
-		.rescue_addr = edge_conf_rescue_addr(edge),
-		.ports = edge_conf_public_ports(edge),
-		.socks = control->socks,
-		.is_draining = control_is_draining(control),
-		.doer = &doer,
-		.keeper = &keeper,
-		.reader = { &control->mailbox, calls_read, control->calls },
-		.ret_view = &control->view,
-	};
-
-	if (!edge->cluster.set)
-		return 0;
-	int r = control_events_start(control, &doer, &positions);
-	if (r == 0)
-		r = cluster_start(&start, &control->cluster);
-	if (r == 0)
-		r = prober_new(control->loop, on_probe_note, control, &control->prober);
-	if (r == 0)
-		r = cluster_subscribe(control->cluster, &control->mailbox, on_view, control);
-	if (r < 0) {
-		*ret_exit = r == -EADDRINUSE ? PROCESS_EXIT_BUSY : PROCESS_EXIT_FAILED;
-		return err_pass(r);
-	}
-	return 0;
+	if (control->daemon.cluster)
+		(void)cluster_report_rtts(control->daemon.cluster, samples, n);
 }

@@ -170,7 +170,7 @@ int control_origins_recall(struct control *control)
 	char path[SMALL_FILE_PATH_MAX];
 	int r = origin_edits_new(&control->edits);
 
-	if (r == 0 && control->heir) {
+	if (r == 0 && control->daemon.predecessor) {
 		bequest_path(control, path);
 		r = origin_memory_read(path, &control->origins);
 		(void)format_remove(&format_json, path); /* it is true for this moment alone */

@@ -107,7 +107,7 @@ void control_purge_last(struct control *control, unsigned n_records, control_pur
 		struct purge_part *part = &wait->parts[i];
 		part->wait = wait;
 		part->sync.mail.fn = on_synced;
-		part->sync.mailbox = &control->mailbox;
+		part->sync.mailbox = &control->daemon.mailbox;
 		__atomic_add_fetch(&wait->n_left, 1, __ATOMIC_RELAXED);
 		if (!cache_purge_sync(plan->caches[i], &part->sync))
 			__atomic_sub_fetch(&wait->n_left, 1, __ATOMIC_RELAXED);
@@ -130,7 +130,7 @@ int control_purge(struct control *control, const struct edge_purge *purge, char 
 {
 	unsigned n;
 
-	if (!control_is_settled(control))
+	if (!daemon_is_settled(&control->daemon))
 		return err_pass(control_purge_refuse(reterr));
 	int r = edge_purge(control->plan, purge, &n, reterr);
 

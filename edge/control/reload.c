@@ -22,11 +22,11 @@ int control_sockets(struct control *control, const struct edge_plan *plan,
 	size_t n_listeners = plan->edge->n_listeners;
 	CLEANUP(free_drop)
 	struct worker_socket *sockets =
-		calloc(control->n_workers * n_listeners + 1, sizeof(*sockets));
+		calloc(control->daemon.n_workers * n_listeners + 1, sizeof(*sockets));
 
 	if (!sockets)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; i < control->n_workers * n_listeners; i++) {
+	for (size_t i = 0; i < control->daemon.n_workers * n_listeners; i++) {
 		const struct sock_wish wish = {
 			.purpose = "http",
 			.type = SOCK_TYPE_STREAM,
@@ -35,14 +35,14 @@ int control_sockets(struct control *control, const struct edge_plan *plan,
 			.unsent_bytes = UNSENT_BYTES,
 		};
 		struct addr got;
-		int r = sock_get(control->socks, &wish, &sockets[i].fd, &got);
+		int r = sock_get(control->daemon.socks, &wish, &sockets[i].fd, &got);
 		if (r < 0) {
 			sock_error_log(&wish, r);
 			conf_fault(plan->conf, &plan->edge->listeners[i % n_listeners].address,
 				   "cannot listen on this address: %s", err_text(r));
 			return err_pass(r);
 		}
-		sockets[i].is_lent = sock_is_lent(control->socks, sockets[i].fd);
+		sockets[i].is_lent = sock_is_lent(control->daemon.socks, sockets[i].fd);
 	}
 	*ret_sockets = TAKE(sockets);
 	return 0;
@@ -64,13 +64,13 @@ static void on_origins_change(void *arg)
 	origin_view_unref(control->origins);
 	control->origins = view;
 	control_origins_taken(control);
-	if (control->phase == CONTROL_STARTING) {
+	if (control->daemon.phase == DAEMON_STARTING) {
 		if (origin_watch_answered(control->watch))
-			control_origins_known(control);
+			daemon_serve(&control->daemon);
 		return;
 	}
-	for (size_t i = 0; i < control->n_workers; i++) {
-		r = worker_set_origins(control->workers[i], view);
+	for (size_t i = 0; i < control->daemon.n_workers; i++) {
+		r = worker_set_origins(control->daemon.workers[i], view);
 		if (r < 0)
 			LOG_ERROR("origins.send", kv_err(r));
 	}
@@ -144,7 +144,7 @@ int control_watch(struct control *control, const struct edge_plan *plan)
 		.secret = span_of(control->secret, sizeof(control->secret)),
 		.before = control->origins,
 		.elder = control->watch,
-		.is_upgrade = control->heir && !control->watch,
+		.is_upgrade = control->daemon.predecessor && !control->watch,
 		.on_change = on_origins_change,
 		.arg = control,
 	};
@@ -182,7 +182,7 @@ static int plan_swap(struct control *control, struct edge_plan *plan)
 	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
 	int r = control_rescue_equip(control, plan);
 
-	sock_review_begin(control->socks, "http");
+	sock_review_begin(control->daemon.socks, "http");
 	if (r == 0)
 		r = control_sockets(control, plan, &sockets);
 	if (r == 0)
@@ -191,7 +191,7 @@ static int plan_swap(struct control *control, struct edge_plan *plan)
 		r = control_traces_equip(control, plan);
 	if (r == 0)
 		r = control_watch(control, plan);
-	sock_review_end(control->socks, r == 0);
+	sock_review_end(control->daemon.socks, r == 0);
 	if (r < 0)
 		return err_pass(r);
 	edge_plan_unref(control->plan);
@@ -200,13 +200,8 @@ static int plan_swap(struct control *control, struct edge_plan *plan)
 	control_cache_taken(control);
 	control_traces_taken(control);
 	control_guards_share(control);
-	for (size_t i = 0; i < control->n_workers; i++) {
-		const struct worker_orders orders = {
-			.plan = plan,
-			.origins = control->origins,
-			.sockets = &sockets[i * plan->edge->n_listeners],
-		};
-		r = worker_set_plan(control->workers[i], &orders);
+	for (size_t i = 0; i < control->daemon.n_workers; i++) {
+		r = worker_set_plan(control->daemon.workers[i], plan, control->origins, sockets);
 		if (r < 0) /* this one goes on with the old; the next reload mends it */
 			LOG_ERROR("worker.plan", kv_uint("worker", i), kv_err(r));
 	}
@@ -245,10 +240,10 @@ static void plan_job_finish(struct control *control, struct plan_job *job)
 	int r = job->r;
 
 	if (plan)
-		r = sock_offer_has_heir(control->offer) ? -EBUSY : plan_swap(control, plan);
+		r = sock_offer_has_heir(control->daemon.offer) ? -EBUSY : plan_swap(control, plan);
 	if (plan && conf_n_errors(plan->conf))
 		conf_print_errors(plan->conf, &job->errors);
-	reload_end(control->reload, r, buf_span(&job->errors));
+	reload_end(control->daemon.reload, r, buf_span(&job->errors));
 }
 
 static void on_plan_job_done(struct mail *mail, bool dropped)
@@ -256,7 +251,7 @@ static void on_plan_job_done(struct mail *mail, bool dropped)
 	struct plan_job *job = CONTAINER_OF(mail, struct plan_job, errand.mail);
 
 	job->control->loader.n_jobs--;
-	if (!dropped && job->control->phase == CONTROL_SERVING)
+	if (!dropped && job->control->daemon.phase == DAEMON_SERVING)
 		plan_job_finish(job->control, job);
 	conf_free(job->conf);
 	edge_plan_unref(job->plan);
@@ -272,7 +267,7 @@ static void begin(struct conf *conf, bool is_trial, void *arg)
 
 	if (!job) {
 		conf_free(conf);
-		reload_end(control->reload, -ENOMEM, SPAN_NONE);
+		reload_end(control->daemon.reload, -ENOMEM, SPAN_NONE);
 		return;
 	}
 	*job = (struct plan_job){
@@ -291,23 +286,14 @@ static void begin(struct conf *conf, bool is_trial, void *arg)
 	}
 }
 
-int control_reload_new(struct control *control)
-{
-	static const char *const fixed_keys[] = {
-		"workers",       "purge", "limits.buffers", "tls.key_log", "tls.ticket_rotation",
-		"stores[].disk", NULL
-	};
-	static const struct reload_program program = {
-		.section = &edge_section,
-		.fixed_keys = fixed_keys,
-		.fixed_key = rescue_key,
-		.begin = begin,
-	};
-	int r = errands_new_toil(&control->mailbox, &control->loader.thread);
+static const char *const fixed_keys[] = {
+	"workers",       "purge", "limits.buffers", "tls.key_log", "tls.ticket_rotation",
+	"stores[].disk", NULL
+};
 
-	if (r < 0)
-		return err_pass(r);
-	control_loader_keep(&control->loader, control->first->certs);
-	return err_pass(reload_new(control->loop, &program, control->path, control->first->conf,
-				   control, &control->reload));
-}
+const struct reload_program edge_reload_program = {
+	.section = &edge_section,
+	.fixed_keys = fixed_keys,
+	.fixed_key = rescue_key,
+	.begin = begin,
+};

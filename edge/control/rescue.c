@@ -24,7 +24,7 @@ void control_rescue_fini(struct control *control)
 
 static void edge_weigh(const struct control *control, const struct edge_plan *plan)
 {
-	const struct view *view = control->view;
+	const struct view *view = control->daemon.view;
 	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
 	const struct budget_load load = {
 		.load_rps = (uint32_t)control->requests_per_s,
@@ -58,14 +58,14 @@ int control_rescue_equip(struct control *control, struct edge_plan *plan)
 {
 	if (edge_conf_rescue_addr(plan->edge).len == 0)
 		return 0;
-	if (!control->cluster) {
+	if (!control->daemon.cluster) {
 		LOG_ERROR("rescue.no-cluster",
 			  kv_str("do", "restart the edge, which started without `cluster`"));
 		return err_new(-EINVAL);
 	}
-	int r = edge_tls_new(control->cluster, true, &plan->rescue.server);
+	int r = edge_tls_new(control->daemon.cluster, true, &plan->rescue.server);
 	if (r == 0)
-		r = edge_tls_new(control->cluster, false, &plan->rescue.client);
+		r = edge_tls_new(control->daemon.cluster, false, &plan->rescue.client);
 	if (r == 0)
 		r = budget_new(plan->edge->n_services, &plan->rescue.budget);
 	if (r == 0)
@@ -81,17 +81,17 @@ static int chart_renew(struct control *control, struct span ways)
 	struct control_rescue *rescue = &control->rescue;
 	const struct chart_source source = {
 		.ways = !ways.len && rescue->chart ? rescue->chart->source.ways : ways,
-		.evicted = control->view->evicted,
+		.evicted = control->daemon.view->evicted,
 		.is_drained = (control->drain_causes & ~(unsigned)DRAIN_TO_STOP) != 0,
 	};
 
 	if (rescue->chart && chart_is_of(rescue->chart, &source))
 		return 0;
 	struct chart *chart =
-		chart_new(&source, &control->view->self, control->first->edge->node.region);
+		chart_new(&source, &control->daemon.view->self, control->first->edge->node.region);
 	int r = chart ? 0 : err_new(-ENOMEM);
-	for (size_t i = 0; r == 0 && i < control->n_workers; i++)
-		r = worker_set_chart(control->workers[i], chart);
+	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
+		r = worker_set_chart(control->daemon.workers[i], chart);
 	chart_unref(r < 0 ? chart : rescue->chart);
 	if (r == 0)
 		rescue->chart = chart;
@@ -110,26 +110,27 @@ static bool any_ward_rescues(const struct view *view, const char *region)
 
 static int wards_tell(struct control *control, struct span ways)
 {
-	const struct view_member *self = view_member_by_id(control->view, &control->view->self);
-	bool speaks =
-		self && self->post == POST_SPEAKS && any_ward_rescues(control->view, self->region);
+	const struct view_member *self =
+		view_member_by_id(control->daemon.view, &control->daemon.view->self);
+	bool speaks = self && self->post == POST_SPEAKS &&
+		      any_ward_rescues(control->daemon.view, self->region);
 	bool spoke = control->rescue.speaks;
 
 	control->rescue.speaks = speaks;
 	if (!speaks && !spoke)
 		return 0;
 	return err_pass(
-		cluster_report_note(control->cluster, NOTE_WAYS, speaks ? ways : SPAN_NONE));
+		cluster_report_note(control->daemon.cluster, NOTE_WAYS, speaks ? ways : SPAN_NONE));
 }
 
 void control_rescue_renew(struct control *control)
 {
 	struct buf ways;
 
-	if (!control->cluster || !control->view)
+	if (!control->daemon.cluster || !control->daemon.view)
 		return;
 	buf_init(&ways, NOTE_MAX_BYTES);
-	int found = ways_find(control->view, &control->rescue.heard, &ways);
+	int found = ways_find(control->daemon.view, &control->rescue.heard, &ways);
 	int r = chart_renew(control, found < 0 ? SPAN_NONE : buf_span(&ways));
 	if (r == 0)
 		r = found < 0 ? found : wards_tell(control, buf_span(&ways));

@@ -116,9 +116,9 @@ void control_report_services(struct control *control)
 
 	for (size_t i = 0; i < control->origins->n_pools; i++)
 		origin_share_add(&all, &control->origins->pools[i]);
-	metric_set(control->metrics, CONTROL_METRIC_ORIGINS, all.n_origins);
-	metric_set(control->metrics, CONTROL_METRIC_ORIGINS_UP, all.n_up);
-	if (!control->cluster || !reports)
+	metric_set(control->daemon.metrics, CONTROL_METRIC_ORIGINS, all.n_origins);
+	metric_set(control->daemon.metrics, CONTROL_METRIC_ORIGINS_UP, all.n_up);
+	if (!control->daemon.cluster || !reports)
 		return;
 	for (size_t i = 0; i < n; i++) {
 		reports[i] = control_service_report(control, i);
@@ -126,9 +126,9 @@ void control_report_services(struct control *control)
 			control_drill_capacity_rps(control, &control->plan->edge->services[i]);
 	}
 	const struct public_ports ports = edge_conf_public_ports(control->plan->edge);
-	int r = cluster_report_services(control->cluster, reports, n);
+	int r = cluster_report_services(control->daemon.cluster, reports, n);
 	if (r == 0) /* a reload may have changed the listeners */
-		r = cluster_report_ports(control->cluster, &ports);
+		r = cluster_report_ports(control->daemon.cluster, &ports);
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
 }

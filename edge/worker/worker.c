@@ -5,12 +5,10 @@
  */
 #include "edge/worker/worker.h"
 
-#include <stdio.h>
 #include <sys/socket.h>
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/event/loop_thread.h"
 #include "edge/exchange/exchange.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/http1/h1_client.h"
@@ -45,7 +43,7 @@ TAILQ_HEAD(port_list, port);
 struct worker {
 	uint32_t kind;
 	struct worker_setup setup;
-	struct loop_thread thread;
+	struct worker_thread base;
 	struct slab *slab;
 	struct splice_pool *pipes;
 	struct coder_pool *coders;
@@ -60,19 +58,7 @@ struct worker {
 	bool draining;
 	unsigned n_lingered; /* looks at those that linger, at the end of a drain */
 	struct loop_timer lingered;
-	struct mail drained_mail;
 };
-
-/* ---- what the worker tells the control ---------------------------------------------------------
- */
-
-static void on_drained_mail(struct mail *mail, bool dropped)
-{
-	struct worker *worker = CONTAINER_OF(mail, struct worker, drained_mail);
-
-	if (!dropped)
-		worker->setup.on_drained(worker->setup.arg);
-}
 
 /* ---- ports -------------------------------------------------------------------------------------
  */
@@ -96,11 +82,11 @@ static void drained_check(struct worker *worker)
 	if (conn_any_lingers() && worker->n_lingered < LINGER_LOOKS) {
 		worker->n_lingered++;
 		loop_timer_set(&worker->lingered,
-			       mono_add_ms(loop_now(worker->thread.loop), LINGER_LOOK_MS));
+			       mono_add_ms(loop_now(worker->base.thread.loop), LINGER_LOOK_MS));
 		return;
 	}
 	worker->draining = false; /* it is told once */
-	mailbox_post(worker->setup.control, &worker->drained_mail);
+	mailbox_post(&worker->base.daemon->mailbox, &worker->base.drained);
 }
 
 static void on_lingered(void *arg)
@@ -112,9 +98,10 @@ static void on_port_empty(void *arg)
 {
 	struct port *port = OBJ_CAST(struct port, arg, PORT_KIND);
 	struct worker *worker = port->worker;
+	struct daemon *daemon = worker->base.daemon;
 
 	if (port->leaving)
-		sock_give_back(worker->setup.socks, worker->setup.control, port->fd);
+		sock_give_back(daemon->socks, &daemon->mailbox, port->fd);
 	port_free(port);
 	drained_check(worker);
 }
@@ -234,7 +221,7 @@ static int port_open(struct worker *worker, const struct edge_plan *plan, size_t
 			       .is_lent = socket.is_lent,
 			       .world = exchange_world_ref(worker->env.world) };
 	TAILQ_INSERT_TAIL(&worker->ports, port, link);
-	loop_timer_init(&port->closing, worker->thread.loop, on_port_closing, port);
+	loop_timer_init(&port->closing, worker->base.thread.loop, on_port_closing, port);
 	const struct listener_setup setup = {
 		.name = port->name,
 		.fds = &port->fd,
@@ -244,7 +231,7 @@ static int port_open(struct worker *worker, const struct edge_plan *plan, size_t
 		.n_open = worker->setup.n_open,
 		.crowd = &worker->crowd,
 		.sampler = worker->sampler,
-		.counts = worker->setup.counts,
+		.counts = worker->base.daemon->conn_counts,
 		.max_fd = worker->setup.client_max_fd,
 		.on_empty = on_port_empty,
 		.on_empty_arg = port,
@@ -279,7 +266,7 @@ static bool plan_has(const struct edge_plan *plan, const struct addr *address)
 
 static void port_drain(struct port *port, bool close_socket)
 {
-	struct loop *loop = port->worker->thread.loop;
+	struct loop *loop = port->worker->base.thread.loop;
 
 	if (!close_socket || port->is_lent) {
 		listener_drain(port->listener);
@@ -342,7 +329,7 @@ static void chart_apply(struct worker *worker)
 	int r = havens && worker->chart ? havens_set_chart(havens, worker->chart) : 0;
 
 	if (r < 0)
-		LOG_ERROR("worker.rescue", kv_uint("worker", worker->setup.slot), kv_err(r));
+		LOG_ERROR("worker.rescue", kv_uint("worker", worker->base.slot), kv_err(r));
 }
 
 static void on_chart(struct snapshot *snapshot, void *arg)
@@ -354,10 +341,9 @@ static void on_chart(struct snapshot *snapshot, void *arg)
 	chart_apply(worker);
 }
 
-int worker_set_chart(struct worker *worker, struct chart *chart)
+int worker_set_chart(struct worker_thread *worker, struct chart *chart)
 {
-	snapshot_ref(&chart->snapshot);
-	return err_pass(snapshot_post(&worker->thread.mailbox, &chart->snapshot, on_chart, worker));
+	return err_pass(worker_thread_send(worker, &chart->snapshot, on_chart));
 }
 
 static int plan_take(struct worker *worker, const struct plan_mail *order)
@@ -387,25 +373,26 @@ static void on_plan_mail(struct mail *mail, bool dropped)
 	int r = dropped ? 0 : plan_take(order->worker, order);
 
 	if (r < 0)
-		LOG_ERROR("worker.plan", kv_uint("worker", order->worker->setup.slot), kv_err(r));
+		LOG_ERROR("worker.plan", kv_uint("worker", order->worker->base.slot), kv_err(r));
 	edge_plan_unref(order->plan);
 	origin_view_unref(order->origins);
 	free(order);
 }
 
-int worker_set_plan(struct worker *worker, const struct worker_orders *orders)
+int worker_set_plan(struct worker_thread *worker, struct edge_plan *plan,
+		    struct origin_view *origins, const struct worker_socket *sockets)
 {
-	size_t n = orders->plan->edge->n_listeners;
+	size_t n = plan->edge->n_listeners;
 	struct plan_mail *order = calloc(1, sizeof(*order) + n * sizeof(struct worker_socket));
 
 	if (!order)
 		return err_new(-ENOMEM);
 	order->mail.fn = on_plan_mail;
-	order->worker = worker;
-	order->plan = edge_plan_ref(orders->plan);
-	snapshot_ref(&orders->origins->snapshot);
-	order->origins = orders->origins;
-	memcpy(order->sockets, orders->sockets, n * sizeof(struct worker_socket));
+	order->worker = worker->arg;
+	order->plan = edge_plan_ref(plan);
+	snapshot_ref(&origins->snapshot);
+	order->origins = origins;
+	memcpy(order->sockets, &sockets[worker->slot * n], n * sizeof(struct worker_socket));
 	mailbox_post(&worker->thread.mailbox, &order->mail);
 	return 0;
 }
@@ -417,7 +404,7 @@ static void on_origins(struct snapshot *snapshot, void *arg)
 	int r = worker->env.world ? worker_world_set_origins(worker->env.world, origins) : 0;
 
 	if (r < 0)
-		LOG_ERROR("worker.origins", kv_uint("worker", worker->setup.slot), kv_err(r));
+		LOG_ERROR("worker.origins", kv_uint("worker", worker->base.slot), kv_err(r));
 	origin_view_unref(origins);
 }
 
@@ -435,10 +422,9 @@ static void on_certs(struct snapshot *snapshot, void *arg)
 	edge_certs_unref(certs);
 }
 
-int worker_set_certs(struct worker *worker, struct edge_certs *certs)
+int worker_set_certs(struct worker_thread *worker, struct edge_certs *certs)
 {
-	snapshot_ref(&certs->snapshot);
-	return err_pass(snapshot_post(&worker->thread.mailbox, &certs->snapshot, on_certs, worker));
+	return err_pass(worker_thread_send(worker, &certs->snapshot, on_certs));
 }
 
 static void on_tokens(struct snapshot *tokens, void *arg)
@@ -449,17 +435,14 @@ static void on_tokens(struct snapshot *tokens, void *arg)
 	worker->env.acme_tokens = tokens;
 }
 
-int worker_set_tokens(struct worker *worker, struct snapshot *tokens)
+int worker_set_tokens(struct worker_thread *worker, struct snapshot *tokens)
 {
-	return err_pass(
-		snapshot_post(&worker->thread.mailbox, snapshot_ref(tokens), on_tokens, worker));
+	return err_pass(worker_thread_send(worker, tokens, on_tokens));
 }
 
-int worker_set_origins(struct worker *worker, struct origin_view *origins)
+int worker_set_origins(struct worker_thread *worker, struct origin_view *origins)
 {
-	snapshot_ref(&origins->snapshot);
-	return err_pass(
-		snapshot_post(&worker->thread.mailbox, &origins->snapshot, on_origins, worker));
+	return err_pass(worker_thread_send(worker, &origins->snapshot, on_origins));
 }
 
 static void on_outlasted(struct snapshot *snapshot, void *arg)
@@ -468,51 +451,28 @@ static void on_outlasted(struct snapshot *snapshot, void *arg)
 	snapshot_unref(snapshot);
 }
 
-void worker_outlast(struct worker *worker, struct snapshot *snapshot)
+void worker_outlast(struct worker_thread *worker, struct snapshot *snapshot)
 {
-	snapshot_ref(snapshot); /* of the mail, and one that stays when there is no memory for it */
-	snapshot_ref(snapshot);
-	if (snapshot_post(&worker->thread.mailbox, snapshot, on_outlasted, worker) == 0)
+	snapshot_ref(snapshot); /* leaked if there is no memory for the mail */
+	if (worker_thread_send(worker, snapshot, on_outlasted) == 0)
 		snapshot_unref(snapshot);
 }
 
-struct drain_mail {
-	struct mail mail;
-	struct worker *worker;
-	bool close_sockets;
-};
+/* ---- life cycle ------------------------------------------------------------------------------ */
 
-static void on_drain_mail(struct mail *mail, bool dropped)
+static void edge_worker_drain(void *arg, bool has_successor)
 {
-	struct drain_mail *order = CONTAINER_OF(mail, struct drain_mail, mail);
-	struct worker *worker = order->worker;
+	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
 	struct port *port, *next;
 
-	if (!dropped) {
-		worker->draining = true;
-		TAILQ_FOREACH_SAFE (port, &worker->ports, link, next)
-			port_drain(port, order->close_sockets);
-		drained_check(worker);
-	}
-	free(order);
+	worker->draining = true;
+	TAILQ_FOREACH_SAFE (port, &worker->ports, link, next)
+		port_drain(port, !has_successor);
+	drained_check(worker);
 }
-
-int worker_drain(struct worker *worker, bool close_sockets)
-{
-	struct drain_mail *order = calloc(1, sizeof(*order));
-
-	if (!order)
-		return err_new(-ENOMEM);
-	*order = (struct drain_mail){ { .fn = on_drain_mail }, worker, close_sockets };
-	mailbox_post(&worker->thread.mailbox, &order->mail);
-	return 0;
-}
-
-/* ---- life --------------------------------------------------------------------------------------
- */
 
 /* On the worker's own thread, if it ever had one: what lingers is the thread's. */
-static void on_end(void *arg)
+static void edge_worker_end(void *arg)
 {
 	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
 	struct port *port;
@@ -525,7 +485,7 @@ static void on_end(void *arg)
 	snapshot_unref(TAKE(worker->env.acme_tokens));
 	loop_timer_stop(&worker->lingered);
 	sampler_free(TAKE(worker->sampler));
-	conn_end_lingering(worker->thread.loop);
+	conn_end_lingering(worker->base.thread.loop);
 	exchange_env_fini(&worker->env);
 	outcome_recorder_fini(&worker->outcomes);
 }
@@ -533,27 +493,22 @@ static void on_end(void *arg)
 static int sampler_make(struct worker *worker)
 {
 	const struct sampler_setup setup = {
-		.loop = worker->thread.loop,
+		.loop = worker->base.thread.loop,
 		.crowd = &worker->crowd,
 		.metrics = worker->metrics,
-		.mailbox = worker->setup.control,
+		.mailbox = &worker->base.daemon->mailbox,
 		.fn = worker->setup.on_samples,
-		.arg = worker->setup.arg,
+		.arg = worker->base.daemon->arg,
 	};
 
 	return setup.fn ? err_pass(sampler_new(&setup, &worker->sampler)) : 0;
 }
 
-static int worker_make(struct worker *worker)
+static int worker_make(struct worker *worker, struct daemon *daemon)
 {
-	char name[32];
+	int r = slab_new(worker->setup.max_blocks, &worker->slab);
 
-	snprintf(name, sizeof(name), "worker-%u", worker->setup.slot);
-	int r = loop_thread_init(&worker->thread, name, on_end, worker);
-	if (r == 0)
-		loop_timer_init(&worker->lingered, worker->thread.loop, on_lingered, worker);
-	if (r == 0)
-		r = slab_new(worker->setup.max_blocks, &worker->slab);
+	loop_timer_init(&worker->lingered, worker->base.thread.loop, on_lingered, worker);
 	if (r == 0)
 		r = splice_pool_new(0, &worker->pipes);
 	if (r == 0)
@@ -563,19 +518,19 @@ static int worker_make(struct worker *worker)
 	if (r < 0)
 		return err_pass(r);
 	worker->env = (struct exchange_env){
-		.loop = worker->thread.loop,
+		.loop = worker->base.thread.loop,
 		.slab = worker->slab,
 		.pipes = worker->pipes,
 		.coders = worker->coders,
 		.metrics = worker->metrics,
-		.mailbox = &worker->thread.mailbox,
+		.mailbox = &worker->base.thread.mailbox,
 		.begin_requester = h1_client_begin,
-		.node = worker->setup.node,
-		.region = worker->setup.region,
+		.node = daemon->conf.node->name,
+		.region = daemon->conf.node->region,
 		.origin_max_fd = worker->setup.origin_max_fd,
 	};
-	outcome_recorder_init(&worker->outcomes, worker->setup.outcomes, worker->thread.loop,
-			      worker->setup.control);
+	outcome_recorder_init(&worker->outcomes, worker->setup.outcomes, worker->base.thread.loop,
+			      &daemon->mailbox);
 	worker->env.outcomes = worker->setup.outcomes ? &worker->outcomes : NULL;
 	rng_seed_os(&worker->env.rng);
 	overload_init(&worker->env.overload);
@@ -585,7 +540,7 @@ static int worker_make(struct worker *worker)
 	if (r == 0)
 		r = errands_new_toil(worker->env.mailbox, &worker->env.inspect);
 	if (r == 0)
-		r = file_shelf_new(worker->thread.loop, &worker->env.shelf);
+		r = file_shelf_new(worker->base.thread.loop, &worker->env.shelf);
 	if (r == 0)
 		r = sampler_make(worker);
 	if (r < 0)
@@ -603,65 +558,35 @@ static int worker_make(struct worker *worker)
 		.begin = exchange_begin,
 		.arg = &worker->env,
 		.slab = worker->slab,
-		.loop = worker->thread.loop,
+		.loop = worker->base.thread.loop,
 		.metrics = worker->metrics,
 	};
 	return 0;
 }
 
-static void worker_drop(struct worker *worker)
+static void edge_worker_destroy(void *arg)
 {
-	loop_thread_stop(&worker->thread);
+	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
+
 	metric_block_free(worker->metrics);
 	slab_free(worker->slab);
 	splice_pool_free(worker->pipes);
 	coder_pool_free(worker->coders);
-	loop_thread_fini(&worker->thread);
 	crowd_fini(&worker->crowd);
 	OBJ_FREE(worker);
 }
 
-int worker_new(const struct worker_setup *setup, struct worker **ret_worker)
+int worker_new(struct daemon *daemon, const struct worker_setup *setup)
 {
+	static const struct worker_ops ops = { edge_worker_drain, edge_worker_end,
+					       edge_worker_destroy };
 	struct worker *worker = OBJ_NEW(struct worker, WORKER_KIND);
 
 	if (!worker)
 		return err_new(-ENOMEM);
 	worker->setup = *setup;
-	worker->drained_mail.fn = on_drained_mail;
 	TAILQ_INIT(&worker->ports);
 	crowd_init(&worker->crowd);
-	int r = worker_make(worker);
-	if (r < 0) {
-		worker_drop(worker);
-		return err_pass(r);
-	}
-	*ret_worker = worker;
-	return 0;
-}
-
-int worker_start(struct worker *worker, struct watchdog *watchdog)
-{
-	int r = watchdog_watch(watchdog, &worker->thread.mailbox);
-
-	if (r == 0)
-		r = loop_thread_start(&worker->thread);
-	return err_pass(r);
-}
-
-int64_t worker_cpu_ns(const struct worker *worker)
-{
-	return loop_thread_cpu_ns(&worker->thread);
-}
-
-void worker_stop(struct worker *worker)
-{
-	if (worker)
-		loop_thread_stop(&worker->thread);
-}
-
-void worker_free(struct worker *worker)
-{
-	if (worker)
-		worker_drop(worker);
+	int r = worker_thread_init(&worker->base, daemon, &ops, worker);
+	return err_pass(r < 0 ? r : worker_make(worker, daemon));
 }

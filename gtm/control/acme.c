@@ -13,8 +13,8 @@ static void words_say(struct control *control, const struct acme_note *note)
 
 	buf_init(&bytes, NOTE_MAX_BYTES);
 	int r = acme_note_pack(note, &bytes);
-	if (r == 0 && control->cluster)
-		r = cluster_report_note(control->cluster, NOTE_ACME, buf_span(&bytes));
+	if (r == 0 && control->daemon.cluster)
+		r = cluster_report_note(control->daemon.cluster, NOTE_ACME, buf_span(&bytes));
 	if (r < 0)
 		LOG_ERROR("acme.note", kv_err(r));
 }
@@ -86,7 +86,7 @@ void control_review_challenges(struct control *control)
 {
 	uint64_t before = asked_stamp(&control->acme_board);
 
-	if (!acme_board_read(&control->acme_board, control->view) ||
+	if (!acme_board_read(&control->acme_board, control->daemon.view) ||
 	    asked_stamp(&control->acme_board) == before)
 		return;
 	overlay_renew(control);

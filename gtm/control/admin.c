@@ -10,6 +10,7 @@
 #include "gtm/control/address_health.h"
 #include "gtm/control/admin_dnssec.h"
 #include "gtm/control/admin_override.h"
+#include "gtm/control/control_priv.h"
 #include "gtm/steer/status_brief.h"
 #include "gtm/steer/warnings.h"
 
@@ -47,7 +48,7 @@ static void on_status(struct admin_request *request, void *arg)
 		orders_to_json(pilot_orders(control_pilot(control)), control_moment(control).now));
 	json_object_set_new(root, "probes", control_probes_json(control));
 	json_object_set_new(root, "addresses", control_addresses_json(control));
-	json_object_set_new(root, "drill_fault", control_fault_json(control));
+	json_object_set_new(root, "drill_fault", fault_point_to_json(control->daemon.faults));
 	json_object_set_new(
 		root, "warnings",
 		steer_warnings(&control_plan(control)->steering.conf, control_view(control)));

@@ -7,15 +7,10 @@
 #pragma once
 
 #include "cluster/records/acme_state.h"
-#include "cluster/rpc/rpc_client.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/event/thread_pool.h"
 #include "core/log/log.h"
-#include "core/metrics/metrics.h"
-#include "core/process/reload.h"
-#include "daemon/admin/admin_keyring.h"
-#include "daemon/dashboard/dashboard.h"
 #include "gtm/control/control.h"
 #include "gtm/keys/ds_check.h"
 #include "gtm/keys/resign_timer.h"
@@ -37,29 +32,12 @@ enum control_metric {
 
 struct control {
 	uint32_t kind;
-	struct loop *loop;
-	const char *path;
-	int ready_fd;
-	enum process_exit exit;
-	struct mailbox mailbox;
-	struct metric_block *metrics;
-	struct metric_source gauges; /* gauges.c */
-	struct process *process;
-	struct watchdog watchdog;
-	struct reload *reload;
-	struct sock_registry *socks;
-	struct sock_heir *heir;
-	struct sock_offer *offer;
-	struct dashboard *dashboard;
-	struct admin *admin;
-	struct calls *calls;
-	struct cluster *cluster;
-	struct keyring_pages keyring_pages;
+	struct daemon daemon;
+	struct loop *loop;      /* the daemon's */
 	struct gtm_plan *first; /* what cannot change without a restart is read from it */
 	struct gtm_plan *plan;
 	struct buf refused_included; /* as plan->included, of the last reload if it was refused */
 	struct gtm_world *world;
-	struct view *view;             /* the last; NULL: none yet */
 	struct pilot *pilot;           /* owned; of `plan` */
 	struct loop_task steer_task;   /* steps it after a view */
 	struct loop_timer steer_timer; /* and each second */
@@ -70,7 +48,6 @@ struct control {
 	uint64_t gates_saved;          /* their hash */
 	mono_t gates_at;               /* when that is compared next */
 	mono_t logbook_at;             /* when it is written next */
-	bool has_successor;            /* whose the logbook is */
 	/* Owned: what takes long with zones, one after the other on a thread of its own: reading a
 	 * configuration, zones of primaries, signatures. Who has work for it sends it an errand. */
 	struct errands *toil;
@@ -81,14 +58,10 @@ struct control {
 	struct notifier *notifier;         /* owned */
 	struct follower *follower;         /* owned */
 	struct parents *parents;           /* owned */
-	struct crowd_counts *counts;       /* owned; of clients' connections */
 	struct control_probes *probes;     /* owned */
 	struct control_drill *drill;       /* owned */
 	struct acme_board acme_board;
 	struct overlay *overlay; /* a reference: what it asks of us; NULL: nothing */
-	struct worker **workers;
-	size_t n_workers, n_drained;
-	bool draining;
 };
 
 #define CONTROL_KIND OBJ_KIND('g', 'c', 't', 'l')
@@ -109,13 +82,13 @@ void control_watch_zones(struct control *control);
 int control_renew_pilot(struct control *control);
 /* warnings.c. Call at least once a second. */
 void control_log_warnings(struct control *control);
-void control_on_view(struct view *view, void *arg);
+void gtm_view_changed(void *control);
 void control_on_digest(const char *region, const struct member_id *from,
 		       const struct digest_row *rows, size_t n, void *arg);
 
 /* ---- gauges.c ----------------------------------------------------------------------- */
 
-void control_gauges_start(struct control *control);
+void gtm_write_gauges(struct metric_sheet *sheet, void *control);
 
 /* ---- saved_state.c ---------------------------------------------------------------------- */
 
@@ -137,9 +110,7 @@ void control_look_at_book(struct control *control);
 
 /* ---- drill.c ------------------------------------------------------------------------ */
 
-int control_open_drills(struct control *control);   /* Errors: -ENOMEM. */
-void control_close_drills(struct control *control); /* as fault_point_close() */
-void control_free_drills(struct control *control);
+int control_open_drills(struct control *control); /* Errors: -ENOMEM. */
 /* With each view, and each second. */
 void control_review_drills(struct control *control);
 
@@ -174,5 +145,4 @@ int control_deal_sockets(struct control *control, const struct port_socket *sock
 
 /* ---- reload.c ----------------------------------------------------------------------- */
 
-/* Errors: -ENOMEM. */
-int control_reload_new(struct control *control);
+extern const struct reload_program gtm_reload_program;

@@ -8,7 +8,6 @@
 #include "core/base/hash.h"
 #include "core/base/small_file.h"
 #include "core/state/format_version.h"
-#include "daemon/drill/fault_injection.h"
 #include "gtm/control/admin_drill.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/drill/admin_plan.h"
@@ -17,8 +16,7 @@
 struct control_drill {
 	struct board board;
 	uint64_t saved_hash; /* of its note */
-	struct fault_point *point;
-	uint32_t lost_pct; /* of queries over UDP */
+	uint32_t lost_pct;   /* of queries over UDP */
 };
 
 /* ---- the board ---- */
@@ -76,18 +74,18 @@ void control_review_drills(struct control *control)
 	CLEANUP(buf_fini) struct buf note;
 
 	buf_init(&note, NOTE_MAX_BYTES);
-	listen_to_peers(board, control->view, loop_now(control->loop));
+	listen_to_peers(board, control->daemon.view, loop_now(control->loop));
 	board_review(board, control_moment(control));
 	for (size_t i = 0; i < board->n_drills; i++) {
 		if (board->drills[i].ended_at_ms || board->incident.is_open)
-			fault_point_end(control->drill->point, board->drills[i].texts[DRILL_ID],
+			fault_point_end(control->daemon.faults, board->drills[i].texts[DRILL_ID],
 					"the drill has ended");
 	}
 	board_pack(board, &note);
 	if (note.failed || note.len == 0)
 		return;
-	if (control->cluster)
-		(void)cluster_report_note(control->cluster, NOTE_DRILLS, buf_span(&note));
+	if (control->daemon.cluster)
+		(void)cluster_report_note(control->daemon.cluster, NOTE_DRILLS, buf_span(&note));
 	save(control, buf_span(&note));
 }
 
@@ -131,7 +129,7 @@ static void on_plan(struct admin_request *request, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
-	plan_page_answer(request, control->pilot, control->view, control_moment(control));
+	plan_page_answer(request, control->pilot, control->daemon.view, control_moment(control));
 }
 
 static const struct {
@@ -157,7 +155,7 @@ static int suffer(const struct fault_effect *effect, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 	uint32_t pct = effect->dose.error_pct;
-	int r = pct == control->drill->lost_pct ? 0 : sock_lose(control->socks, "dns", pct);
+	int r = pct == control->drill->lost_pct ? 0 : sock_lose(control->daemon.socks, "dns", pct);
 
 	control->drill->lost_pct = r == 0 ? pct : UINT32_MAX;
 	return err_pass(r);
@@ -183,37 +181,20 @@ static const struct drills_conf *conf_of(void *arg)
 
 int control_open_drills(struct control *control)
 {
-	const struct fault_host host = { control->calls, control->socks, conf_of,
-					 judge,          suffer,         control };
+	const struct fault_host host = {
+		control->daemon.rpc, control->daemon.socks, conf_of, judge, suffer, control
+	};
 
 	control->drill = calloc(1, sizeof(*control->drill));
 	if (!control->drill)
 		return err_new(-ENOMEM);
 	recall(control);
-	int r = fault_point_new(&host, &control->drill->point);
+	int r = fault_point_new(&host, &control->daemon.faults);
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(pages); i++) {
-		r = admin_page(control->admin, pages[i].path, pages[i].methods, pages[i].fn,
+		r = admin_page(control->daemon.admin, pages[i].path, pages[i].methods, pages[i].fn,
 			       control, pages[i].help);
 		if (r == 0)
-			admin_share(control->admin, pages[i].path, ROLE_GTM);
+			admin_share(control->daemon.admin, pages[i].path, ROLE_GTM);
 	}
 	return err_pass(r);
-}
-
-void control_close_drills(struct control *control)
-{
-	if (control->drill)
-		fault_point_close(control->drill->point);
-}
-
-void control_free_drills(struct control *control)
-{
-	if (control->drill)
-		fault_point_free(control->drill->point);
-	free(TAKE(control->drill));
-}
-
-json_t *control_fault_json(const struct control *control)
-{
-	return fault_point_to_json(control->drill->point);
 }

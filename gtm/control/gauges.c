@@ -73,7 +73,7 @@ static void say_zone(struct metric_sheet *sheet, const struct control *control, 
 	metric_say(sheet, &defs[VALIDITY], labels, (double)validity_s);
 }
 
-static void on_asked(struct metric_sheet *sheet, void *arg)
+void gtm_write_gauges(struct metric_sheet *sheet, void *arg)
 {
 	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 	const struct course *course = pilot_course(control->pilot);
@@ -82,10 +82,4 @@ static void on_asked(struct metric_sheet *sheet, void *arg)
 		say_service(sheet, course, i);
 	for (size_t i = 0; i < zone_set_n_zones(control->plan->zones); i++)
 		say_zone(sheet, control, i);
-}
-
-void control_gauges_start(struct control *control)
-{
-	control->gauges = (struct metric_source){ .fn = on_asked, .arg = control };
-	metric_source_add(&control->gauges);
 }

@@ -25,8 +25,8 @@ static int say_to_ourselves(struct control *control, enum note note, struct span
 	const struct node_conf *node = &control->first->gtm->node;
 	struct span notes[N_NOTES] = { 0 };
 
-	if (control->view)
-		memcpy(notes, control->view->members[0].notes, sizeof(notes));
+	if (control->daemon.view)
+		memcpy(notes, control->daemon.view->members[0].notes, sizeof(notes));
 	notes[note] = bytes;
 	struct view *view = view_new(1);
 	if (!view)
@@ -45,8 +45,8 @@ static int say_to_ourselves(struct control *control, enum note note, struct span
 		view_unref(view);
 		return err_new(-ENOMEM);
 	}
-	view->number = control->view ? control->view->number + 1 : 1;
-	control_on_view(view, control);
+	view->number = control->daemon.view ? control->daemon.view->number + 1 : 1;
+	daemon_set_view(view, &control->daemon);
 	return 0;
 }
 
@@ -54,7 +54,9 @@ static int say(struct control *control, enum note note, struct span bytes)
 {
 	if (!control->first->gtm->cluster.set)
 		return err_pass(say_to_ourselves(control, note, bytes));
-	return control->cluster ? err_pass(cluster_report_note(control->cluster, note, bytes)) : 0;
+	return control->daemon.cluster
+		       ? err_pass(cluster_report_note(control->daemon.cluster, note, bytes))
+		       : 0;
 }
 
 static int on_note(enum note note, struct span bytes, void *arg)
@@ -89,7 +91,7 @@ static int request_addresses(struct control *control)
 		gtm_plan_unref(probes->plan);
 		probes->plan = gtm_plan_ref(control->plan);
 	}
-	if (control->first->gtm->cluster.set && !control->cluster)
+	if (control->first->gtm->cluster.set && !control->daemon.cluster)
 		return 0; /* its first view brings another review */
 	return err_pass(
 		prober_set_request(probes->prober, address_health_request(probes->addresses)));
@@ -101,7 +103,7 @@ static int judge_addresses(struct control *control)
 	const struct reachability_summary *summary = address_health_summary(probes->addresses);
 	uint64_t revision = summary->memory_revision;
 	mono_t now = loop_now(control->loop);
-	int r = address_health_update(probes->addresses, control->view, now);
+	int r = address_health_update(probes->addresses, control->daemon.view, now);
 
 	if (r < 0)
 		return err_pass(r);
@@ -118,7 +120,7 @@ static int judge_addresses(struct control *control)
 static void on_review(void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const struct view *view = control->view;
+	const struct view *view = control->daemon.view;
 	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
 	CLEANUP(buf_fini) struct buf asks;
 	size_t n_left_out = 0;
@@ -131,7 +133,7 @@ static void on_review(void *arg)
 		r = say(control, NOTE_ASKS, buf_span(&asks));
 	if (r == 0)
 		r = request_addresses(control);
-	if (r == 0 && control->view)
+	if (r == 0 && control->daemon.view)
 		r = judge_addresses(control);
 	if (r < 0) {
 		LOG_WARN("probe.report", kv_err(r));

@@ -45,7 +45,7 @@ static void run_reload(struct errand *errand)
 		return;
 	if (reload->is_trial) {
 		steer_warnings_print(&reload->plan->steering.conf, reload->view,
-				     reload->control->path, &reload->errors);
+				     reload->control->daemon.start.path, &reload->errors);
 		return;
 	}
 	const struct gtm_plan *plan = reload->plan;
@@ -84,11 +84,11 @@ static int take_with_sockets(struct control *control, struct gtm_plan *plan)
 {
 	CLEANUP(free_drop) struct port_socket *sockets = NULL;
 
-	sock_review_begin(control->socks, "dns");
+	sock_review_begin(control->daemon.socks, "dns");
 	int r = control_get_sockets(control, plan, &sockets);
 	if (r == 0)
 		r = take_plan(control, plan);
-	sock_review_end(control->socks, r == 0);
+	sock_review_end(control->daemon.socks, r == 0);
 	if (r < 0)
 		return err_pass(r);
 	r = control_deal_sockets(control, sockets);
@@ -103,14 +103,15 @@ static void finish(struct control *control, struct control_reload *reload)
 	int r = reload->r;
 
 	if (r == GTM_PLAN_MADE && !reload->is_trial)
-		r = sock_offer_has_heir(control->offer) ? -EBUSY : take_with_sockets(control, plan);
+		r = sock_offer_has_heir(control->daemon.offer) ? -EBUSY
+							       : take_with_sockets(control, plan);
 	if (plan && conf_n_errors(plan->conf))
 		conf_print_errors(plan->conf, &reload->errors);
 	if (!reload->is_trial) {
 		buf_empty(&control->refused_included);
 		buf_add(&control->refused_included, buf_span(&reload->included));
 	}
-	reload_end(control->reload, r, buf_span(&reload->errors));
+	reload_end(control->daemon.reload, r, buf_span(&reload->errors));
 }
 
 static void free_reload(struct control_reload *reload)
@@ -130,7 +131,7 @@ static void on_read(struct mail *mail, bool dropped)
 	struct control_reload *reload = CONTAINER_OF(mail, struct control_reload, errand.mail);
 	struct control *control = reload->control;
 
-	if (!dropped && !control->draining)
+	if (!dropped && control->daemon.phase == DAEMON_SERVING)
 		finish(control, reload);
 	free_reload(reload);
 }
@@ -142,7 +143,7 @@ static void begin(struct conf *conf, bool is_trial, void *arg)
 
 	if (!reload) {
 		conf_free(conf);
-		reload_end(control->reload, -ENOMEM, SPAN_NONE);
+		reload_end(control->daemon.reload, -ENOMEM, SPAN_NONE);
 		return;
 	}
 	*reload = (struct control_reload){
@@ -152,14 +153,14 @@ static void begin(struct conf *conf, bool is_trial, void *arg)
 		.is_trial = is_trial,
 		.before = gtm_plan_ref(control->plan),
 		.zones_before = zone_set_of(snapshot_ref(zone_set_snapshot(control->plan->zones))),
-		.view = control->view ? view_ref(control->view) : NULL,
+		.view = control->daemon.view ? view_ref(control->daemon.view) : NULL,
 	};
 	buf_init(&reload->errors, MAX_ERRORS_BYTES);
 	buf_init(&reload->included, SIZE_MAX);
 	int r = errands_send(control->toil, &reload->errand);
 	if (r < 0) {
 		free_reload(reload);
-		reload_end(control->reload, r, SPAN_NONE);
+		reload_end(control->daemon.reload, r, SPAN_NONE);
 	}
 }
 
@@ -185,16 +186,11 @@ static void see_zones(struct quiet *quiet, void *arg)
 	see_paths(quiet, buf_span(&control->refused_included));
 }
 
-int control_reload_new(struct control *control)
-{
-	static const char *const fixed_keys[] = { "dns.workers", "dns.pin_workers", NULL };
-	static const struct reload_program program = {
-		.section = &gtm_section,
-		.fixed_keys = fixed_keys,
-		.see_files = see_zones,
-		.begin = begin,
-	};
+static const char *const fixed_keys[] = { "dns.workers", "dns.pin_workers", NULL };
 
-	return err_pass(reload_new(control->loop, &program, control->path, control->first->conf,
-				   control, &control->reload));
-}
+const struct reload_program gtm_reload_program = {
+	.section = &gtm_section,
+	.fixed_keys = fixed_keys,
+	.see_files = see_zones,
+	.begin = begin,
+};

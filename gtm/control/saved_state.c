@@ -20,7 +20,8 @@ bool control_state_path(const struct control *control, const char *name, char *r
 	const struct gtm_conf *gtm = control->first->gtm;
 	const char *folder = gtm->state_folder ? gtm->state_folder : gtm->cluster.conf.identity;
 
-	return folder && !control->has_successor && small_file_path(folder, name, ret_path) == 0;
+	return folder && !control->daemon.has_successor &&
+	       small_file_path(folder, name, ret_path) == 0;
 }
 
 /* False: there is no place for it, or nothing to steer. */
@@ -128,7 +129,7 @@ void control_keep_logbook(struct control *control)
 /* Who has never had a view has learned nothing: he may have failed to start beside one who runs. */
 void control_close_logbook(struct control *control)
 {
-	for (enum logbook_part part = 0; control->view && part < N_LOGBOOK_PARTS; part++)
+	for (enum logbook_part part = 0; control->daemon.view && part < N_LOGBOOK_PARTS; part++)
 		write_part(control, part);
 	state_writer_free(TAKE(control->state_writer));
 }

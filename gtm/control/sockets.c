@@ -30,7 +30,7 @@ static int get_socket(struct control *control, const struct gtm_plan *plan, unsi
 		wish.type = SOCK_TYPE_DATAGRAM;
 		wish.receive_bytes = wish.send_bytes = UDP_BUFFER_BYTES;
 	}
-	int r = sock_get(control->socks, &wish, &socket->fd, &socket->addr);
+	int r = sock_get(control->daemon.socks, &wish, &socket->fd, &socket->addr);
 	if (r < 0) {
 		sock_error_log(&wish, r);
 		conf_fault(plan->conf, addr, "cannot listen on this address: %s", err_text(r));
@@ -43,11 +43,11 @@ int control_get_sockets(struct control *control, const struct gtm_plan *plan,
 {
 	size_t n = n_a_worker(plan);
 	CLEANUP(free_drop)
-	struct port_socket *all = calloc(control->n_workers * n + 1, sizeof(*all));
+	struct port_socket *all = calloc(control->daemon.n_workers * n + 1, sizeof(*all));
 
 	if (!all)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; i < control->n_workers * n; i++) {
+	for (size_t i = 0; i < control->daemon.n_workers * n; i++) {
 		int r = get_socket(control, plan, (unsigned)(i / n), i % n, &all[i]);
 		if (r < 0)
 			return err_pass(r);
@@ -71,7 +71,7 @@ int control_get_handover(struct control *control, int *ret_fd)
 	snprintf(text, sizeof(text), "unix:%s.tcp", takeover);
 	int r = addr_parse(span_str(text), &wish.addr) ? 0 : err_new(-ENAMETOOLONG);
 	if (r == 0)
-		r = sock_get(control->socks, &wish, &fd, &bound);
+		r = sock_get(control->daemon.socks, &wish, &fd, &bound);
 	if (r == 0)
 		r = handover_open(fd, &bound);
 	if (r < 0) {
@@ -87,7 +87,7 @@ int control_deal_sockets(struct control *control, const struct port_socket *sock
 	size_t n = n_a_worker(control->plan);
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < control->n_workers; i++)
-		r = worker_set_sockets(control->workers[i], &sockets[i * n], n);
+	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
+		r = worker_set_sockets(control->daemon.workers[i], &sockets[i * n], n);
 	return err_pass(r);
 }

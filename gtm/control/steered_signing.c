@@ -67,7 +67,7 @@ static int begin(struct control *control, int64_t now_s)
 		.control = control,
 		.plan = gtm_plan_ref(control->plan),
 		.zones = zone_set_of(snapshot_ref(zone_set_snapshot(control->plan->zones))),
-		.view = control->view ? view_ref(control->view) : NULL,
+		.view = control->daemon.view ? view_ref(control->daemon.view) : NULL,
 	};
 	int r = sign_book_new(now_s, &renewal->book);
 	if (r == 0)

@@ -29,17 +29,17 @@ static void count(struct control *control)
 			  standing->finding != FINDING_UNKNOWN && !standing->is_up;
 		n_spilled += standing->why_fewer != NULL;
 	}
-	metric_set(control->metrics, METRIC_CUT_OFF, course->is_cut_off);
-	metric_set(control->metrics, METRIC_SITES_DOWN, n_down);
-	metric_set(control->metrics, METRIC_SITES_SPILLED, n_spilled);
-	metric_set(control->metrics, METRIC_NETWORKS, (int64_t)survey.n_networks);
-	metric_set(control->metrics, METRIC_TRIALS, (int64_t)survey.n_trials);
+	metric_set(control->daemon.metrics, METRIC_CUT_OFF, course->is_cut_off);
+	metric_set(control->daemon.metrics, METRIC_SITES_DOWN, n_down);
+	metric_set(control->daemon.metrics, METRIC_SITES_SPILLED, n_spilled);
+	metric_set(control->daemon.metrics, METRIC_NETWORKS, (int64_t)survey.n_networks);
+	metric_set(control->daemon.metrics, METRIC_TRIALS, (int64_t)survey.n_trials);
 }
 
 static void say_notes(struct control *control)
 {
-	for (size_t i = 0; control->cluster && i < ARRAY_LEN(pilot_notes); i++) {
-		int r = cluster_report_note(control->cluster, pilot_notes[i],
+	for (size_t i = 0; control->daemon.cluster && i < ARRAY_LEN(pilot_notes); i++) {
+		int r = cluster_report_note(control->daemon.cluster, pilot_notes[i],
 					    pilot_note(control->pilot, pilot_notes[i]));
 
 		if (r < 0)
@@ -49,7 +49,7 @@ static void say_notes(struct control *control)
 
 void control_steer(struct control *control)
 {
-	int r = pilot_step(control->pilot, control->view, control_moment(control));
+	int r = pilot_step(control->pilot, control->daemon.view, control_moment(control));
 
 	if (r == PILOT_NEW_COURSE || control->lacks_table) {
 		r = control_renew_world(control);
@@ -74,12 +74,10 @@ static void on_steer(void *arg)
 }
 
 /* Of views that have come while a large table was made, the last one counts. */
-void control_on_view(struct view *view, void *arg)
+void gtm_view_changed(void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
-	view_unref(control->view);
-	control->view = view;
 	control_review_probes(control);
 	control_review_challenges(control);
 	loop_defer_soon(control->loop, &control->steer_task);
@@ -90,7 +88,7 @@ void control_on_digest(const char *region, const struct member_id *from,
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
-	metric_add(control->metrics, METRIC_ROWS_DROPPED,
+	metric_add(control->daemon.metrics, METRIC_ROWS_DROPPED,
 		   pilot_hear(control->pilot, region, from, rows, n, loop_now(control->loop)));
 }
 
@@ -112,7 +110,7 @@ int control_renew_pilot(struct control *control)
 		return err_pass(r);
 	if (!before)
 		begin(control);
-	r = pilot_step(control->pilot, control->view, control_moment(control));
+	r = pilot_step(control->pilot, control->daemon.view, control_moment(control));
 	if (r >= 0)
 		r = control_renew_world(control);
 	pilot_free(r < 0 ? control->pilot : before);

@@ -19,7 +19,7 @@ void control_log_warnings(struct control *control)
 		return;
 	control->warnings_at = mono_add_ms(now, CHECK_MS);
 	CLEANUP(json_drop)
-	json_t *messages = steer_warnings(&control->plan->steering.conf, control->view);
+	json_t *messages = steer_warnings(&control->plan->steering.conf, control->daemon.view);
 	json_t *found = json_object();
 
 	json_array_foreach(messages, i, item)

@@ -18,9 +18,9 @@ int control_renew_world(struct control *control)
 	steer_table_log_changes(control->world ? control->world->steer : NULL, world->steer);
 	gtm_world_unref(control->world);
 	control->world = world;
-	metric_add(control->metrics, METRIC_TABLES, 1);
-	for (size_t i = 0; r == 0 && i < control->n_workers; i++)
-		r = worker_set_world(control->workers[i], world);
+	metric_add(control->daemon.metrics, METRIC_TABLES, 1);
+	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
+		r = worker_set_world(control->daemon.workers[i], world);
 	return err_pass(r);
 }
 
@@ -84,7 +84,7 @@ int control_open_zones(struct control *control)
 	};
 	const struct follower_setup following = {
 		.loop = control->loop,
-		.mailbox = &control->mailbox,
+		.mailbox = &control->daemon.mailbox,
 		.toil = control->toil,
 		.ending = &control->ending,
 		.on_zone = on_followed_zone,

@@ -5,11 +5,8 @@
  */
 #include "gtm/worker/worker.h"
 
-#include <stdio.h>
-
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/event/loop_thread.h"
 #include "core/log/log.h"
 #include "core/net/conn.h"
 #include "gtm/answer/gtm_metrics.h"
@@ -17,13 +14,11 @@
 
 struct worker {
 	uint32_t kind;
-	struct worker_setup setup;
-	struct loop_thread thread;
+	struct worker_thread base;
+	int cpu;                 /* that the thread is pinned to, or PIN_NONE */
 	struct gtm_world *world; /* a reference */
 	struct serving serving;
 	struct ports ports;
-	struct mail drain_mail, drained_mail;
-	bool has_successor; /* travels with drain_mail */
 };
 
 #define WORKER_KIND OBJ_KIND('g', 'w', 'r', 'k')
@@ -90,12 +85,12 @@ static void on_world(struct snapshot *snapshot, void *arg)
 			  kv_str("then", "the worker keeps its previous data"));
 }
 
-int worker_set_world(struct worker *worker, struct gtm_world *world)
+int worker_set_world(struct worker_thread *base, struct gtm_world *world)
 {
-	snapshot_ref(&world->snapshot);
-	if (!worker->thread.started) /* a query might come before the mail */
-		return err_pass(take_world(worker, world));
-	return err_pass(snapshot_post(&worker->thread.mailbox, &world->snapshot, on_world, worker));
+	if (base->thread.started)
+		return err_pass(worker_thread_send(base, &world->snapshot, on_world));
+	snapshot_ref(&world->snapshot); /* no mail: a query could arrive before it */
+	return err_pass(take_world(base->arg, world));
 }
 
 struct sockets_mail {
@@ -115,130 +110,85 @@ static void on_sockets_mail(struct mail *mail, bool dropped)
 	free(order);
 }
 
-int worker_set_sockets(struct worker *worker, const struct port_socket *sockets, size_t n)
+int worker_set_sockets(struct worker_thread *base, const struct port_socket *sockets, size_t n)
 {
+	struct worker *worker = OBJ_CAST(struct worker, base->arg, WORKER_KIND);
+
 	for (size_t i = 0; i < n; i++)
-		pin_socket(sockets[i].fd, worker->setup.cpu);
-	if (!worker->thread.started)
+		pin_socket(sockets[i].fd, worker->cpu);
+	if (!base->thread.started)
 		return err_pass(ports_set(&worker->ports, sockets, n));
 	struct sockets_mail *order = malloc(sizeof(*order) + n * sizeof(*sockets));
 	if (!order)
 		return err_new(-ENOMEM);
 	*order = (struct sockets_mail){ { .fn = on_sockets_mail }, &worker->ports, n };
 	memcpy(order->sockets, sockets, n * sizeof(*sockets));
-	mailbox_post(&worker->thread.mailbox, &order->mail);
+	mailbox_post(&base->thread.mailbox, &order->mail);
 	return 0;
 }
 
-/* ---- the end ------------------------------------------------------------------------------- */
+/* ---- life cycle ------------------------------------------------------------------------------ */
 
-static void on_drained_mail(struct mail *mail, bool dropped)
+/* Queries that the kernel has queued are still answered. A TCP connection is closed after its last
+ * answer, or passed to the successor. */
+static void gtm_worker_drain(void *arg, bool has_successor)
 {
-	struct worker *worker = CONTAINER_OF(mail, struct worker, drained_mail);
+	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
 
-	if (!dropped)
-		worker->setup.on_drained(worker->setup.arg);
+	ports_drain(&worker->ports, has_successor, &worker->base.drained);
 }
 
-static void on_drain_mail(struct mail *mail, bool dropped)
-{
-	struct worker *worker = CONTAINER_OF(mail, struct worker, drain_mail);
-
-	if (!dropped)
-		ports_drain(&worker->ports, worker->has_successor, &worker->drained_mail);
-}
-
-void worker_drain(struct worker *worker, bool has_successor)
-{
-	worker->has_successor = has_successor;
-	mailbox_post(&worker->thread.mailbox, &worker->drain_mail);
-}
-
-/* On the worker's own thread, if it ever had one. */
-static void on_end(void *arg)
+static void gtm_worker_end(void *arg)
 {
 	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
 
 	ports_fini(&worker->ports);
-	conn_end_lingering(worker->thread.loop);
-	gtm_world_unref(worker->world);
-	worker->world = NULL;
+	conn_end_lingering(worker->base.thread.loop);
+	gtm_world_unref(TAKE(worker->world));
 }
 
-/* ---- the beginning ------------------------------------------------------------------------- */
-
-static int make(struct worker *worker)
+static void gtm_worker_destroy(void *arg)
 {
-	char name[32];
+	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
 
-	snprintf(name, sizeof(name), "worker-%u", worker->setup.slot);
-	int r = loop_thread_init(&worker->thread, name, on_end, worker);
-	if (r < 0)
-		return err_pass(r);
-	worker->serving.bell = worker->setup.bell;
-	worker->serving.loop = worker->thread.loop;
-	worker->ports = (struct ports){
-		.site = { worker->thread.loop, &worker->serving, worker->setup.counts },
-		.socks = worker->setup.socks,
-		.control = worker->setup.control,
-		.handover_fd = worker->setup.handover_fd,
-	};
-	r = metric_block_new(gtm_metric_defs, GTM_METRIC_N, NULL, &worker->serving.metrics);
-	if (r < 0)
-		return err_pass(r);
-	snapshot_ref(&worker->setup.world->snapshot);
-	return err_pass(take_world(worker, worker->setup.world));
-}
-
-static void drop(struct worker *worker)
-{
-	loop_thread_stop(&worker->thread);
 	metric_block_free(worker->serving.metrics);
 	tally_free(worker->serving.tally);
 	online_free(worker->serving.online);
-	loop_thread_fini(&worker->thread);
 	OBJ_FREE(worker);
 }
 
-int worker_new(const struct worker_setup *setup, struct worker **ret_worker)
+int worker_new(struct daemon *daemon, const struct worker_setup *setup)
 {
+	static const struct worker_ops ops = { gtm_worker_drain, gtm_worker_end,
+					       gtm_worker_destroy };
 	struct worker *worker = OBJ_NEW(struct worker, WORKER_KIND);
 
 	if (!worker)
 		return err_new(-ENOMEM);
-	worker->setup = *setup;
-	worker->drain_mail.fn = on_drain_mail;
-	worker->drained_mail.fn = on_drained_mail;
-	int r = make(worker);
-	if (r < 0) {
-		drop(worker);
+	int r = worker_thread_init(&worker->base, daemon, &ops, worker);
+	if (r < 0)
 		return err_pass(r);
-	}
-	*ret_worker = worker;
-	return 0;
+	worker->cpu = setup->is_pinned ? pin_cpu_of(worker->base.slot) : PIN_NONE;
+	worker->serving.bell = setup->bell;
+	worker->serving.loop = worker->base.thread.loop;
+	worker->ports = (struct ports){
+		.site = { worker->base.thread.loop, &worker->serving, daemon->conn_counts },
+		.socks = daemon->socks,
+		.control = &daemon->mailbox,
+		.handover_fd = setup->handover_fd,
+	};
+	r = metric_block_new(gtm_metric_defs, GTM_METRIC_N, NULL, &worker->serving.metrics);
+	return err_pass(r < 0 ? r : worker_set_world(&worker->base, setup->world));
 }
 
-int worker_start(struct worker *worker, struct watchdog *watchdog)
+int worker_start(struct worker_thread *base)
 {
-	int r = watchdog_watch(watchdog, &worker->thread.mailbox);
+	struct worker *worker = OBJ_CAST(struct worker, base->arg, WORKER_KIND);
+	int r = ports_inherit(&worker->ports);
 
 	if (r == 0)
-		r = ports_inherit(&worker->ports);
+		r = worker_thread_start(base);
 	if (r == 0)
-		r = loop_thread_start(&worker->thread);
-	if (r == 0)
-		pin_thread(worker->thread.thread, worker->setup.cpu);
+		pin_thread(base->thread.thread, worker->cpu);
 	return err_pass(r);
-}
-
-void worker_stop(struct worker *worker)
-{
-	if (worker)
-		loop_thread_stop(&worker->thread);
-}
-
-void worker_free(struct worker *worker)
-{
-	if (worker)
-		drop(worker);
 }

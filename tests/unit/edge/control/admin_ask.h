@@ -33,7 +33,7 @@ static inline void ask(struct control_stage *stage, const char *method, const ch
 
 	*ret_answer = (struct answer){ .done = false };
 	snprintf(url, sizeof(url), "http://%s%s",
-		 addr_text(admin_addr(stage->control->admin), where), path);
+		 addr_text(admin_addr(stage->control->daemon.admin), where), path);
 	const struct fetch_request request = { .url = url,
 					       .method = method,
 					       .unix_socket = changing ? stage->admin_socket : NULL,

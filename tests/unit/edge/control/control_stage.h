@@ -43,6 +43,7 @@ static const char control_stage_usual[] =
 static inline void control_stage_open(struct control_stage *stage, const char *text)
 {
 	enum process_exit status;
+	struct daemon *daemon;
 	struct buf errors;
 	int fds[2];
 
@@ -59,11 +60,12 @@ static inline void control_stage_open(struct control_stage *stage, const char *t
 	assert_int_equal(pipe(fds), 0);
 	stage->ready_fd = fds[0];
 	assert_int_equal(loop_new("control", &stage->loop), 0);
-	const struct control_setup setup = {
+	const struct program_start setup = {
 		.loop = stage->loop, .path = stage->path, .plan = stage->plan, .ready_fd = fds[1]
 	};
-	assert_int_equal(control_new(&setup, &stage->control, &status), 0);
-	EDGE_LOOP_UNTIL(stage->loop, stage->control->phase == CONTROL_SERVING);
+	assert_int_equal(daemon_new(&edge_daemon_ops, &setup, &daemon, &status), 0);
+	stage->control = daemon->arg;
+	EDGE_LOOP_UNTIL(stage->loop, stage->control->daemon.phase == DAEMON_SERVING);
 }
 
 static inline int64_t control_stage_n_reloads(void)
@@ -77,13 +79,13 @@ static inline void control_stage_reload(struct control_stage *stage)
 {
 	int64_t before = control_stage_n_reloads();
 
-	reload_ask(stage->control->reload);
+	reload_ask(stage->control->daemon.reload);
 	EDGE_LOOP_UNTIL(stage->loop, control_stage_n_reloads() > before);
 }
 
 static inline void control_stage_close(struct control_stage *stage)
 {
-	control_free(stage->control);
+	daemon_free(&stage->control->daemon);
 	edge_plan_unref(stage->plan);
 	loop_free(stage->loop);
 	close(stage->ready_fd);
@@ -101,6 +103,6 @@ static inline struct addr control_stage_addr(const struct control_stage *stage)
 	struct addr addr;
 	int fd;
 
-	assert_int_equal(sock_get(stage->control->socks, &wish, &fd, &addr), 0);
+	assert_int_equal(sock_get(stage->control->daemon.socks, &wish, &fd, &addr), 0);
 	return addr;
 }

@@ -49,7 +49,7 @@ static void each_change_is_made_or_refused_with_its_reason(void **state)
 
 	(void)state;
 	control_stage_open(&stage, control_stage_usual);
-	EDGE_LOOP_UNTIL(stage.loop, stage.control->phase == CONTROL_SERVING);
+	EDGE_LOOP_UNTIL(stage.loop, stage.control->daemon.phase == DAEMON_SERVING);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		char path[256];
 		snprintf(path, sizeof(path), "/pools?%s", rows[i].query);
@@ -70,7 +70,7 @@ static void changes_outlast_a_reload_and_need_the_socket(void **state)
 
 	(void)state;
 	control_stage_open(&stage, control_stage_usual);
-	EDGE_LOOP_UNTIL(stage.loop, stage.control->phase == CONTROL_SERVING);
+	EDGE_LOOP_UNTIL(stage.loop, stage.control->daemon.phase == DAEMON_SERVING);
 	ask(&stage, "DELETE", "/pools?pool=app&server=127.0.0.1:2", false, &answer);
 	assert_int_equal(answer.status, 403);
 	ask(&stage, "DELETE", "/pools?pool=app&server=127.0.0.1:2", true, &answer);

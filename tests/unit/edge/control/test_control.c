@@ -10,13 +10,9 @@
 
 static void drawing_and_code_agree(void **state)
 {
-	const char *names[CONTROL_N_PHASES];
-
 	(void)state;
-	for (size_t i = 0; i < CONTROL_N_PHASES; i++)
-		names[i] = control_phase_name((enum control_phase)i);
-	const struct fsm fsm = { "docs/internals/fsm/control.dot", names, control_may_follow,
-				 CONTROL_N_PHASES };
+	const struct fsm fsm = { "docs/internals/fsm/control.dot", daemon_phase_names,
+				 daemon_transitions, DAEMON_N_PHASES };
 	fsm_compare(&fsm);
 }
 
@@ -30,9 +26,9 @@ static void edge_serves_says_so_and_drains_at_sigterm(void **state)
 	assert_int_equal(read(stage.ready_fd, text, sizeof(text) - 1), 6);
 	assert_string_equal(text, "ready\n");
 	assert_int_equal(kill(getpid(), SIGTERM), 0);
-	assert_int_equal(control_run(stage.control), PROCESS_EXIT_OK);
+	assert_int_equal(daemon_run(&stage.control->daemon), PROCESS_EXIT_OK);
 	assert_true(control_is_draining(stage.control));
-	assert_int_equal(stage.control->n_drained, 2);
+	assert_int_equal(stage.control->daemon.n_drained, 2);
 	control_stage_close(&stage);
 }
 
@@ -54,16 +50,16 @@ static void nothing_is_purged_before_it_serves(void **state)
 
 	(void)state;
 	control_stage_open(&stage, control_stage_usual);
-	enum control_phase phase = stage.control->phase;
-	stage.control->phase = CONTROL_STARTING;
+	enum daemon_phase phase = stage.control->daemon.phase;
+	stage.control->daemon.phase = DAEMON_STARTING;
 	assert_int_equal(control_purge(stage.control, &purge, reterr, on_purged, &n_purged),
 			 -EAGAIN);
 	assert_non_null(strstr(reterr, "try again"));
-	stage.control->phase = phase;
+	stage.control->daemon.phase = phase;
 	assert_int_equal(control_purge(stage.control, &purge, reterr, on_purged, &n_purged), 0);
 	assert_int_equal(n_purged, 1);
 	assert_int_equal(kill(getpid(), SIGTERM), 0);
-	assert_int_equal(control_run(stage.control), PROCESS_EXIT_OK);
+	assert_int_equal(daemon_run(&stage.control->daemon), PROCESS_EXIT_OK);
 	control_stage_close(&stage);
 }
 
@@ -78,16 +74,16 @@ static void second_sigterm_ends_at_once(void **state)
 			   "respond: {}}]}]\n"
 			   "timeouts: {drain_notice: 1h}\n");
 	assert_int_equal(kill(getpid(), SIGTERM), 0);
-	EDGE_LOOP_UNTIL(stage.loop, stage.control->phase == CONTROL_NOTICE);
+	EDGE_LOOP_UNTIL(stage.loop, stage.control->daemon.phase == DAEMON_NOTICE);
 	assert_int_equal(kill(getpid(), SIGINT), 0);
-	assert_int_equal(control_run(stage.control), PROCESS_EXIT_OK);
+	assert_int_equal(daemon_run(&stage.control->daemon), PROCESS_EXIT_OK);
 	control_stage_close(&stage);
 }
 
 static void busy_port_is_told_by_the_exit_status(void **state)
 {
 	struct edge_plan *plan;
-	struct control *control;
+	struct daemon *daemon;
 	struct loop *loop;
 	struct buf errors;
 	struct addr addr;
@@ -106,10 +102,10 @@ static void busy_port_is_told_by_the_exit_status(void **state)
 	assert_int_equal(edge_plan_read(path, NULL, &errors, &plan), EDGE_PLAN_MADE);
 	buf_fini(&errors);
 	assert_int_equal(loop_new("control", &loop), 0);
-	const struct control_setup setup = {
+	const struct program_start setup = {
 		.loop = loop, .path = path, .plan = plan, .ready_fd = -1
 	};
-	assert_true(control_new(&setup, &control, &status) < 0);
+	assert_true(daemon_new(&edge_daemon_ops, &setup, &daemon, &status) < 0);
 	assert_int_equal(status, PROCESS_EXIT_BUSY);
 	edge_plan_unref(plan);
 	loop_free(loop);
