@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * main: meridian-edge.
+ * main: the entry point of meridian-edge.
  */
 #include "core/process/cli.h"
 #include "edge/control/control.h"

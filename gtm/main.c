@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * main: meridian-gtm.
+ * main: the entry point of meridian-gtm.
  */
 #include "cluster/channel/member_cache.h"
 #include "core/process/cli.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_keyring: whether a change cuts anybody off is judged here, by the view, before the cluster
- * hears of it: who is not there now counts, too, for he may come back.
+ * admin_keyring: a change that would cut a member off is refused here, from the view, before it is
+ * gossiped. Members that are down count too, because they may return.
  */
 #include "daemon/admin/admin_keyring.h"
 
@@ -29,7 +29,7 @@ static size_t count_live(const struct view *view, size_t secret, size_t *ret_n_h
 	return n;
 }
 
-/* --- reading -------------------------------------------------------------------------------- */
+/* ---- GET ---- */
 
 static json_t *secret_json(const struct view *view, size_t i)
 {
@@ -64,7 +64,7 @@ static void list(struct admin_request *request, const struct view *view)
 	admin_say(request, TAKE(root));
 }
 
-/* --- changing ------------------------------------------------------------------------------- */
+/* ---- POST ---- */
 
 struct wish {
 	enum keyring_change change;
@@ -99,8 +99,7 @@ static size_t index_of(const struct view *view, uint64_t id)
 	return i;
 }
 
-/* The number after the highest, so that none comes back soon that some member still has as
- * another. */
+/* Counts on from the highest id, so that an id that a member may still hold is not reused soon. */
 static uint8_t free_id(const struct view *view)
 {
 	uint8_t id = 0;
@@ -132,7 +131,7 @@ static int check_use(const struct view *view, const struct wish *wish, char *ret
 	return -EBUSY;
 }
 
-/* Nobody may be left with this one alone. */
+/* No member may be left without a secret. */
 static int check_remove(const struct keyring_pages *pages, const struct wish *wish, char *reterr)
 {
 	const struct view *view = *pages->view;

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_keyring: what operators read and change of the cluster's keys, on the admin port of every
- * member. The control thread's.
+ * admin_keyring: the admin routes /keyring and /evictions, which list and rotate the gossip secrets
+ * and evict members. Every member has them. Control thread only.
  */
 #pragma once
 
 #include "cluster/agent/cluster.h"
 #include "core/admin/admin.h"
 
-/* Of the program, which may have neither yet, or any more: NULL. Both live as long as the admin. */
+/* Must outlive the admin port. *cluster and *view are NULL while the daemon has none. */
 struct keyring_pages {
 	struct cluster *const *cluster;
 	struct view *const *view;
-	/* What was taken into use last, for a while more than the view knows of. */
+	/* The last secret that was put into use here, until the view shows that revision. */
 	uint8_t used;
 	uint64_t used_revision;
 };
 
-/* /keyring and /evictions. Errors: -ENOMEM. */
+/* Errors: -ENOMEM. */
 int keyring_pages_open(struct admin *admin, struct keyring_pages *pages);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * access_logs: the writers of access logs. A target keeps its writer over reloads; one that no
- * plan has any more is ended when the next plan comes, or the next rotation.
+ * access_logs: opens, reopens and closes the access log writers. A target keeps its writer across
+ * reloads. A writer that no configuration uses is closed at the next reload or log rotation.
  */
 #include "edge/control/control_priv.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * acme: the keeper's place in the process, and the pages about certificates.
+ * acme: starts the ACME manager, and serves /certificates and the certificate transfer route.
  */
 #include "core/base/error.h"
 #include "edge/acme/manager.h"

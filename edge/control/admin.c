@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin: JSON of what the control thread knows. Strings of the configuration are UTF-8, as
- * libyaml saw to it.
+ * admin: the edge's admin routes /status and /purge. Strings from the configuration are valid
+ * UTF-8, because libyaml checks them.
  */
 #include "edge/control/admin.h"
 
@@ -27,7 +27,7 @@ static json_t *services_json(const struct control *control)
 	return services;
 }
 
-/* Up to which of its purges each source was heard. */
+/* The number of the last purge applied from each source. */
 static json_t *sources_json(const struct purge_sources *sources)
 {
 	json_t *all = json_object();
@@ -85,7 +85,7 @@ static void on_status(struct admin_request *request, void *arg)
 	admin_say(request, TAKE(root));
 }
 
-/* Exactly one of url, prefix, tag, all. */
+/* False unless there is exactly one of url, prefix, tag and all. */
 static bool purge_read(const struct admin_request *request, struct edge_purge *ret_purge)
 {
 	const char *soft = admin_query(request, "soft");
@@ -103,7 +103,7 @@ static bool purge_read(const struct admin_request *request, struct edge_purge *r
 	return n == 1;
 }
 
-/* A parameter that would be ignored, so that less is purged than the caller meant; NULL: none. */
+/* Finds a parameter that would be ignored, so that less is purged than intended; NULL: none. */
 static const char *purge_query_fault(const struct admin_request *request,
 				     const struct edge_purge *purge)
 {
@@ -129,7 +129,7 @@ static const char *purge_query_fault(const struct admin_request *request,
 	return n_subjects > 1 ? "expected one URL, prefix or tag; send one purge for each" : NULL;
 }
 
-/* Both, or neither. Members of the cluster speak for themselves. */
+/* `source` and `number` must come together. A member's name is reserved for cluster purges. */
 static bool source_read(const struct admin_request *request, struct edge_purge *purge)
 {
 	const char *source = admin_query(request, "source");
@@ -148,7 +148,7 @@ static bool source_read(const struct admin_request *request, struct edge_purge *
 }
 
 struct purge_said {
-	int r; /* of control_purge() */
+	int r; /* of edge_purge_local() or edge_purge_cluster() */
 	const struct control_purged *purged;
 	const struct control *control;
 	const char *reterr;
@@ -160,7 +160,7 @@ static json_t *edge_json(const char *name, const char *region, const char *state
 			 "confirmed", done);
 }
 
-/* Edges that a ward has no names of stand together, with their `count`. */
+/* Edges whose names this member does not know share one entry, with a `count`. */
 static void add_unnamed(json_t *edges, uint32_t count, const char *state, bool done)
 {
 	json_t *many = edge_json("edges", "other regions", state, done);
@@ -190,8 +190,8 @@ static void add_beyond(json_t *edges, const struct view_report *beyond, uint64_t
 	add_unnamed(edges, beyond->n_edges - beyond->n_lagging, "not named", true);
 }
 
-/* All edges but those that have left, and which of them have done what was said here. `done_here`:
- * we have; the view may not know it yet. */
+/* Lists the edges that have not left, and whether each has confirmed this edge's purge `number`.
+ * `done_here`: this edge has applied it, although the view may not show that yet. */
 static json_t *edges_json(const struct control *control, uint64_t number, bool done_here)
 {
 	const struct view *view = control_view(control);
@@ -215,7 +215,6 @@ static json_t *edges_json(const struct control *control, uint64_t number, bool d
 	return edges;
 }
 
-/* Moved; NULL: out of memory. */
 static void purge_done(struct admin_request *request, void *arg)
 {
 	const struct purge_said *said = arg;
@@ -292,7 +291,7 @@ static void on_purge(struct admin_request *request, void *arg)
 		admin_fail(request, 500, "out of memory");
 		return;
 	}
-	/* Whoever numbers his purges tells each edge himself. */
+	/* A caller that numbers its purges sends them to each edge itself. */
 	bool only_here = !control_has_cluster(control) || purge.source.len ||
 			 (here && strcmp(here, "1") == 0);
 	struct purge_said said = {
@@ -304,7 +303,7 @@ static void on_purge(struct admin_request *request, void *arg)
 		admin_answer(later, purge_refused, &said);
 }
 
-/* GET: who has done one that was said here. */
+/* GET reports which edges have confirmed a purge that was issued here. */
 static void on_purge_page(struct admin_request *request, void *arg)
 {
 	const char *text = admin_query(request, "number");

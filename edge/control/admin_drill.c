@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_drill: where a drill's clients can reach this edge, and how long its health checks take.
+ * admin_drill: the edge's admin route /drill/settings (docs/internals/drills.md). It reports where
+ * a drill's clients can reach this edge, and how long its health checks take.
  */
 #include "edge/control/admin_drill.h"
 

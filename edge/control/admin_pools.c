@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_pools: pools and their servers: as they are, and as an operator changes them.
+ * admin_pools: the admin routes /pools and /pools/save, which list, add, change and remove origins.
  */
 #include <stdio.h>
 
@@ -10,10 +10,9 @@
 
 enum { MAX_EDIT_BYTES = 16 * 1024 };
 
-/* ---- as they are -------------------------------------------------------------------------------
- */
+/* ---- listing ---- */
 
-/* What the choice of an origin looks at, of all workers. */
+/* The load balancer's inputs, summed over all workers. */
 static json_t *load_json(const struct origin_fact *fact)
 {
 	const struct origin_stats *stats = fact->stats;
@@ -35,7 +34,7 @@ static const char *tier_name(const struct origin_fact *fact)
 	return fact->far ? "far" : "near";
 }
 
-/* The last check; null: there was none. */
+/* The last health check, or JSON null. */
 static json_t *check_json(const struct control *control, const struct origin_fact *fact)
 {
 	struct origin_probe_report report;
@@ -51,7 +50,7 @@ static json_t *check_json(const struct control *control, const struct origin_fac
 	return check;
 }
 
-/* null: it is not ejected. */
+/* JSON null unless the origin is ejected. */
 static json_t *ejection_json(const struct control *control, const struct origin_fact *fact)
 {
 	const struct outlier *outlier = control_outlier(control, fact->id);
@@ -77,7 +76,7 @@ static json_t *origin_json(const struct control *control, const struct origin_fa
 			 load_json(fact));
 }
 
-/* Who tells of more servers; null: nobody does. */
+/* The pool's service discovery source, or JSON null. */
 static json_t *discover_json(const struct discover *discover)
 {
 	if (!discover)
@@ -86,7 +85,7 @@ static json_t *discover_json(const struct discover *discover)
 	return json_pack("{s:s, s:s}", "source", report.source, "trouble", report.trouble);
 }
 
-/* Whom the operator has taken out, though others list them. */
+/* The servers that an operator has removed, although the configuration or discovery lists them. */
 static json_t *removed_json(const struct control *control, const char *pool)
 {
 	const struct origin_edits *edits = control_edits(control);
@@ -124,10 +123,9 @@ json_t *edge_admin_pools_json(const struct control *control)
 	return pools;
 }
 
-/* ---- as they are changed -----------------------------------------------------------------------
- */
+/* ---- changes ---- */
 
-/* The request's words as the reader of configurations wants them, which says what is wrong. */
+/* Converts the query to JSON, so that the configuration parser can validate it. */
 static void edit_text(const struct admin_request *request, struct buf *text)
 {
 	static const struct {

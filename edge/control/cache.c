@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cache: the stores from the control thread: what is purged or unused is looked for, a
- * little at a time; numbers are shown; sizes follow the configuration.
+ * cache: opens and resizes the cache stores, and updates their metrics. A timer sweeps out purged
+ * and unused responses in small steps.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -32,7 +32,7 @@ static void on_sweep(void *arg)
 	loop_timer_set(&control->sweep, mono_add_ms(loop_now(control->loop), SWEEP_MS));
 }
 
-/* Workers do not know them yet. */
+/* Call before the workers get the stores. */
 static void stores_open(struct control *control)
 {
 	const struct edge_plan *plan = control->plan;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cert_reload: the loader's thread checks certificate files every few seconds and loads those
- * that have changed; then the workers get them. A bad file changes nothing but the log. The keys of
- * session tickets are replaced from time to time; authorities are asked about what is served.
+ * cert_reload: reloads changed TLS certificate files, rotates session ticket keys and sets up OCSP
+ * stapling. The loader thread checks the files every 2 s, and the workers get the new certificates.
+ * An invalid file is logged, and the previous certificates stay in use.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -22,7 +22,7 @@ static void on_fault(void *arg, const void *place, const char *text)
 	LOG_ERROR("certificates.kept", kv_str("reason", text));
 }
 
-/* The contexts of all listeners that staple. */
+/* Lists the TLS contexts of listeners with OCSP stapling. With NULL, only counts them. */
 static size_t contexts_list(const struct control *control, const struct edge_certs *certs,
 			    struct tls_context **contexts)
 {
@@ -55,7 +55,7 @@ static void certs_staple(struct control *control, const struct edge_certs *certs
 		LOG_ERROR("ocsp.set", kv_err(r));
 }
 
-/* Of those that are served from now on. */
+/* Starts expiry monitoring and OCSP stapling for the certificates now in use. */
 static void certs_watch(struct control *control, const struct edge_certs *certs)
 {
 	int r = expiries_set(&control->expiries, certs->sets, certs->n_sets);
@@ -71,7 +71,7 @@ static void certs_send(struct control *control, struct edge_certs *certs)
 {
 	for (size_t i = 0; i < control->daemon.n_workers; i++) {
 		int r = worker_set_certs(control->daemon.workers[i], certs);
-		if (r < 0) /* this one goes on with the old; the next change mends it */
+		if (r < 0) /* this worker keeps its certificates until the next change */
 			LOG_ERROR("certificates.send", kv_uint("worker", i), kv_err(r));
 	}
 }
@@ -107,7 +107,7 @@ static void certs_job_run(struct errand *errand)
 	uint64_t stamp = edge_certs_stamp(job->plan->edge);
 
 	edge_certs_unref(TAKE(job->control->loader.retired));
-	/* A certificate and its key are two files: who changes them is given time for both. */
+	/* A certificate and its key are two files, so they must be unchanged for two checks. */
 	job->reads |= stamp != job->stamp_loaded && stamp == job->stamp_seen;
 	job->stamp_seen = stamp;
 	if (!job->reads)
@@ -118,8 +118,7 @@ static void certs_job_run(struct errand *errand)
 
 static void certs_job_finish(struct control *control, const struct certs_job *job)
 {
-	MUST(job->plan ==
-	     control->plan); /* a reload that began after this job also ends after it */
+	MUST(job->plan == control->plan); /* a later reload finishes later */
 	control->loader.stamp_loaded = job->stamp_loaded;
 	control->loader.stamp_seen = job->stamp_seen;
 	if (job->certs) {
@@ -201,8 +200,9 @@ static bool ticket_key_make(const uint8_t secret[CLUSTER_SECRET_BYTES],
 				  sizeof(*ret_key)) == 0;
 }
 
-/* The first ones come a moment after our start: what we sealed until then still opens. Later ones
- * have the one before among them, if it is to open; not after an eviction, for the thief has it. */
+/* The cluster's first keys arrive just after the start, so the local key is kept to decrypt tickets
+ * issued until then. Later sets include the previous key, except after an eviction, because the
+ * evicted member has it. */
 void control_tickets_share(const struct cluster_secrets *secrets, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cluster_purge: purges of the whole cluster. What an operator asks of one edge is said to all,
- * this one among them, and comes back from there in its turn (cluster_issue()); each is done as a
- * purge whose source is the member that said it, so the stores themselves remember how far they
- * are.
+ * cluster_purge: cluster-wide cache purges. A purge is issued as a cluster event, which reaches
+ * every edge in order, including this one. Each edge applies it with the issuing member as its
+ * source, so the stores themselves record how far they have got with each member.
  */
 #include <stdio.h>
 
@@ -31,15 +30,13 @@ static bool source_read(const char *name, struct member_id *ret_owner)
 			MEMBER_ID_BYTES);
 }
 
-/* ---- doing -------------------------------------------------------------------------------------
- */
+/* ---- applying events ---- */
 
-/* One thing under way here: asked for by an operator of ours, or come from another edge. Those that
- * are left at the end go with the process. */
+/* A purge in progress, issued here or by another edge. Those left at shutdown are freed then. */
 struct deed {
 	LIST_ENTRY(deed) link;
 	struct control *control;
-	control_purged_fn fn; /* NULL: nobody waits */
+	control_purged_fn fn; /* NULL: no request is waiting */
 	void *arg;
 	struct member_id owner;
 	uint64_t number;
@@ -73,7 +70,7 @@ static void deed_answer(const struct deed *deed, const struct control_purged *pu
 		deed->fn(deed->control, deed->arg, &said);
 }
 
-/* An edge without a disk has nothing at its start that it could doubt. */
+/* An edge without a disk cache starts empty, and has nothing to revalidate. */
 static bool has_stored(const struct edge_plan *plan)
 {
 	struct cache_stats stats;
@@ -86,7 +83,8 @@ static bool has_stored(const struct edge_plan *plan)
 	return false;
 }
 
-/* It stands for all that this source said up to this number; SPAN_NONE: that anybody did. */
+/* Marks everything for revalidation. That replaces all purges of `source` up to `number`; SPAN_NONE
+ * means of any source. */
 static int doubt(const struct edge_plan *plan, struct span source, uint64_t number)
 {
 	const struct edge_purge all = {
@@ -105,9 +103,9 @@ static void say_doubt(const struct edge_plan *plan, const char *why)
 			 kv_str("then", "every cached object is revalidated before it is served"));
 }
 
-/* A store that was added since the last one has not heard those before it: what it holds is
- * doubted. So is all when a URL is too long for a purge once it is a key: it would fail for ever,
- * and those behind it with it. */
+/* A store that was added since the last purge has missed the earlier ones, so its contents are
+ * revalidated. So is everything if a URL's cache key is too long for a purge record: that purge
+ * would fail for ever, and block those after it. */
 static int purge_follow(const struct edge_plan *plan, const struct edge_purge *purge,
 			unsigned *ret_n)
 {
@@ -128,7 +126,7 @@ static int purge_follow(const struct edge_plan *plan, const struct edge_purge *p
 	return r == EDGE_PURGE_GAP ? err_new(-EAGAIN) : err_pass(MIN(r, 0));
 }
 
-/* Of a later version: a purge that we cannot read may mean anything that we have. */
+/* An event from a later version. A purge that cannot be parsed may refer to any cached response. */
 static int unknown_follow(const struct edge_plan *plan, const struct cluster_todo *todo,
 			  const struct edge_purge *purge)
 {
@@ -175,8 +173,8 @@ static void tell(const struct control *control, const struct member_id *owner, u
 		LOG_ERROR("cluster.event_untold", kv_uint("number", number));
 }
 
-/* A disk that could not write it down is no reason to hold the next ones up: the position stands
- * beside it on that disk, so after a restart it is asked for again. */
+/* A failed disk write does not hold up later purges. The position is stored on the same disk, so
+ * the purge is requested again after a restart. */
 static void on_lasting(struct control *control, void *arg, const struct control_purged *purged)
 {
 	struct deed *deed = arg;
@@ -203,7 +201,7 @@ static void on_todo(const struct cluster_todo *todo, void *arg)
 		return;
 	}
 	if (todo->number || !todo->token)
-		tell(control, &todo->owner, todo->number, failed.r); /* it comes again */
+		tell(control, &todo->owner, todo->number, failed.r); /* it is delivered again */
 	if (deed) {
 		deed_answer(deed, &failed);
 		deed_free(deed);
@@ -226,8 +224,7 @@ void control_events_stop(struct control *control)
 		deed_free(deed);
 }
 
-/* ---- asking ------------------------------------------------------------------------------------
- */
+/* ---- issuing ---- */
 
 int control_purge_all(struct control *control, const struct edge_purge *purge, char *reterr,
 		      control_purged_fn fn, void *arg)
@@ -253,8 +250,7 @@ int control_purge_all(struct control *control, const struct edge_purge *purge, c
 	return err_pass(r);
 }
 
-/* ---- how far we are ----------------------------------------------------------------------------
- */
+/* ---- positions ---- */
 
 static struct cluster_position *find(struct cluster_position *all, size_t n,
 				     const struct member_id *owner)
@@ -266,8 +262,8 @@ static struct cluster_position *find(struct cluster_position *all, size_t n,
 	return NULL;
 }
 
-/* A crash may have come between two stores: what one of them lacks is done again. One that knows
- * nothing of an owner has nothing from before, or doubts it from now on. */
+/* A crash may have come between two stores, so the lowest position counts and later purges are
+ * repeated. A store without a position for an owner is empty, or is revalidated from now on. */
 static void positions_settle(const struct control *control, const struct cluster_position *all,
 			     size_t n)
 {

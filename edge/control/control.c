@@ -69,9 +69,9 @@ static int edge_init(void *arg)
 	return err_pass(r);
 }
 
-/* Of the process's descriptors some are for this thread alone, so that health checks and the admin
- * port go on when clients have taken all others; an eighth besides is for origins and files, so
- * that who was let in can be served. */
+/* Reserves descriptors for the control thread, so that health checks and the admin port work when
+ * clients have taken all others. Another eighth is for origins and files, so that accepted clients
+ * can be served. */
 static void fds_share(int *ret_client_max, int *ret_origin_max)
 {
 	int limit = (int)MIN(process_raise_fd_limit(), (uint64_t)INT_MAX);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drain: what operators have drained here: the edge, or servers of its pools; by whom, why
- * and until when. The list is kept in a file, for a machine is drained in order to be restarted.
+ * drain: the admin route /drain, and the edge's drain state. An operator's drains of the edge or of
+ * origins are saved in drains.json, because a machine is often drained in order to be restarted.
  */
 #include "core/base/error.h"
 #include "core/base/small_file.h"
@@ -10,7 +10,7 @@
 
 enum { MAX_FILE_BYTES = 8 << 20, MAX_REASON_BYTES = 200, LOOK_MS = 1000 };
 
-/* A drain is {"pool", "server", "who", "reason", "until_s"}; that of the edge has no pool. */
+/* A drain is {"pool", "server", "who", "reason", "until_s"}. A drain of the edge has no pool. */
 static const char *text_of(const json_t *drain, const char *key)
 {
 	return json_string_value(json_object_get(drain, key));
@@ -21,7 +21,7 @@ static bool agree(const json_t *a, const json_t *b, const char *key)
 	return span_eq(span_str(text_of(a, key)), span_str(text_of(b, key)));
 }
 
-/* INT64_MAX: until it is taken back. */
+/* INT64_MAX: no expiry. */
 static int64_t left_s(const struct control *control, const json_t *drain)
 {
 	int64_t until_s = json_integer_value(json_object_get(drain, "until_s"));
@@ -49,7 +49,7 @@ static int enforce(struct control *control, const json_t *drain, bool on)
 	return err_pass(r);
 }
 
-/* ---- the file, and the clock ---- */
+/* ---- saving and expiry ---- */
 
 static bool path_of(const struct control *control, char *ret_path)
 {
@@ -66,7 +66,7 @@ static bool save(const struct control *control)
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	if (!path_of(control, path) || !control->daemon.admin) /* or it is a successor's by now */
+	if (!path_of(control, path) || !control->daemon.admin) /* a successor owns it */
 		return true;
 	json_into(&text, control->drains);
 	int r = text.failed ? err_new(-ENOMEM)
@@ -93,7 +93,7 @@ static void on_look(void *arg)
 	loop_timer_set(&control->drains_timer, mono_add_ms(loop_now(control->loop), LOOK_MS));
 }
 
-/* A list in any case, if there is memory. */
+/* Returns an empty array if nothing can be read, and NULL without memory. */
 static json_t *recall(const struct control *control)
 {
 	char path[SMALL_FILE_PATH_MAX], why[160] = "the file is not a JSON array";
@@ -113,9 +113,9 @@ static json_t *recall(const struct control *control)
 	return json_array();
 }
 
-/* ---- the page ---- */
+/* ---- the admin route ---- */
 
-/* NULL, or what is wrong. */
+/* Returns an error message, or NULL. */
 static const char *read_drain(const struct admin_request *request, int64_t now_s, json_t *drain)
 {
 	static const char *const keys[] = { "pool", "server", "reason" };

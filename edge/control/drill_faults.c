@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drill_faults: the faults that only an edge can have. Each is made anew many times a second, so
- * it follows reloads and origins that come and go.
+ * drill_faults: applies the drill faults that are specific to an edge: brownouts, failing origins
+ * and reduced capacity. They are applied ten times a second, so they follow reloads and pool
+ * changes.
  */
 #include "core/base/error.h"
 #include "edge/control/admin_drill.h"
@@ -40,7 +41,7 @@ uint32_t control_drill_busy_permille(const struct control *control)
 
 /* ---- origins ---- */
 
-/* By their ids, which are the same at each edge. */
+/* Orders origins by id, which is the same on every edge. */
 static bool is_among_first(const struct origin_pool_fact *pool, uint64_t id, size_t n)
 {
 	size_t n_before = 0;
@@ -78,7 +79,7 @@ static bool dose_hits_pool(const struct edge_conf *edge, const struct fault_dose
 	return false;
 }
 
-/* An origin that has left the view may come back, with the same stats. */
+/* Unmarks the previous view first: an origin that has left may return with the same stats. */
 static void mark_origins(struct control *control)
 {
 	struct control_drill *drill = &control->drill;
@@ -100,7 +101,7 @@ static void mark_origins(struct control *control)
 	drill->marked = origins;
 }
 
-/* ---- for the fault point ---- */
+/* ---- fault injection hooks ---- */
 
 static int suffer(const struct fault_effect *effect, void *arg)
 {
@@ -156,8 +157,6 @@ static const struct drills_conf *conf_of(void *arg)
 {
 	return &OBJ_CAST(struct control, arg, CONTROL_KIND)->plan->edge->drills;
 }
-
-/* ---- life ---- */
 
 int control_drill_open(struct control *control)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gauges: how the edge and its pools are, for a monitor that asks.
+ * gauges: the edge's utilization, drain and per-pool gauges, computed when /metrics is scraped.
  */
 #include "core/base/obj.h"
 #include "edge/control/control_priv.h"

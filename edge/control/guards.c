@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guards: what guards keep of files and URLs (users, keys, lists) is looked after.
+ * guards: refreshes the files and URLs from which guards read users, keys and IP lists.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -25,7 +25,7 @@ static void on_outlast(struct snapshot *snapshot, void *arg)
 		worker_outlast(control->daemon.workers[i], snapshot);
 }
 
-/* Once a second, and at once for a new plan: the region's limits are divided anew. */
+/* Runs once a second, and after a reload. */
 void control_guards_share(const struct control *control)
 {
 	const struct edge_plan *plan = control->plan;

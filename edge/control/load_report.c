@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * load_report: what this edge says of itself to the cluster: its load, and whether it
- * drains. Service health is in service_health.c.
+ * load_report: reports this edge's request rate, utilization, errors and client RTTs to the
+ * cluster. Service health is in service_health.c.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/control/control_priv.h"
 
 enum { REPORT_MS = 1000 };
-
-/* ---- load --------------------------------------------------------------------------------------
- */
 
 static unsigned pools_old(const struct control *control)
 {
@@ -23,7 +20,7 @@ static unsigned pools_old(const struct control *control)
 	return n;
 }
 
-/* More workers than processors have no more time for that. */
+/* Workers beyond the number of CPUs add no CPU time. */
 static uint32_t take_busy(struct control *control, uint32_t n_open)
 {
 	struct busy_sample sample = { .at = loop_now(control->loop), .n_open = n_open };
@@ -114,7 +111,7 @@ static void report_load(struct control *control, uint32_t n_open)
 static void on_report(void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	/* A connection that passes as it is counts as a request. */
+	/* A proxied TCP connection counts as a request. */
 	uint64_t n_requests = (uint64_t)(metric_read("meridian_edge_requests_total", NULL) +
 					 metric_read("meridian_edge_tcp_connections_total", NULL));
 	int64_t n_open = metric_read("meridian_edge_connections_open", NULL);
@@ -160,7 +157,7 @@ json_t *control_probes_json(const struct control *control)
 	return prober_to_json(control->prober);
 }
 
-/* Without memory they are lost: others come. */
+/* Samples are dropped if memory is short; more will follow. */
 void control_report_rtts(const struct rtt_sample *samples, size_t n, void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * loader: the thread that builds plans and loads certificates, so that the control thread
- * does not wait for either. Its jobs run one at a time, and finish in the order they were sent.
+ * loader: the thread that compiles configurations and loads certificates, so that the control
+ * thread does not wait for either. Its jobs run one at a time, and finish in the order they were
+ * sent.
  */
 #pragma once
 
@@ -14,16 +15,16 @@ struct control_loader {
 
 	/* Only for jobs; references. */
 	struct edge_certs *certs;   /* the latest, for reuse */
-	struct edge_certs *retired; /* those before, until the next check: freeing them is slow */
+	struct edge_certs *retired; /* the previous, until the next check: freeing is slow */
 
 	/* Only for the control thread. */
 	unsigned n_jobs;       /* sent and not finished */
 	uint64_t stamp_loaded; /* of the certificate files, at the last attempt to load them */
-	uint64_t stamp_seen;   /* likewise, at the last check */
+	uint64_t stamp_seen;   /* of the same files, at the last check */
 	bool must_read_certs;  /* the next check does not wait for the files to settle */
 };
 
-/* In a job: later jobs reuse these. */
+/* Keeps the certificates for later jobs. Call it in a job, or before the first one. */
 static inline void control_loader_keep(struct control_loader *loader, struct edge_certs *certs)
 {
 	snapshot_ref(&certs->snapshot);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_edits: servers that an operator adds, changes and removes while we run.
+ * origin_edits: applies an operator's run-time changes to pools. It also saves and restores those
+ * changes (origins.json) and the origins' resolved addresses (addresses.json).
  */
 #include <stdio.h>
 
@@ -37,7 +38,7 @@ bool control_has_pool(const struct control *control, const char *name)
 	return false;
 }
 
-/* What is said of the server from now on. `lister`: who lists it now; NULL: nobody. */
+/* Returns the server's edit after the change. `lister` is the source that lists it now, or NULL. */
 static struct origin_edit next_edit(enum origin_change change, const struct origin_edit *before,
 				    const struct origin_edit *said, const char *lister)
 {
@@ -85,10 +86,9 @@ int control_change_origin(struct control *control, enum origin_change change,
 	return ORIGIN_CHANGED;
 }
 
-/* ---- what outlasts the process -----------------------------------------------------------------
- */
+/* ---- state files ---- */
 
-/* -ENOENT: there is no folder for it. */
+/* -ENOENT: no state directory is configured. */
 static int state_path(const struct control *control, const char *name, char *ret_path)
 {
 	const char *folder = control->plan->edge->state_folder;
@@ -126,7 +126,7 @@ static void memory_write_free(struct state_write *write)
 	free(job);
 }
 
-/* At once, also when the last name has gone: a restart must not bring a removed address back. */
+/* Also saves an empty list, so that a restart does not bring a removed address back. */
 void control_origins_remember(struct control *control)
 {
 	uint64_t stamp = origin_memory_stamp(control->origins);
@@ -148,7 +148,7 @@ void control_origins_remember(struct control *control)
 	state_writer_submit(control->state_writer, &TAKE(job)->write);
 }
 
-/* Beside the socket by which he comes: that folder is there, and can be written. */
+/* The file lies beside the upgrade socket, whose directory exists and is writable. */
 static void bequest_path(const struct control *control, char *ret_path)
 {
 	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.origins",

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * purge: a purge, and the word that it lasts. The control thread has origins to check and
- * does not wait for a disk: each store with one sends a mail. A disk that hangs is given up on
- * after a while, and those who come then do not wait for it at all.
+ * purge: purges this edge's cache, and waits until the purge is on disk. The control thread does
+ * not block, because it runs health checks; each disk store sends a mail instead. A hung disk times
+ * out after 5 s, and later purges then do not wait for it at all.
  */
 #include <stdio.h>
 
@@ -22,11 +22,11 @@ struct purge_wait {
 	TAILQ_ENTRY(purge_wait) link;
 	struct control *control;
 	mono_t until;
-	control_purged_fn fn; /* NULL: it has run */
+	control_purged_fn fn; /* NULL: it has run or was dropped */
 	void *arg;
 	unsigned n_records;
 	int r;
-	uint32_t n_left; /* atomic: a mail that is dropped may be so on any thread */
+	uint32_t n_left; /* atomic: any thread may drop a mail */
 	struct purge_part parts[];
 };
 
@@ -75,7 +75,7 @@ void control_purge_forget(struct control *control)
 	control_events_forget(control);
 }
 
-/* Somebody has given up, and nothing has been heard since. */
+/* The oldest purge has timed out, and its disk has not answered since. */
 static bool disk_hangs(const struct control *control)
 {
 	const struct purge_wait *oldest = TAILQ_FIRST(&control->purge_waits);
@@ -101,7 +101,7 @@ void control_purge_last(struct control *control, unsigned n_records, control_pur
 	wait->fn = fn;
 	wait->arg = arg;
 	wait->n_records = n_records;
-	wait->n_left = 1; /* ours, until all were asked */
+	wait->n_left = 1; /* released after the loop */
 	TAILQ_INSERT_TAIL(&control->purge_waits, wait, link);
 	for (size_t i = 0; i < n; i++) {
 		struct purge_part *part = &wait->parts[i];

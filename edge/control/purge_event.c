@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * purge_event: two letters and the text.
+ * purge_event: the format is one letter for the kind, one for the mode, and the text.
  */
 #include "edge/control/purge_event.h"
 
@@ -8,7 +8,8 @@
 
 enum { HEAD_BYTES = 2 };
 
-/* By enum purge_kind and purge_how. They stand in journals and on the wire, for ever. */
+/* Indexed by enum purge_kind and purge_how. Journals and the wire hold them, so they never change.
+ */
 static const char kinds[] = "upta", hows[] = "gsd";
 
 void purge_event_put(struct buf *out, const struct edge_purge *purge)

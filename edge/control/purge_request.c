@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * purge_request: a request is made of the URL, and goes the way of a client's: host, service,
- * route, key.
+ * purge_request: the URL becomes a request, which is matched like a client's to find the service,
+ * the routes and the cache keys.
  */
 #include "edge/control/purge_request.h"
 
@@ -30,7 +30,7 @@ static void target_set(struct http_head *head, struct span target)
 	head->query = span_from(target, head->path.len + 1);
 }
 
-/* "https://host/path?query" as a request. The scheme is left empty for "//host/path". */
+/* Parses "https://host/path?query" as a request. The scheme is left empty for "//host/path". */
 static int request_read(struct span url, struct arena *arena, struct http_head *ret_head,
 			char *reterr)
 {
@@ -62,7 +62,7 @@ static int request_read(struct span url, struct arena *arena, struct http_head *
 	return 0;
 }
 
-/* ---- what an operator types ---- */
+/* ---- normalization ---- */
 
 static bool has_any(struct span text, const char *bytes)
 {
@@ -138,8 +138,7 @@ int edge_purge_normalize(struct edge_purge *purge, char *reterr)
 	return 0;
 }
 
-/* ---- purges with a number ----------------------------------------------------------------------
- */
+/* ---- numbered purges ---- */
 
 static bool is_known(const struct cache *cache, const struct edge_purge *purge)
 {
@@ -147,7 +146,7 @@ static bool is_known(const struct cache *cache, const struct edge_purge *purge)
 	       purge->number <= purge_sources_number(cache_purge_sources(cache), purge->source);
 }
 
-/* EDGE_PURGE_DONE: it may be. */
+/* EDGE_PURGE_DONE: the purge is next in sequence. */
 static int turn_of(const struct edge_plan *plan, const struct edge_purge *purge, char *reterr)
 {
 	size_t n_known = 0;
@@ -169,7 +168,7 @@ static int turn_of(const struct edge_plan *plan, const struct edge_purge *purge,
 	return n_known && n_known == plan->edge->n_stores ? EDGE_PURGE_KNOWN : EDGE_PURGE_DONE;
 }
 
-/* After all of it: what a crash cuts off in between is done once more, which does no harm. */
+/* Call this last. After a crash the purge is then repeated, which is harmless. */
 static int hear(const struct edge_plan *plan, const struct edge_purge *purge)
 {
 	int r = 0;
@@ -199,7 +198,7 @@ static int one_add(const struct cache_rules *rules, const struct edge_purge *pur
 	return err_pass(r);
 }
 
-/* For a client that comes by http, and for one that comes by https, unless the URL says which. */
+/* Adds a record for http and one for https, unless the URL has a scheme. */
 static int schemes_add(const struct cache_rules *rules, const struct edge_purge *purge,
 		       const struct http_head *request, struct arena *arena, unsigned *n)
 {
@@ -218,14 +217,14 @@ static int schemes_add(const struct cache_rules *rules, const struct edge_purge 
 	return err_pass(r);
 }
 
-/* A prefix may reach over several routes. */
+/* A prefix may cover several routes. */
 static bool prefix_may_hold(const struct route *route, struct span path)
 {
 	return span_starts(route->path, path) ||
 	       (route->kind != ROUTE_EXACT && span_starts(path, route->path));
 }
 
-/* The one that takes all requests for this path that those before it have left; NULL: none. */
+/* The first route that matches this path unconditionally, or NULL. No later route is reached. */
 static const struct route *last_for(const struct route_table *table, struct match_request *request)
 {
 	const struct route *last = NULL;
@@ -239,7 +238,7 @@ static const struct route *last_for(const struct route_table *table, struct matc
 	return last;
 }
 
-/* Who asks is not known: whatever a route's other conditions are, they may have held. */
+/* The original request is unknown, so a route's other conditions are assumed to have matched. */
 static bool url_may_hold(const struct route *route, const struct route *last,
 			 struct match_request *request)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * region_share: one half is divided evenly, so that an edge at rest can begin at once; the other by
- * how busy each has been, for that is how the region's requests come.
+ * region_share: half of the limit is divided evenly, so that an idle edge can start at once. The
+ * other half is divided by recent load, which predicts where requests will arrive.
  */
 #include "edge/control/region_share.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * region_share: how much of what is a region's is this edge's to give: pure.
+ * region_share: this edge's share of a region-wide limit. A pure function of the view.
  */
 #pragma once
 
@@ -8,6 +8,6 @@
 
 enum { REGION_SHARE_WHOLE = 1000 };
 
-/* In thousandths, from 1. NULL: there is no cluster. All edges of a region that see the same come
- * to shares that make a whole. */
+/* In permille, at least 1. `view` is NULL without a cluster. The shares of a region's edges add up
+ * to the whole if their views agree. */
 uint32_t region_share(const struct view *view);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reload: from a configuration to sockets, watched origins and orders to the workers; and
- * from one configuration to the next. A reload builds the new plan on the loader's thread, and
- * swaps only when nothing is missing.
+ * reload: the edge's configuration reload, and the binding of listeners and watching of origins
+ * that it shares with the start. The loader thread compiles the new configuration, which replaces
+ * the old one only if every step succeeds.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -106,7 +106,7 @@ void control_origins_taken(struct control *control)
 	control_report_services(control);
 }
 
-/* "127.0.0.1:53,[::1]:53", or NULL: the system's. */
+/* Returns "127.0.0.1:53,[::1]:53", or NULL for the system's resolvers. */
 static const char *servers_text(const struct resolver_section *resolver, struct buf *text)
 {
 	char addr[ADDR_TEXT_MAX];
@@ -168,7 +168,7 @@ int control_watch(struct control *control, const struct edge_plan *plan)
 /* ---- reload ------------------------------------------------------------------------------------
  */
 
-/* The cluster is told it once. */
+/* The rescue address is published only when the edge joins, so a change needs a restart. */
 static const char *rescue_key(const void *first, const void *next)
 {
 	const struct addr told = edge_conf_rescue_addr(first),
@@ -202,7 +202,7 @@ static int plan_swap(struct control *control, struct edge_plan *plan)
 	control_guards_share(control);
 	for (size_t i = 0; i < control->daemon.n_workers; i++) {
 		r = worker_set_plan(control->daemon.workers[i], plan, control->origins, sockets);
-		if (r < 0) /* this one goes on with the old; the next reload mends it */
+		if (r < 0) /* this worker keeps its configuration until the next reload */
 			LOG_ERROR("worker.plan", kv_uint("worker", i), kv_err(r));
 	}
 	control_origins_taken(control);
@@ -212,15 +212,15 @@ static int plan_swap(struct control *control, struct edge_plan *plan)
 struct plan_job {
 	struct errand errand;
 	struct control *control;
-	struct conf *conf;        /* owned, until a plan is made of it */
+	struct conf *conf;        /* owned until it is compiled */
 	struct edge_plan *before; /* a reference */
 	bool is_trial;
 	int r;
-	struct edge_plan *plan; /* a reference; NULL after a trial or a failure */
+	struct edge_plan *plan; /* a reference; NULL after a dry run or a failure */
 	struct buf errors;
 };
 
-/* On the loader's thread, which also frees the plan of a trial. */
+/* On the loader's thread, which also frees the result of a dry run. */
 static void plan_job_run(struct errand *errand)
 {
 	struct plan_job *job = CONTAINER_OF(errand, struct plan_job, errand);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rescue: from views to the chart that workers go by, and from load to their budget. An
- * edge that has no part in rescue keeps a chart, too: it may speak for wards who have.
+ * rescue: derives the workers' rescue targets from cluster views, and their budget from the load.
+ * An edge without rescue computes the routes too, because it may publish them for its region.
  */
 #include "cluster/agent/edge_tls.h"
 #include "core/base/error.h"
@@ -73,9 +73,9 @@ int control_rescue_equip(struct control *control, struct edge_plan *plan)
 	return err_pass(r);
 }
 
-/* ---- the chart ---- */
+/* ---- the targets ---- */
 
-/* One that not all have got is made again with the next view. */
+/* If a worker cannot be sent the snapshot, it is rebuilt with the next view. */
 static int chart_renew(struct control *control, struct span ways)
 {
 	struct control_rescue *rescue = &control->rescue;
@@ -139,7 +139,7 @@ void control_rescue_renew(struct control *control)
 		LOG_WARN("rescue.ways", kv_err(r));
 }
 
-/* ---- for the operator ---- */
+/* ---- /status ---- */
 
 static json_t *targets_json(const struct chart *chart, const struct rescue_row *row)
 {

@@ -84,7 +84,7 @@ static enum health_state health_of(const struct service_conf *service,
 				   const struct origin_share *share, uint16_t share_pct)
 {
 	if (share->n_origins == 0)
-		return HEALTH_UP; /* it answers by itself */
+		return HEALTH_UP; /* the service needs no origin */
 	if (share_pct < service->down_below_pct)
 		return HEALTH_DOWN;
 	if (share->n_pending == share->n_origins)

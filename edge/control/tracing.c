@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tracing: the exporter of spans begins with the first plan that names a collector, and
- * stays.
+ * tracing: starts the span exporter when a configuration first names a collector. It then stays.
  */
 #include "core/base/error.h"
 #include "edge/control/control_priv.h"

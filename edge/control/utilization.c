@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * utilization: each measure is smoothed as requests are, so that GTMs see them move together.
+ * utilization: each measure is smoothed like the request rate, so that GTMs see them move together.
  */
 #include "edge/control/utilization.h"
 
@@ -16,10 +16,10 @@
 enum {
 	STEP_PERMILLE = 10,
 	MAX_FILE_BYTES = 4096,
-	MAX_MISSED = 5, /* a file is empty while it is written: so long its last value holds */
+	MAX_MISSED = 5, /* reads that keep the last value: a file is empty while it is written */
 };
 
-/* Both: why there is no value; NULL: there is one. */
+/* This function and the next return an error message, or NULL. */
 static const char *read_file(struct busy_metric *metric, const char *path)
 {
 	CLEANUP(buf_fini) struct buf file;
@@ -76,7 +76,7 @@ static double metric_take(struct busy_metric *metric, const struct node_metric *
 	return metric->value;
 }
 
-/* 0: there is none. */
+/* 0: not configured. */
 static double limit_of(const struct node_capacity *capacity, size_t which)
 {
 	const double limits[N_BUSY_LIMITS] = {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * worker: mail comes in, listeners and a world are made of it. A listener that a new plan still has
- * goes on undisturbed, its connections with it; one that it has no more ends as in a drain.
+ * worker: opens, updates and drains the worker's listeners as configurations arrive. A listener
+ * that survives a reload keeps its connections; one that is removed is drained.
  */
 #include "edge/worker/worker.h"
 
@@ -19,23 +19,24 @@
 #define WORKER_KIND OBJ_KIND('w', 'r', 'k', 'r')
 #define PORT_KIND   OBJ_KIND('p', 'o', 'r', 't')
 
-/* Between the last that may knock and the close: the ACK of who was connecting is on its way. */
+/* CLOSING_MS lets TCP handshakes in progress complete after a socket has stopped taking new ones.
+ */
 enum { CLOSING_MS = 300, LINGER_LOOK_MS = 20, LINGER_LOOKS = 50 };
 
-/* One of the worker's listeners and the socket that it has. */
+/* One of the worker's listeners, with its socket. */
 struct port {
 	uint32_t kind;
 	TAILQ_ENTRY(port) link;
 	struct worker *worker;
-	size_t index; /* of the plan's listeners */
+	size_t index; /* in the configuration's listeners */
 	struct addr address;
-	char *name; /* owned: a listener outlives the plan that it came from */
+	char *name; /* owned: a listener outlives its configuration */
 	int fd;     /* the registry's */
 	bool is_lent;
-	/* A reference: its plan has what the listener borrows, also when a newer one is here. */
+	/* A reference, which keeps what the listener borrows alive after a reload. */
 	struct exchange_world *world;
 	struct listener *listener;
-	bool leaving; /* no plan has it any more */
+	bool leaving; /* removed by a reload */
 	struct loop_timer closing;
 };
 TAILQ_HEAD(port_list, port);
@@ -50,13 +51,13 @@ struct worker {
 	struct metric_block *metrics;
 	struct exchange_env env;
 	struct exchange_maker maker;
-	struct chart *chart; /* a reference; NULL: none has come */
+	struct chart *chart; /* a reference; NULL: none yet */
 	struct crowd crowd;
-	struct sampler *sampler; /* NULL: nobody wants to know */
+	struct sampler *sampler; /* NULL: RTTs are not sampled */
 	struct outcome_recorder outcomes;
 	struct port_list ports;
 	bool draining;
-	unsigned n_lingered; /* looks at those that linger, at the end of a drain */
+	unsigned n_lingered; /* polls for lingering connections at the end of a drain */
 	struct loop_timer lingered;
 };
 
@@ -77,15 +78,15 @@ static void drained_check(struct worker *worker)
 {
 	if (!worker->draining || !TAILQ_EMPTY(&worker->ports))
 		return;
-	/* Who was told the end of all has a moment to hear it: a process that exits resets those
-	 * who still speak. */
+	/* Wait for lingering closes: an exit would reset clients that are still sending, and they
+	 * could lose their last response. */
 	if (conn_any_lingers() && worker->n_lingered < LINGER_LOOKS) {
 		worker->n_lingered++;
 		loop_timer_set(&worker->lingered,
 			       mono_add_ms(loop_now(worker->base.thread.loop), LINGER_LOOK_MS));
 		return;
 	}
-	worker->draining = false; /* it is told once */
+	worker->draining = false; /* report it only once */
 	mailbox_post(&worker->base.daemon->mailbox, &worker->base.drained);
 }
 
@@ -135,8 +136,8 @@ static struct h2_limits http2_limits(const struct edge_conf *edge)
 	};
 }
 
-/* One connection has the requests of many clients, each of whom was held to the limits where he has
- * come: none of them may end it for all. It is closed by who has made it. */
+/* A rescue connection carries requests of many clients, which the sending edge has already limited.
+ * No client may trip a limit that closes it for all. The sending edge closes it when idle. */
 static void listener_conf_for_edges(struct tls_context *tls, struct listener_conf *conf)
 {
 	enum { MAX_STREAMS = 256, ANY = 1000 * 1000 };
@@ -155,7 +156,6 @@ static void listener_conf_for_edges(struct tls_context *tls, struct listener_con
 	http2->resets = http2->controls = (struct h2_budget_conf){ ANY, ANY };
 }
 
-/* The world is the plan's. */
 static void listener_conf_fill(const struct edge_plan *plan, size_t i, struct exchange_world *world,
 			       struct listener_conf *ret_conf)
 {
@@ -193,8 +193,8 @@ static void listener_conf_fill(const struct edge_plan *plan, size_t i, struct ex
 		listener_conf_for_edges(plan->rescue.server, ret_conf);
 }
 
-/* Who was in the middle of connecting has come through. Who comes now is refused, and not left
- * waiting for somebody who will never come. */
+/* Handshakes in progress have completed. The shutdown refuses new clients, who would otherwise wait
+ * for an accept that never comes. */
 static void on_port_closing(void *arg)
 {
 	struct port *port = OBJ_CAST(struct port, arg, PORT_KIND);
@@ -243,7 +243,7 @@ static int port_open(struct worker *worker, const struct edge_plan *plan, size_t
 	return err_pass(r);
 }
 
-/* One address has one port, or another that is leaving beside it. */
+/* An address has at most one port that is not leaving. */
 static struct port *port_find(struct worker *worker, const struct addr *address)
 {
 	struct port *port;
@@ -408,7 +408,6 @@ static void on_origins(struct snapshot *snapshot, void *arg)
 	origin_view_unref(origins);
 }
 
-/* Files of certificates have changed; the plan is the same. */
 static void on_certs(struct snapshot *snapshot, void *arg)
 {
 	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
@@ -471,7 +470,7 @@ static void edge_worker_drain(void *arg, bool has_successor)
 	drained_check(worker);
 }
 
-/* On the worker's own thread, if it ever had one: what lingers is the thread's. */
+/* Runs on the worker's thread if that was started, because lingering connections are per thread. */
 static void edge_worker_end(void *arg)
 {
 	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * worker: one thread that serves: a loop, listening sockets, buffers, pools, counters, all its own.
- * The control thread speaks to it by mail alone; all functions here are the control thread's.
+ * worker: an edge thread that serves clients. It has its own event loop, listening sockets,
+ * buffers, origin pools and counters. All functions are for the control thread, and work by mail.
  */
 #pragma once
 
@@ -14,8 +14,8 @@
 
 struct worker_setup {
 	size_t max_blocks;                /* of its slab */
-	_Atomic int64_t *n_open;          /* borrowed: clients' connections, of all workers */
-	int client_max_fd, origin_max_fd; /* no higher descriptor is for these */
+	_Atomic int64_t *n_open;          /* borrowed; client connections of all workers */
+	int client_max_fd, origin_max_fd; /* the highest descriptors for each use */
 	sampler_fn on_samples;            /* gets the daemon's `arg`; NULL: no sampling */
 	struct outcomes *outcomes;        /* borrowed; NULL: requests are not sampled */
 };
@@ -25,20 +25,21 @@ int worker_new(struct daemon *daemon, const struct worker_setup *setup);
 
 struct worker_socket {
 	int fd;
-	bool is_lent; /* sock_is_lent() */
+	bool is_lent; /* from socket activation */
 };
 
-/* From now on it serves as the plan says, with these origins. `sockets` has those of all workers.
- * All is copied or referenced. Errors: -ENOMEM (nothing changed). */
+/* Switches the worker to this configuration and these origins. `sockets` has those of all workers.
+ * Everything is copied or referenced. Errors: -ENOMEM (nothing changed). */
 int worker_set_plan(struct worker_thread *worker, struct edge_plan *plan,
 		    struct origin_view *origins, const struct worker_socket *sockets);
-/* The same plan, its origins have changed. Errors: -ENOMEM. */
+/* Updates the origins of the current configuration. Errors: -ENOMEM. */
 int worker_set_origins(struct worker_thread *worker, struct origin_view *origins);
-/* The same plan, its certificates have changed. Errors: -ENOMEM. */
+/* Updates the certificates of the current configuration. Errors: -ENOMEM. */
 int worker_set_certs(struct worker_thread *worker, struct edge_certs *certs);
-/* edge/acme/http01_tokens.h. Errors: -ENOMEM. */
+/* Sets the ACME HTTP-01 tokens (edge/acme/http01_tokens.h). Errors: -ENOMEM. */
 int worker_set_tokens(struct worker_thread *worker, struct snapshot *tokens);
-/* For this plan and those to come. Errors: -ENOMEM. */
+/* Sets the rescue targets, which outlive reloads. Errors: -ENOMEM. */
 int worker_set_chart(struct worker_thread *worker, struct chart *chart);
-/* Keeps the snapshot until the worker is in another turn than now: what it may be looking at. */
+/* Holds a reference until the worker's next loop iteration, because it may be reading the snapshot.
+ */
 void worker_outlast(struct worker_thread *worker, struct snapshot *snapshot);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * worker_config: pools are made with the world and go with its last reference, which may be an
- * exchange's, long after a reload.
+ * worker_config: the pools are freed with the last reference, which an exchange may hold long after
+ * a reload.
  */
 #include "edge/worker/worker_config.h"
 
@@ -17,7 +17,7 @@ struct worker_world {
 	uint32_t kind;
 	struct exchange_world world;
 	struct edge_plan *plan;             /* a reference */
-	struct worker_world *older, *newer; /* this worker's other live worlds; not references */
+	struct worker_world *older, *newer; /* this worker's other live ones; not references */
 };
 
 static void world_free(struct exchange_world *base)
@@ -140,7 +140,7 @@ int worker_world_new(const struct exchange_env *env, struct edge_plan *plan,
 
 	if (!world)
 		return err_new(-ENOMEM);
-	rng_seed_os(&rng); /* workers do not take turns in step */
+	rng_seed_os(&rng); /* so that workers do not rotate in step */
 	world->plan = edge_plan_ref(plan);
 	world->world = (struct exchange_world){
 		.n_refs = 1,
@@ -187,8 +187,8 @@ int worker_world_new(const struct exchange_env *env, struct edge_plan *plan,
 	return 0;
 }
 
-/* Requests that began before a reload still retry and queue in an older world's pools. Those must
- * follow discovery too, or a retry could reach an address that has been removed since. */
+/* Requests that began before a reload still retry and queue in the older pools. Those must follow
+ * discovery too, or a retry could reach an address that has been removed since. */
 static int older_worlds_set_origins(struct worker_world *world, const struct origin_view *origins)
 {
 	while ((world = world->older)) {

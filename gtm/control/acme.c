@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * acme: edges ask in their notes that dns-01 challenges be answered; we say in ours what
- * has become of each. A challenge goes when who asked is done, or dead.
+ * acme: serves the ACME DNS-01 challenges that edges request by gossip, and publishes the outcome
+ * of each. A challenge is removed when its edge withdraws it or is dead.
  */
 #include "core/base/hash.h"
 #include "gtm/conf/acme_dns01.h"
@@ -19,7 +19,7 @@ static void words_say(struct control *control, const struct acme_note *note)
 		LOG_ERROR("acme.note", kv_err(r));
 }
 
-/* ACME_ASKED: it could not be done. */
+/* Returns the state unchanged if the challenge could not be added. */
 static enum acme_word challenge_answer(struct control *control, const struct acme_challenge *asked)
 {
 	const struct gtm_plan *plan = control->plan;
@@ -66,7 +66,7 @@ static void overlay_renew(struct control *control)
 	words_say(control, &(struct acme_note){ .challenges = words, .n_challenges = n });
 }
 
-/* Of what is asked of us, and by whom; 0: nothing is. */
+/* Covers the requested challenges and their regions; 0 if there are none. */
 static uint64_t asked_stamp(const struct acme_board *board)
 {
 	uint64_t stamp = 0;

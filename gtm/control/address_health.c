@@ -23,7 +23,7 @@ struct address_health {
 	struct arena arena;
 	const struct reach_request *request; /* in the arena; NULL: nothing is probed */
 	uint64_t stamp;                      /* of the last update's view */
-	mono_t refresh_at;                   /* the next update, even if the stamp is the same */
+	mono_t refresh_at;                   /* the next update, even if the hash is the same */
 	uint64_t saved_revision;
 	struct metric_source gauges;
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin: see the header.
+ * admin: the GTM's admin routes /status, /explain and /drill/sight, and the registration of others.
  */
 #include "gtm/control/admin.h"
 
@@ -73,7 +73,7 @@ static bool find_name(const struct steer_conf *steer, const char *name, size_t *
 	return false;
 }
 
-/* As a query finds it, so a name that exists in the zone hides the wildcard. */
+/* Looks the name up as a query would, so a name that exists in the zone hides the wildcard. */
 static bool find_wildcard(const struct zone_set *zones, const char *text, size_t *ret_index)
 {
 	uint8_t wire[ZONE_MAX_NAME];
@@ -103,7 +103,7 @@ static void fail_unknown(struct admin_request *request, const struct steer_conf 
 	admin_fail(request, 404, text);
 }
 
-/* As an ECS option would say it. */
+/* Treats a prefix as an ECS option, and an address as a resolver's. */
 static bool client_from_text(const char *text, struct client_net *ret_client)
 {
 	struct addr addr;

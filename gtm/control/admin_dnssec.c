@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_dnssec: see the header.
+ * admin_dnssec: the admin routes /dnssec and /dnssec/ds-seen. They list the signed zones with their
+ * keys, DS records and signature expiry, and confirm that the parent publishes a DS record.
  */
 #include "gtm/control/admin_dnssec.h"
 
@@ -15,7 +16,7 @@
 #include "gtm/dnssec/resign.h"
 #include "gtm/zone/wire.h"
 
-/* As a zone file has it: tag, algorithm, kind of digest, digest. */
+/* In zone file form: key tag, algorithm, digest type, digest. */
 static json_t *ds_json(const struct dnskey *key, struct span zone)
 {
 	uint8_t rdata[DNSKEY_DS];
@@ -36,7 +37,7 @@ static json_t *time_json(time_t time_s)
 	return json_string(text);
 }
 
-/* What happens to the key next, and when; NULL: nothing that is known. */
+/* The key's next rollover step and its time; NULL if none is scheduled. */
 static const char *next_step(const struct dnskeys *keys, const struct dnskey *key, int64_t now_s,
 			     uint32_t spread_s, int64_t *ret_at_s)
 {
@@ -129,8 +130,8 @@ static const struct gtm_zone_conf *find_zone(const struct gtm_plan *plan, const 
 	return &plan->gtm->dns.zones[zone_index(zone)];
 }
 
-/* Each look at the folder locks it for a moment, our own too. Steering waits meanwhile: not for
- * long. */
+/* Every scan of the key directory locks it briefly, including this GTM's own. The retries block
+ * steering for at most 500 ms. */
 static int note_ds(const struct gtm_zone_conf *zone, uint16_t tag)
 {
 	enum { MAX_PAUSES = 50, PAUSE_NS = 10 * 1000 * 1000 };

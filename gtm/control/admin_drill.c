@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_drill: what a drill needs to know about one steered name, so that its file can leave out
- * names, addresses and time limits. The times are upper bounds on a network without packet loss.
+ * admin_drill: the GTM's admin route /drill/settings (docs/internals/drills.md). It supplies the
+ * names, addresses and time limits that a drill file omits. Times are upper bounds without packet
+ * loss.
  */
 #include "gtm/control/admin_drill.h"
 
@@ -15,7 +16,7 @@
 #include "gtm/policy/recovery_time.h"
 #include "gtm/steer/subnets.h"
 
-enum { STEER_STEP_MS = 1000 }; /* steering looks at the time once per second */
+enum { STEER_STEP_MS = 1000 }; /* steering runs once a second */
 
 /* NULL selects the first name. Returns n_names if there is no such name. */
 static size_t find_name(const struct steer_conf *steer, const char *name)
@@ -29,7 +30,7 @@ static size_t find_name(const struct steer_conf *steer, const char *name)
 	return i;
 }
 
-/* Where this GTM answers DNS queries. A wildcard stands for the address of its gossip. */
+/* The address on which this GTM answers DNS. A wildcard is replaced by the gossip address. */
 static json_t *dns_json(const struct gtm_dns_conf *dns, const struct view *view)
 {
 	const struct view_member *self = view_member_by_id(view, &view->self);
@@ -52,7 +53,7 @@ static json_t *dns_json(const struct gtm_dns_conf *dns, const struct view *view)
 	return json_string(addr_text(listen, text));
 }
 
-/* Until probes have found that an address drops all packets. */
+/* The time that probes need to detect an address that drops all packets. */
 static int64_t probe_ms(const struct gtm_conf *gtm, const char *service)
 {
 	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
@@ -79,7 +80,7 @@ static json_t *timings_json(const struct gtm_conf *gtm, const char *service)
 			 (json_int_t)ERROR_DETECTION_MS);
 }
 
-/* How a region returns after steering by error rate has moved all of its clients. */
+/* The timing of a region's return after error steering has moved all of its clients. */
 static json_t *error_return_json(const struct steer_conf *steer, const char *service)
 {
 	const struct errors_conf *conf = &steer->rules->errors;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_override: see the header. Each reader returns what is wrong, or NULL.
+ * admin_override: the admin route /override, with which an operator sets a region up, down or
+ * drained, whatever its health. Functions that return a string return an error message, or NULL.
  */
 #include "gtm/control/admin_override.h"
 
@@ -9,7 +10,7 @@
 
 enum { USUAL_RAMP_S = 60 };
 
-/* One that is not there is "". */
+/* A missing parameter gives "". */
 static bool read_text(const struct admin_request *request, const char *key, char *ret_text,
 		      size_t size)
 {
@@ -18,7 +19,7 @@ static bool read_text(const struct admin_request *request, const char *key, char
 	return door_read_text(door_lend(span_str(text ? text : "")), ret_text, size);
 }
 
-/* One that is not there stays. */
+/* A missing parameter leaves *seconds unchanged. */
 static bool read_seconds(const struct admin_request *request, const char *key, int64_t least_s,
 			 uint32_t *seconds)
 {
@@ -60,7 +61,7 @@ static const char *read_what(const struct admin_request *request, struct order *
 	return NULL;
 }
 
-/* What is no longer configured can still be cleared. */
+/* An override can be cleared even if its region or service is no longer configured. */
 static const char *read_whom(const struct admin_request *request, const struct control *control,
 			     struct order *order)
 {

@@ -88,7 +88,7 @@ static int gtm_add_routes(void *arg)
 	return err_pass(r < 0 ? r : control_open_drills(control));
 }
 
-/* Of DNS cookies: what one of us has given, the others know. */
+/* The GTMs share their DNS cookie secrets, so each accepts the cookies of the others. */
 static void on_secrets(const struct cluster_secrets *secrets, void *arg)
 {
 	struct cookie_secrets cookies = { .n = CLUSTER_SECRETS };

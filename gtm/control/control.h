@@ -19,11 +19,11 @@ const struct gtm_world *control_world(const struct control *control);
 const struct view *control_view(const struct control *control); /* NULL: none yet */
 struct pilot *control_pilot(const struct control *control);
 struct moment control_moment(const struct control *control);
-/* After the pilot was told something: what comes of it is answered and said at once. */
+/* Runs the planner now, updates the answers and publishes the results. */
 void control_steer(struct control *control);
-/* What we see of other regions as a vantage point. Owned by the caller. */
+/* This member's probe results. Owned by the caller. */
 json_t *control_probes_json(const struct control *control);
 /* As reachability_to_json(). */
 json_t *control_addresses_json(const struct control *control);
-/* The drill that runs, those before, and the incident flag. Owned by the caller. */
+/* The running and past drills, and the incident flag. Owned by the caller. */
 json_t *control_drills_json(const struct control *control);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * control_priv: what control.c (the life of the process), zones.c (what is served),
- * steering.c (what is decided), saved_state.c (what is kept of that), steered_signing.c (its
- * steered names' signatures) and reload.c (another configuration) share.
+ * control_priv: the state of the GTM's control thread, and the functions that its files share. All
+ * run on that thread.
  */
 #pragma once
 
@@ -34,25 +33,25 @@ struct control {
 	uint32_t kind;
 	struct daemon daemon;
 	struct loop *loop;      /* the daemon's */
-	struct gtm_plan *first; /* what cannot change without a restart is read from it */
+	struct gtm_plan *first; /* for settings that need a restart */
 	struct gtm_plan *plan;
-	struct buf refused_included; /* as plan->included, of the last reload if it was refused */
+	struct buf refused_included; /* as config->included, of the last reload if it was refused */
 	struct gtm_world *world;
-	struct pilot *pilot;           /* owned; of `plan` */
-	struct loop_task steer_task;   /* steps it after a view */
-	struct loop_timer steer_timer; /* and each second */
-	bool lacks_table;              /* of its course */
+	struct pilot *pilot;           /* owned; for `config` */
+	struct loop_task steer_task;   /* runs it after a new view */
+	struct loop_timer steer_timer; /* and once a second */
+	bool lacks_table;              /* the table must be rebuilt */
 	json_t *warnings;              /* owned; of the last check: message -> is logged */
 	mono_t warnings_at;            /* the next check */
-	uint64_t orders_saved;         /* their revision */
-	uint64_t gates_saved;          /* their hash */
-	mono_t gates_at;               /* when that is compared next */
-	mono_t logbook_at;             /* when it is written next */
-	/* Owned: what takes long with zones, one after the other on a thread of its own: reading a
-	 * configuration, zones of primaries, signatures. Who has work for it sends it an errand. */
+	uint64_t orders_saved;         /* revision last saved */
+	uint64_t gates_saved;          /* hash last saved */
+	mono_t gates_at;               /* the next comparison */
+	mono_t logbook_at;             /* the next full save */
+	/* Owned. One thread for slow jobs: compiling a configuration, loading transferred zones,
+	 * signing. */
 	struct errands *toil;
 	struct state_writer *state_writer; /* of the logbook */
-	_Atomic bool ending;               /* whoever toils gives up */
+	_Atomic bool ending;               /* the running job should give up */
 	struct zone_changes *changes;      /* owned */
 	struct refresher *refresher;       /* owned */
 	struct notifier *notifier;         /* owned */
@@ -61,24 +60,24 @@ struct control {
 	struct control_probes *probes;     /* owned */
 	struct control_drill *drill;       /* owned */
 	struct acme_board acme_board;
-	struct overlay *overlay; /* a reference: what it asks of us; NULL: nothing */
+	struct overlay *overlay; /* a reference: the ACME challenge records, or NULL */
 };
 
 #define CONTROL_KIND OBJ_KIND('g', 'c', 't', 'l')
 
 /* ---- zones.c ------------------------------------------------------------------------ */
 
-/* From the present plan and course, for all workers. Errors: -ENOMEM, -EIO. */
+/* Rebuilds the steering table, and sends it and the zones to the workers. Errors: -ENOMEM, -EIO. */
 int control_renew_world(struct control *control);
 /* Errors: -ENOMEM. */
 int control_open_zones(struct control *control);
-/* After the plan was changed: signatures and zones of primaries are those of the new one. */
+/* Points re-signing, zone transfers, DS checks and probes at the current configuration. */
 void control_watch_zones(struct control *control);
 
 /* ---- steering.c ------------------------------------------------------------------------ */
 
-/* A pilot for the present plan, who goes on from the last one or from the disk, and a world.
- * Errors: -ENOMEM, -EIO; the last ones stay. */
+/* Creates the planner and the table for the current configuration, from the previous planner or the
+ * saved state. Errors: -ENOMEM, -EIO; the previous ones stay in use. */
 int control_renew_pilot(struct control *control);
 /* warnings.c. Call at least once a second. */
 void control_log_warnings(struct control *control);
@@ -92,12 +91,12 @@ void gtm_write_gauges(struct metric_sheet *sheet, void *control);
 
 /* ---- saved_state.c ---------------------------------------------------------------------- */
 
-/* Of a file for our next life, into SMALL_FILE_PATH_MAX. False: there is no place, or it is our
- * successor's. */
+/* Writes a state file's path into SMALL_FILE_PATH_MAX bytes. False if there is no directory for it,
+ * or a successor owns the files. */
 bool control_state_path(const struct control *control, const char *name, char *ret_path);
-/* What goes wrong in these is logged. */
+/* These three log their errors. */
 void control_read_logbook(struct control *control);
-/* Writes what is due. */
+/* Writes the parts that are due. */
 void control_keep_logbook(struct control *control);
 /* Writes all, and frees `state_writer`. */
 void control_close_logbook(struct control *control);
@@ -105,20 +104,20 @@ void control_close_logbook(struct control *control);
 /* ---- steered_signing.c -------------------------------------------------------------------------
  */
 
-/* If it is time, the signatures of steered names are made anew; the answers follow. */
+/* Starts re-signing the steered names if that is due. The answers change when it has finished. */
 void control_look_at_book(struct control *control);
 
 /* ---- drill.c ------------------------------------------------------------------------ */
 
 int control_open_drills(struct control *control); /* Errors: -ENOMEM. */
-/* With each view, and each second. */
+/* Call with each view, and once a second. */
 void control_review_drills(struct control *control);
 
 /* ---- acme.c ------------------------------------------------------------------------- */
 
-/* The view is another; what comes of it is in the world of the next step. */
+/* Call with each view. The next steering step serves the changes. */
 void control_review_challenges(struct control *control);
-/* For the plan's present zones: a reference, or NULL. */
+/* The challenge records for the current zones: a reference, or NULL. */
 struct overlay *control_overlay(struct control *control);
 void control_close_challenges(struct control *control);
 
@@ -127,20 +126,20 @@ void control_close_challenges(struct control *control);
 /* Errors: -ENOMEM. */
 int control_open_probes(struct control *control);
 void control_close_probes(struct control *control);
-/* The plan or the view is another. */
+/* Call when the configuration or the view has changed. */
 void control_review_probes(struct control *control);
 void control_review_probes_now(struct control *control);
 
 /* ---- sockets.c ---------------------------------------------------------------------- */
 
-/* Of all workers; the array is the caller's. Errors: those of sock_get(), which are logged, and
- * faults of the plan's configuration. */
+/* Binds the sockets of all workers; the caller frees the array. Errors: those of sock_get(), which
+ * are logged and added to the configuration's errors. */
 int control_get_sockets(struct control *control, const struct gtm_plan *plan,
 			struct port_socket **ret_sockets);
-/* The queue of gtm/transport/tcp_handover.h, or HANDOVER_NONE: no successor can come. Errors: those
- * of sock_get(), which are logged. */
+/* The socket of gtm/transport/tcp_handover.h, or HANDOVER_NONE if binary upgrades are off. Errors:
+ * those of sock_get(), which are logged. */
 int control_get_handover(struct control *control, int *ret_fd);
-/* Those of the present plan, to the workers. Errors: those of worker_set_sockets(). */
+/* Gives each worker its sockets. Errors: those of gtm_worker_set_sockets(). */
 int control_deal_sockets(struct control *control, const struct port_socket *sockets);
 
 /* ---- reload.c ----------------------------------------------------------------------- */

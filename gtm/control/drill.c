@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drill: a GTM in drills: it keeps the board, says and saves it, serves its pages, and may
- * have a fault itself.
+ * drill: a GTM's part in drills. It merges, gossips and saves the drill registry, serves the /drill
+ * routes, and applies a fault to itself.
  */
 #include <inttypes.h>
 
@@ -15,11 +15,11 @@
 
 struct control_drill {
 	struct board board;
-	uint64_t saved_hash; /* of its note */
+	uint64_t saved_hash; /* of the packed registry */
 	uint32_t lost_pct;   /* of queries over UDP */
 };
 
-/* ---- the board ---- */
+/* ---- the registry ---- */
 
 static const char file_name[] = "drills.json";
 
@@ -66,8 +66,8 @@ static void listen_to_peers(struct board *board, const struct view *view, mono_t
 	}
 }
 
-/* A fault of ours ends with its drill, so that the lever works at a GTM that plays dead. What
- * cannot be said now is said a second later. */
+/* This GTM's own fault ends with its drill, so that an abort works on a GTM that is playing dead. A
+ * failed report is repeated a second later. */
 void control_review_drills(struct control *control)
 {
 	struct board *board = &control->drill->board;
@@ -89,7 +89,7 @@ void control_review_drills(struct control *control)
 	save(control, buf_span(&note));
 }
 
-/* ---- pages ---- */
+/* ---- admin routes ---- */
 
 static void on_drill(struct admin_request *request, void *arg)
 {
@@ -149,7 +149,7 @@ static const struct {
 	  "[?name=]: the settings from which a drill derives its clients and objectives" },
 };
 
-/* ---- for the fault point ---- */
+/* ---- fault injection hooks ---- */
 
 static int suffer(const struct fault_effect *effect, void *arg)
 {
@@ -176,8 +176,6 @@ static const struct drills_conf *conf_of(void *arg)
 {
 	return &OBJ_CAST(struct control, arg, CONTROL_KIND)->plan->gtm->drills;
 }
-
-/* ---- life ---- */
 
 int control_open_drills(struct control *control)
 {

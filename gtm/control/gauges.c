@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gauges: what is decided of each service in each region, and how the zones are, for a
- * monitor that asks.
+ * gauges: the GTM's per-site and per-zone gauges, computed when /metrics is scraped.
  */
 #include "gtm/control/control_priv.h"
 
@@ -67,7 +66,7 @@ static void say_zone(struct metric_sheet *sheet, const struct control *control, 
 	if (!signing || until_s == INT64_MAX)
 		return;
 	int64_t validity_s = signing->signer.validity_s;
-	if (plan->book && plan->gtm->dns.zones[i].n_steer) /* some end an eighth earlier */
+	if (plan->book && plan->gtm->dns.zones[i].n_steer) /* some expire 1/8 earlier */
 		until_s = MIN(until_s, sign_book_began_s(plan->book) + validity_s - validity_s / 8);
 	metric_say(sheet, &defs[EXPIRY], labels, (double)until_s);
 	metric_say(sheet, &defs[VALIDITY], labels, (double)validity_s);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * overview: see the header.
+ * overview: the GTM's part of the dashboard (daemon/dashboard/overview.h): regions, the state of
+ * each site, the resulting client flows, overrides and drills.
  */
 #include "gtm/control/overview.h"
 
@@ -10,9 +11,9 @@
 #include "gtm/control/address_health.h"
 #include "gtm/steer/warnings.h"
 
-enum { MAX_NAMES = 4 /* that are shown of a service */ };
+enum { MAX_NAMES = 4 /* shown for each service */ };
 
-/* Empty: we have nothing to add to what its edges say. */
+/* An empty object means that the GTM adds nothing to what the edges report. */
 static json_t *site_json(const struct standing *standing)
 {
 	char text[ERROR_TEXT_MAX];
@@ -39,7 +40,7 @@ static bool has_excluded_edge(const struct crew *crew, const char *service)
 	return false;
 }
 
-/* Regions that have clients of their own. */
+/* The regions that have clients of their own. */
 static region_set homes_of(const struct steer_name_conf *name, region_set known)
 {
 	for (size_t i = 0; name->policy == STEER_FAILOVER && i < name->n_regions; i++) {
@@ -71,7 +72,7 @@ static json_t *flows_json(struct pilot *pilot, size_t service, region_set homes)
 	return flows;
 }
 
-/* Of a service that has a name. */
+/* The service must have a steered name. */
 static json_t *service_json(struct pilot *pilot, size_t index)
 {
 	const struct course *course = pilot_course(pilot);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probes: a GTM says what is to be looked at from outside, and looks like any other member.
- * Its notes come back to it in views. Without a cluster it makes such views itself, with
- * nobody else in them: so static addresses are probed and judged in the one way.
+ * probes: publishes this GTM's probe requests, and runs probes like any other member. Its own
+ * records return to it in views. Without a cluster it builds one-member views itself, so that
+ * static addresses are probed and evaluated by the same code.
  */
 #include "core/base/small_file.h"
 #include "daemon/probe/region_prober.h"
@@ -15,7 +15,7 @@ enum { REVIEW_MS = 250, SAVE_MS = 1000 };
 struct control_probes {
 	struct prober *prober;
 	struct address_health *addresses;
-	struct gtm_plan *plan; /* a reference: the one that `addresses` is configured for */
+	struct gtm_plan *plan; /* a reference; `addresses` is configured for it */
 	struct loop_timer review, save;
 	size_t n_left_out;
 };
@@ -64,7 +64,7 @@ static int on_note(enum note note, struct span bytes, void *arg)
 	return err_pass(say(OBJ_CAST(struct control, arg, CONTROL_KIND), note, bytes));
 }
 
-/* Into SMALL_FILE_PATH_MAX. NULL: this process keeps no state on disk. */
+/* `path` has SMALL_FILE_PATH_MAX bytes. NULL: this process keeps no state on disk. */
 static const char *state_path(const struct control *control, char *path)
 {
 	return control_state_path(control, "steering.reachable", path) ? path : NULL;
@@ -92,7 +92,7 @@ static int request_addresses(struct control *control)
 		probes->plan = gtm_plan_ref(control->plan);
 	}
 	if (control->first->gtm->cluster.set && !control->daemon.cluster)
-		return 0; /* its first view brings another review */
+		return 0; /* the first view triggers another review */
 	return err_pass(
 		prober_set_request(probes->prober, address_health_request(probes->addresses)));
 }

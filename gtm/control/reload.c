@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reload: another configuration in the place of the one that is served from. It is read,
- * with all its zones, on another thread: steering and the operator's pages do not wait for it.
+ * reload: the GTM's configuration reload. The background thread compiles the configuration and
+ * loads its zones, so that steering and the admin port do not wait.
  */
 #include "gtm/control/control_priv.h"
 
@@ -11,21 +11,21 @@ enum { MAX_ERRORS_BYTES = 64 * 1024 };
 
 struct control_reload {
 	struct errand errand;
-	struct control *control; /* its `ending` is there for all threads */
-	struct conf *conf;       /* owned, until a plan is made of it */
+	struct control *control; /* the job may read only `is_stopping` and the path */
+	struct conf *conf;       /* owned until it is compiled */
 	bool is_trial;
-	/* What was served from when it began; references. */
+	/* References to what was in use when the reload began. */
 	struct gtm_plan *before;
 	struct zone_set *zones_before;
 	struct view *view; /* NULL: none yet */
-	/* What has come of it: */
+	/* Results. */
 	int r;
-	struct gtm_plan *plan; /* a reference, with GTM_PLAN_MADE */
+	struct gtm_plan *plan; /* a reference, on success */
 	struct buf errors;
-	struct buf included; /* with GTM_PLAN_WRONG */
+	struct buf included; /* if the configuration is invalid */
 };
 
-/* ---- on the other thread -------------------------------------------------------------------- */
+/* ---- on the background thread ---- */
 
 static void run_reload(struct errand *errand)
 {
@@ -56,9 +56,9 @@ static void run_reload(struct errand *errand)
 		reload->r = gtm_plan_rehearse(plan, plan->zones, reload->view, plan->book);
 }
 
-/* ---- on the control's ----------------------------------------------------------------------- */
+/* ---- on the control thread ---- */
 
-/* All that has happened meanwhile holds for the new plan as well: it gets the newest view. */
+/* The new configuration gets the newest view, so changes during the reload are not lost. */
 static int take_plan(struct control *control, struct gtm_plan *plan)
 {
 	struct gtm_plan *old = control->plan;
@@ -92,7 +92,7 @@ static int take_with_sockets(struct control *control, struct gtm_plan *plan)
 	if (r < 0)
 		return err_pass(r);
 	r = control_deal_sockets(control, sockets);
-	if (r < 0) /* the next reload mends it */
+	if (r < 0) /* the next reload tries again */
 		LOG_ERROR("listener.open", kv_err(r));
 	return 0;
 }
@@ -172,8 +172,8 @@ static void see_paths(struct quiet *quiet, struct span paths)
 		quiet_see(quiet, (const char *)path.at);
 }
 
-/* The file of a zone that has primaries is written by us. The files that a refused zone includes
- * are watched too, so that correcting or creating one of them triggers the next reload. */
+/* A secondary zone's file is not watched, because this GTM writes it. The files that a refused zone
+ * includes are watched, so that correcting or creating one of them triggers the next reload. */
 static void see_zones(struct quiet *quiet, void *arg)
 {
 	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * saved_state: the pilot's logbook on the disk. An order is there before its giver has an
- * answer; the rest is written now and then, on another thread, and at the end.
+ * saved_state: saves and restores the steering state: overrides, admission shares and latency. An
+ * override is on disk before the operator gets a response. The rest is written periodically on
+ * another thread, and at shutdown.
  */
 #include "core/base/hash.h"
 #include "core/state/format_version.h"
@@ -24,7 +25,7 @@ bool control_state_path(const struct control *control, const char *name, char *r
 	       small_file_path(folder, name, ret_path) == 0;
 }
 
-/* False: there is no place for it, or nothing to steer. */
+/* False if there is no state directory or no steered name. */
 static bool find_path(const struct control *control, enum logbook_part part, char *ret_path)
 {
 	static const char *const names[N_LOGBOOK_PARTS] = { "steering.orders", "steering.gates",
@@ -96,7 +97,7 @@ static void write_part(struct control *control, enum logbook_part part)
 	state_writer_submit(control->state_writer, &entry->write);
 }
 
-/* Soon after they have moved: a successor reads them before we know of him. */
+/* Saves changes within 5 s, because a successor reads the file before this process knows of it. */
 static void keep_gates(struct control *control, bool is_time)
 {
 	if (!is_time && mono_before(loop_now(control->loop), control->gates_at))
@@ -126,7 +127,8 @@ void control_keep_logbook(struct control *control)
 	write_part(control, LOGBOOK_LATENCY);
 }
 
-/* Who has never had a view has learned nothing: he may have failed to start beside one who runs. */
+/* A process without a view saves nothing: it may have failed to start beside one that is running.
+ */
 void control_close_logbook(struct control *control)
 {
 	for (enum logbook_part part = 0; control->daemon.view && part < N_LOGBOOK_PARTS; part++)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sockets: from the addresses of a plan to the sockets of each worker.
+ * sockets: binds each worker's UDP, TCP and TLS sockets for the configured DNS addresses.
  */
 #include "gtm/control/control_priv.h"
 
@@ -13,7 +13,7 @@ static size_t n_a_worker(const struct gtm_plan *plan)
 	return plan->gtm->dns.n_listen * 2 + plan->gtm->dns.tls.n_listen;
 }
 
-/* A worker's i-th: UDP and TCP of each address, then those with TLS. */
+/* A worker's sockets are UDP and TCP for each plain address, followed by the TLS addresses. */
 static int get_socket(struct control *control, const struct gtm_plan *plan, unsigned slot, size_t i,
 		      struct port_socket *socket)
 {

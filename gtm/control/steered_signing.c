@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steered_signing: the signatures of what steered names answer, in time. They are made on another
- * thread, into a new book, before anything is answered with them: there may be many.
+ * steered_signing: renews the DNSSEC signatures of steered names before they expire. There may be
+ * many, so the background thread fills a new signature cache before any answer uses it.
  */
 #include "gtm/control/control_priv.h"
 
 struct renewal {
 	struct errand errand;
 	struct control *control;
-	/* What is answered when it begins; references. */
+	/* References to what was in use when the job began. */
 	struct gtm_plan *plan;
 	struct zone_set *zones;
 	struct view *view; /* NULL: none yet */
@@ -44,7 +44,7 @@ static void on_renewed(struct mail *mail, bool dropped)
 	struct renewal *renewal = CONTAINER_OF(mail, struct renewal, errand.mail);
 	struct control *control = renewal->control;
 
-	if (!dropped && renewal->plan == control->plan) { /* else a reload was faster */
+	if (!dropped && renewal->plan == control->plan) { /* no reload since */
 		int r = renewal->r;
 		if (r == 0) {
 			gtm_plan_set_book(control->plan, TAKE(renewal->book));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steering: drives the pilot: views, digests and time go in; tables for the workers and notes
- * for the cluster come out.
+ * steering: runs the steering planner. Its inputs are views, RTT digests and the time; its outputs
+ * are tables for the workers and records for the cluster.
  */
 #include "gtm/control/control_priv.h"
 
@@ -73,7 +73,7 @@ static void on_steer(void *arg)
 	control_log_warnings(control);
 }
 
-/* Of views that have come while a large table was made, the last one counts. */
+/* Steering is deferred, so that views that arrive while a large table is built are coalesced. */
 void gtm_view_changed(void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zones: what workers serve from: the present plan with its zones as they change, and a
- * steer table for each course.
+ * zones: publishes the zones and the steering table to the workers, after a zone transfer, a
+ * re-signing or a new steering decision.
  */
 #include "gtm/control/control_priv.h"
 
@@ -24,7 +24,7 @@ int control_renew_world(struct control *control)
 	return err_pass(r);
 }
 
-/* ---- zones that change ---------------------------------------------------------------------- */
+/* ---- zone changes ---- */
 
 static void tell_secondaries(struct control *control, const struct zone_set *old)
 {
@@ -71,7 +71,7 @@ static void on_look(const struct gtm_plan *plan, struct zone **fresh, void *arg)
 	control_look_at_book(control);
 }
 
-/* ---- who changes them ----------------------------------------------------------------------- */
+/* ---- set-up ---- */
 
 int control_open_zones(struct control *control)
 {
@@ -103,7 +103,7 @@ int control_open_zones(struct control *control)
 
 void control_watch_zones(struct control *control)
 {
-	/* Each of them, whatever fails: the plan before has no zones any more. */
+	/* All three run even if one fails, because the previous configuration has no zones left. */
 	const int results[] = {
 		zone_changes_watch(control->changes, control->plan),
 		follower_watch(control->follower, control->plan),

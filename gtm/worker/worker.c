@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * worker: see the header. A new world comes by mail and is swapped between two turns: a query never
- * sees half of one.
+ * worker: new zones and steering tables arrive by mail and are swapped in between two loop
+ * iterations, so a query never sees a mixture.
  */
 #include "gtm/worker/worker.h"
 
@@ -23,7 +23,7 @@ struct worker {
 
 #define WORKER_KIND OBJ_KIND('g', 'w', 'r', 'k')
 
-/* What is of one configuration: that of the last would not fit. */
+/* Rebuilds the online signer and the query statistics if the configuration has changed. */
 static int renew_own(struct worker *worker, const struct gtm_world *world)
 {
 	const struct gtm_plan *plan = world->plan;
@@ -47,7 +47,7 @@ static int renew_own(struct worker *worker, const struct gtm_world *world)
 	return 0;
 }
 
-/* Moved. Errors: -ENOMEM, and the last one stays. */
+/* Takes over the reference. Errors: -ENOMEM; the previous data stays in use. */
 static int take_world(struct worker *worker, struct gtm_world *world)
 {
 	struct gtm_world *old = worker->world;
