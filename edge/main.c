@@ -3,6 +3,7 @@
  * main: the entry point of meridian-edge.
  */
 #include "core/process/cli.h"
+#include "edge/conf/compiled.h"
 #include "edge/control/control.h"
 #include "edge/log/variables.h"
 

@@ -4,6 +4,7 @@
  */
 #include "cluster/channel/member_cache.h"
 #include "core/process/cli.h"
+#include "gtm/conf/compiled.h"
 #include "gtm/control/control.h"
 #include "gtm/steer/warnings.h"
 

@@ -3,20 +3,18 @@
  * admin: the edge's admin routes /status and /purge. Strings from the configuration are valid
  * UTF-8, because libyaml checks them.
  */
-#include "edge/control/admin.h"
+#include "edge/control/control_priv.h"
 
 #include "cluster/agent/cluster.h"
 #include "core/base/error.h"
 #include "core/base/json.h"
 #include "core/base/obj.h"
-#include "edge/control/admin_priv.h"
-#include "edge/control/control_priv.h"
 
 static json_t *services_json(const struct control *control)
 {
 	json_t *services = json_array();
 
-	for (size_t i = 0; i < control_plan(control)->edge->n_services; i++) {
+	for (size_t i = 0; i < control->plan->edge->n_services; i++) {
 		struct service_report report = control_service_report(control, i);
 		json_array_append_new(
 			services, json_pack("{s:s, s:s, s:i, s:i, s:i}", "name", report.name,
@@ -41,7 +39,7 @@ static json_t *sources_json(const struct purge_sources *sources)
 
 static json_t *stores_json(const struct control *control)
 {
-	const struct edge_plan *plan = control_plan(control);
+	const struct edge_plan *plan = control->plan;
 	json_t *stores = json_array();
 
 	for (size_t i = 0; i < plan->edge->n_stores; i++) {
@@ -62,8 +60,8 @@ static json_t *stores_json(const struct control *control)
 static void on_status(struct admin_request *request, void *arg)
 {
 	const struct control *control = arg;
-	const struct node_conf *node = &control_plan(control)->edge->node;
-	const struct view *view = control_view(control);
+	const struct node_conf *node = &control->plan->edge->node;
+	const struct view *view = control->daemon.view;
 	CLEANUP(json_drop)
 	json_t *root =
 		json_pack("{s:s, s:s, s:s, s:s, s:b, s:o, s:o}", "program", "meridian-edge",
@@ -73,10 +71,12 @@ static void on_status(struct admin_request *request, void *arg)
 
 	if (root) {
 		json_object_set_new(root, "stores", stores_json(control));
-		json_object_set_new(root, "probes", control_probes_json(control));
+		json_object_set_new(root, "probes", prober_to_json(control->prober));
 		json_object_set_new(root, "drill_fault",
 				    fault_point_to_json(control->daemon.faults));
-		json_object_set_new(root, "busy_permille", control_busy_json(control));
+		json_object_set_new(
+			root, "busy_permille",
+			busy_to_json(&control->busy, &control->plan->edge->node.capacity));
 		json_object_set_new(root, "certificates", control_certificates_json(control));
 		json_object_set_new(root, "rescue", control_rescue_json(control));
 	}
@@ -194,7 +194,7 @@ static void add_beyond(json_t *edges, const struct view_report *beyond, uint64_t
  * `done_here`: this edge has applied it, although the view may not show that yet. */
 static json_t *edges_json(const struct control *control, uint64_t number, bool done_here)
 {
-	const struct view *view = control_view(control);
+	const struct view *view = control->daemon.view;
 	json_t *edges = json_array();
 
 	for (size_t i = 0; view && i < view->n_members; i++) {
@@ -292,8 +292,8 @@ static void on_purge(struct admin_request *request, void *arg)
 		return;
 	}
 	/* A caller that numbers its purges sends them to each edge itself. */
-	bool only_here = !control_has_cluster(control) || purge.source.len ||
-			 (here && strcmp(here, "1") == 0);
+	bool only_here =
+		!control->daemon.cluster || purge.source.len || (here && strcmp(here, "1") == 0);
 	struct purge_said said = {
 		.r = (only_here ? control_purge : control_purge_all)(control, &purge, reterr,
 								     on_purged, later),

@@ -3,11 +3,10 @@
  * admin_drill: the edge's admin route /drill/settings (docs/internals/drills.md). It reports where
  * a drill's clients can reach this edge, and how long its health checks take.
  */
-#include "edge/control/admin_drill.h"
+#include "edge/control/control_priv.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/control/control_priv.h"
 
 static bool is_public(const struct node_conf *node, const struct addr *address)
 {

@@ -6,7 +6,7 @@
 
 #include "core/base/error.h"
 #include "edge/balance/outlier_detection.h"
-#include "edge/control/admin_priv.h"
+#include "edge/control/control_priv.h"
 
 enum { MAX_EDIT_BYTES = 16 * 1024 };
 
@@ -39,7 +39,7 @@ static json_t *check_json(const struct control *control, const struct origin_fac
 {
 	struct origin_probe_report report;
 
-	if (!control_origin_report(control, fact->id, &report) || report.checked_s == 0)
+	if (!origin_watch_report(control->watch, fact->id, &report) || report.checked_s == 0)
 		return json_null();
 	json_t *check = json_pack("{s:b, s:s, s:I, s:f}", "passed", report.passed, "reason",
 				  report.reason, "at_s", (json_int_t)report.checked_s, "took_ms",
@@ -53,7 +53,7 @@ static json_t *check_json(const struct control *control, const struct origin_fac
 /* JSON null unless the origin is ejected. */
 static json_t *ejection_json(const struct control *control, const struct origin_fact *fact)
 {
-	const struct outlier *outlier = control_outlier(control, fact->id);
+	const struct outlier *outlier = ejector_find(control->ejector, fact->id);
 
 	if (!outlier || outlier->standing == ORIGIN_IN)
 		return json_null();
@@ -88,7 +88,7 @@ static json_t *discover_json(const struct discover *discover)
 /* The servers that an operator has removed, although the configuration or discovery lists them. */
 static json_t *removed_json(const struct control *control, const char *pool)
 {
-	const struct origin_edits *edits = control_edits(control);
+	const struct origin_edits *edits = control->edits;
 	const struct origin_edit *edit;
 	json_t *removed = json_array();
 
@@ -101,8 +101,8 @@ static json_t *removed_json(const struct control *control, const char *pool)
 
 static json_t *pool_json(const struct control *control, size_t number)
 {
-	const struct origin_pool_fact *pool = &control_origins(control)->pools[number];
-	const struct queue_hall *hall = control_plan(control)->pool_halls[number];
+	const struct origin_pool_fact *pool = &control->origins->pools[number];
+	const struct queue_hall *hall = control->plan->pool_halls[number];
 	json_t *origins = json_array();
 
 	for (size_t i = 0; i < pool->n_origins; i++)
@@ -110,7 +110,7 @@ static json_t *pool_json(const struct control *control, size_t number)
 	return json_pack("{s:s, s:i, s:b, s:i, s:o, s:o, s:o}", "name", pool->name, "unresolved",
 			 (int)pool->n_servers_unresolved, "panics", pool->panics, "waiting",
 			 (int)queue_hall_waiting(hall), "discover",
-			 discover_json(control_discover(control, number)), "removed",
+			 discover_json(origin_watch_discover(control->watch, number)), "removed",
 			 removed_json(control, pool->name), "origins", origins);
 }
 
@@ -118,7 +118,7 @@ json_t *edge_admin_pools_json(const struct control *control)
 {
 	json_t *pools = json_array();
 
-	for (size_t i = 0; i < control_origins(control)->n_pools; i++)
+	for (size_t i = 0; i < control->origins->n_pools; i++)
 		json_array_append_new(pools, pool_json(control, i));
 	return pools;
 }

@@ -10,7 +10,6 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/state/state_writer.h"
-#include "edge/control/admin.h"
 #include "edge/control/control_priv.h"
 #include "edge/trace/exporter.h"
 
@@ -351,47 +350,3 @@ const struct daemon_ops edge_daemon_ops = {
 	.fini = edge_fini,
 	.destroy = edge_destroy,
 };
-
-/* ---- for the operator's pages ------------------------------------------------------------------
- */
-
-const struct edge_plan *control_plan(const struct control *control)
-{
-	return control->plan;
-}
-
-const struct origin_view *control_origins(const struct control *control)
-{
-	return control->origins;
-}
-
-bool control_has_cluster(const struct control *control)
-{
-	return control->daemon.cluster != NULL;
-}
-
-const struct view *control_view(const struct control *control)
-{
-	return control->daemon.view;
-}
-
-bool control_origin_report(const struct control *control, uint64_t id,
-			   struct origin_probe_report *ret_report)
-{
-	return origin_watch_report(control->watch, id, ret_report);
-}
-
-const struct discover *control_discover(const struct control *control, size_t i)
-{
-	return origin_watch_discover(control->watch, i);
-}
-
-const struct outlier *control_outlier(const struct control *control, uint64_t id)
-{
-	return ejector_find(control->ejector, id);
-}
-
-bool control_is_draining(const struct control *control)
-{
-	return control->drain_causes != 0;
-}

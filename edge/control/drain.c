@@ -10,6 +10,22 @@
 
 enum { MAX_FILE_BYTES = 8 << 20, MAX_REASON_BYTES = 200, LOOK_MS = 1000 };
 
+void control_set_drain(struct control *control, enum drain_cause cause, bool holds)
+{
+	if (holds == ((control->drain_causes & cause) != 0))
+		return;
+	control->drain_causes ^= cause;
+	bool draining = control_is_draining(control);
+	LOG_INFO("edge.drain", kv_bool("draining", draining));
+	if (control->daemon.admin)
+		admin_set_unhealthy(control->daemon.admin, draining ? "draining" : NULL);
+	control_rescue_renew(control);
+	int r = control->daemon.cluster ? cluster_report_drain(control->daemon.cluster, draining)
+					: 0;
+	if (r < 0)
+		LOG_WARN("cluster.report", kv_err(r));
+}
+
 /* A drain is {"pool", "server", "who", "reason", "until_s"}. A drain of the edge has no pool. */
 static const char *text_of(const json_t *drain, const char *key)
 {

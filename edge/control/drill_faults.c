@@ -5,7 +5,6 @@
  * changes.
  */
 #include "core/base/error.h"
-#include "edge/control/admin_drill.h"
 #include "edge/control/control_priv.h"
 #include "edge/exchange/drill_brownout.h"
 

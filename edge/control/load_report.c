@@ -14,7 +14,7 @@ static unsigned pools_old(const struct control *control)
 	unsigned n = 0;
 
 	for (size_t i = 0; i < control->origins->n_pools; i++) {
-		const struct discover *discover = control_discover(control, i);
+		const struct discover *discover = origin_watch_discover(control->watch, i);
 		n += discover && discover_report(discover).trouble[0];
 	}
 	return n;
@@ -33,11 +33,6 @@ static uint32_t take_busy(struct control *control, uint32_t n_open)
 		busy_take(&control->busy, &control->plan->edge->node.capacity, &sample);
 	control->busy_permille = MAX(control->busy_permille, control_drill_busy_permille(control));
 	return control->busy_permille;
-}
-
-json_t *control_busy_json(const struct control *control)
-{
-	return busy_to_json(&control->busy, &control->plan->edge->node.capacity);
 }
 
 static struct traffic take_traffic(struct control *control)
@@ -131,30 +126,6 @@ void control_report_start(struct control *control)
 {
 	loop_timer_init(&control->report, control->loop, on_report, control);
 	loop_timer_set(&control->report, mono_add_ms(loop_now(control->loop), REPORT_MS));
-}
-
-/* ---- the door to the cluster -------------------------------------------------------------------
- */
-
-void control_set_drain(struct control *control, enum drain_cause cause, bool holds)
-{
-	if (holds == ((control->drain_causes & cause) != 0))
-		return;
-	control->drain_causes ^= cause;
-	bool draining = control_is_draining(control);
-	LOG_INFO("edge.drain", kv_bool("draining", draining));
-	if (control->daemon.admin)
-		admin_set_unhealthy(control->daemon.admin, draining ? "draining" : NULL);
-	control_rescue_renew(control);
-	int r = control->daemon.cluster ? cluster_report_drain(control->daemon.cluster, draining)
-					: 0;
-	if (r < 0)
-		LOG_WARN("cluster.report", kv_err(r));
-}
-
-json_t *control_probes_json(const struct control *control)
-{
-	return prober_to_json(control->prober);
 }
 
 /* Samples are dropped if memory is short; more will follow. */

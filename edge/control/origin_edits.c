@@ -14,11 +14,6 @@
 
 static const char edits_name[] = "origins.json", memory_name[] = "addresses.json";
 
-const struct origin_edits *control_edits(const struct control *control)
-{
-	return control->edits;
-}
-
 const char *origin_change_name(enum origin_change change)
 {
 	static const char *const names[] = { "add", "set", "reset", "remove" };

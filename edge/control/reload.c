@@ -81,7 +81,7 @@ static mono_t passed_at(uint64_t id, void *arg)
 	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 	struct origin_probe_report report;
 
-	return control_origin_report(control, id, &report) ? report.passed_at : MONO_ZERO;
+	return origin_watch_report(control->watch, id, &report) ? report.passed_at : MONO_ZERO;
 }
 
 int control_ejector_new(struct control *control)

@@ -2,15 +2,12 @@
  *
  * admin: the GTM's admin routes /status, /explain and /drill/sight, and the registration of others.
  */
-#include "gtm/control/admin.h"
+#include "gtm/control/control_priv.h"
 
 #include <stdio.h>
 
 #include "core/base/error.h"
 #include "gtm/control/address_health.h"
-#include "gtm/control/admin_dnssec.h"
-#include "gtm/control/admin_override.h"
-#include "gtm/control/control_priv.h"
 #include "gtm/steer/status_brief.h"
 #include "gtm/steer/warnings.h"
 
@@ -32,12 +29,12 @@ static json_t *zones_json(const struct zone_set *zones)
 static void on_status(struct admin_request *request, void *arg)
 {
 	const struct control *control = arg;
-	const struct node_conf *node = &control_plan(control)->gtm->node;
+	const struct node_conf *node = &control->plan->gtm->node;
 	CLEANUP(json_drop)
 	json_t *root = json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "program", "meridian-gtm",
 				 "version", MERIDIAN_VERSION, "node", node->name, "region",
-				 node->region, "zones", zones_json(control_plan(control)->zones),
-				 "steering", steer_to_json(control_world(control)->steer));
+				 node->region, "zones", zones_json(control->plan->zones),
+				 "steering", steer_to_json(control->world->steer));
 
 	if (!root) {
 		admin_fail(request, 500, "out of memory");
@@ -45,16 +42,15 @@ static void on_status(struct admin_request *request, void *arg)
 	}
 	json_object_set_new(
 		root, "overrides",
-		orders_to_json(pilot_orders(control_pilot(control)), control_moment(control).now));
+		orders_to_json(pilot_orders(control->pilot), control_moment(control).now));
 	json_object_set_new(root, "probes", control_probes_json(control));
 	json_object_set_new(root, "addresses", control_addresses_json(control));
 	json_object_set_new(root, "drill_fault", fault_point_to_json(control->daemon.faults));
-	json_object_set_new(
-		root, "warnings",
-		steer_warnings(&control_plan(control)->steering.conf, control_view(control)));
-	address_health_warn(pilot_course(control_pilot(control))->unreachable, root);
-	if (control_view(control))
-		json_object_set_new(root, "view", view_to_json(control_view(control)));
+	json_object_set_new(root, "warnings",
+			    steer_warnings(&control->plan->steering.conf, control->daemon.view));
+	address_health_warn(pilot_course(control->pilot)->unreachable, root);
+	if (control->daemon.view)
+		json_object_set_new(root, "view", view_to_json(control->daemon.view));
 	admin_say(request, TAKE(root));
 }
 
@@ -126,7 +122,7 @@ static bool client_from_text(const char *text, struct client_net *ret_client)
 static void on_explain(struct admin_request *request, void *arg)
 {
 	const struct control *control = arg;
-	const struct steer_conf *steer = &control_plan(control)->steering.conf;
+	const struct steer_conf *steer = &control->plan->steering.conf;
 	const char *name = admin_query(request, "name");
 	const char *client_text = admin_query(request, "client");
 	struct client_net client;
@@ -136,15 +132,13 @@ static void on_explain(struct admin_request *request, void *arg)
 		admin_fail(request, 400, "expected ?name=NAME&client=PREFIX, such as 192.0.2.0/24");
 		return;
 	}
-	if (!find_name(steer, name, &index) &&
-	    !find_wildcard(control_plan(control)->zones, name, &index)) {
+	if (!find_name(steer, name, &index) && !find_wildcard(control->plan->zones, name, &index)) {
 		fail_unknown(request, steer, name);
 		return;
 	}
 	CLEANUP(json_drop)
-	json_t *root =
-		steer_explain(control_world(control)->steer, index, &client,
-			      pilot_survey(control_pilot(control)), control_moment(control).now);
+	json_t *root = steer_explain(control->world->steer, index, &client,
+				     pilot_survey(control->pilot), control_moment(control).now);
 	if (!root) {
 		admin_fail(request, 500, "out of memory");
 		return;
@@ -156,7 +150,7 @@ static void on_explain(struct admin_request *request, void *arg)
 static void on_sight(struct admin_request *request, void *arg)
 {
 	const struct control *control = arg;
-	const struct steer_conf *steer = &control_plan(control)->steering.conf;
+	const struct steer_conf *steer = &control->plan->steering.conf;
 	const char *name = admin_query(request, "name");
 	size_t index;
 
@@ -164,9 +158,9 @@ static void on_sight(struct admin_request *request, void *arg)
 		fail_unknown(request, steer, name ? name : "");
 		return;
 	}
-	json_t *sight = steer_sight(control_world(control)->steer, index, control_view(control));
+	json_t *sight = steer_sight(control->world->steer, index, control->daemon.view);
 	if (admin_query(request, "addresses"))
-		json_object_set_new(sight, "addresses", steer_owners(steer, control_view(control)));
+		json_object_set_new(sight, "addresses", steer_owners(steer, control->daemon.view));
 	admin_say(request, sight);
 }
 

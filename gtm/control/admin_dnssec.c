@@ -3,7 +3,7 @@
  * admin_dnssec: the admin routes /dnssec and /dnssec/ds-seen. They list the signed zones with their
  * keys, DS records and signature expiry, and confirm that the parent publishes a DS record.
  */
-#include "gtm/control/admin_dnssec.h"
+#include "gtm/control/control_priv.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -106,7 +106,7 @@ static json_t *zone_json(const struct gtm_zone_conf *conf, const struct zone *zo
 
 static void on_dnssec(struct admin_request *request, void *arg)
 {
-	const struct gtm_plan *plan = control_plan(arg);
+	const struct gtm_plan *plan = OBJ_CAST(struct control, arg, CONTROL_KIND)->plan;
 	json_t *zones = json_array();
 
 	for (size_t i = 0; i < plan->gtm->dns.n_zones; i++) {
@@ -154,8 +154,8 @@ static void fail_to_record(struct admin_request *request, const char *directory,
 
 static void on_ds_seen(struct admin_request *request, void *arg)
 {
-	const struct gtm_zone_conf *zone =
-		find_zone(control_plan(arg), admin_query(request, "zone"));
+	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	const struct gtm_zone_conf *zone = find_zone(control->plan, admin_query(request, "zone"));
 	uint64_t tag;
 
 	if (!span_to_u64(span_str(admin_query(request, "key")), UINT16_MAX, &tag)) {

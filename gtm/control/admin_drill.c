@@ -4,7 +4,7 @@
  * names, addresses and time limits that a drill file omits. Times are upper bounds without packet
  * loss.
  */
-#include "gtm/control/admin_drill.h"
+#include "gtm/control/control_priv.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -108,18 +108,18 @@ static const char *edge_of(const struct view *view, const char *region, const ch
 
 static json_t *regions_json(struct control *control, size_t index)
 {
-	const struct steer_conf *steer = &control_plan(control)->steering.conf;
+	const struct steer_conf *steer = &control->plan->steering.conf;
 	const struct steer_name_conf *name = &steer->names[index];
 	struct prefix subnets[STEER_MAX_REGIONS];
 	char text[PREFIX_TEXT_MAX];
 	json_t *regions = json_array();
 
-	steer_find_subnets(control_world(control)->steer, index, subnets);
+	steer_find_subnets(control->world->steer, index, subnets);
 	for (size_t i = 0; i < name->n_regions; i++) {
 		const uint8_t at = name->regions[i];
 		const char *region = steer->regions[at].name;
 		const struct recovery recovery = recovery_after_failure(
-			control_pilot(control), steer_conf_service(steer, name->service), at,
+			control->pilot, steer_conf_service(steer, name->service), at,
 			control_moment(control).now);
 		const json_int_t return_after_ms =
 			MIN(steer->rules->health.return_after_ms, recovery.wait_ms);
@@ -128,7 +128,7 @@ static json_t *regions_json(struct control *control, size_t index)
 			regions,
 			json_pack("{s:s, s:s*, s:s*, s:I, s:I, s:I}", "region", region, "subnet",
 				  subnets[at].len ? prefix_text(&subnets[at], text) : NULL, "edge",
-				  edge_of(control_view(control), region, name->service),
+				  edge_of(control->daemon.view, region, name->service),
 				  "return_after_ms", return_after_ms, "slow_start_ms",
 				  (json_int_t)recovery.slow_start_ms, "flap_penalty_ms",
 				  recovery.wait_ms - return_after_ms + recovery.damping_ms));
@@ -158,9 +158,9 @@ static void add_members(json_t *root, const struct view *view)
 void drill_settings_answer(struct admin_request *request, void *arg)
 {
 	struct control *control = arg;
-	const struct gtm_plan *plan = control_plan(control);
+	const struct gtm_plan *plan = control->plan;
 	const struct steer_conf *steer = &plan->steering.conf;
-	const struct view *view = control_view(control);
+	const struct view *view = control->daemon.view;
 	const char *wanted = admin_query(request, "name");
 	const size_t index = find_name(steer, wanted);
 	char why[256];
@@ -181,7 +181,7 @@ void drill_settings_answer(struct admin_request *request, void *arg)
 	json_t *root = json_pack(
 		"{s:s, s:s, s:I, s:b, s:o, s:o, s:o}", "name", name->name, "service", name->service,
 		"ttl_ms", (json_int_t)name->ttl_s * MS_PER_S, "ipv6",
-		steer_is_ipv6_only(control_world(control)->steer, index), "dns",
+		steer_is_ipv6_only(control->world->steer, index), "dns",
 		dns_json(&plan->gtm->dns, view), "timings", timings_json(plan->gtm, name->service),
 		"regions", regions_json(control, index));
 

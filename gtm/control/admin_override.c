@@ -3,7 +3,7 @@
  * admin_override: the admin route /override, with which an operator sets a region up, down or
  * drained, whatever its health. Functions that return a string return an error message, or NULL.
  */
-#include "gtm/control/admin_override.h"
+#include "gtm/control/control_priv.h"
 
 #include "core/base/error.h"
 #include "core/log/log.h"
@@ -65,13 +65,13 @@ static const char *read_what(const struct admin_request *request, struct order *
 static const char *read_whom(const struct admin_request *request, const struct control *control,
 			     struct order *order)
 {
-	const struct steer_conf *conf = &control_plan(control)->steering.conf;
+	const struct steer_conf *conf = &control->plan->steering.conf;
 	bool is_text = read_text(request, "region", order->region, sizeof(order->region)) &&
 		       read_text(request, "service", order->service, sizeof(order->service));
 
 	if (!is_text)
 		return "invalid region or service name";
-	if (order->kind == ORDER_CLEAR && orders_name(pilot_orders(control_pilot(control)), order))
+	if (order->kind == ORDER_CLEAR && orders_name(pilot_orders(control->pilot), order))
 		return NULL;
 	if (ground_region(conf->ground, span_str(order->region)) == NO_REGION)
 		return "there is no such region in this GTM's `regions`";
@@ -88,7 +88,7 @@ static const char *give(const struct admin_request *request, struct control *con
 	wrong = wrong ? wrong : read_whom(request, control, &order);
 	if (wrong)
 		return wrong;
-	if (orders_give(pilot_orders(control_pilot(control)), &order, control_moment(control)) < 0)
+	if (orders_give(pilot_orders(control->pilot), &order, control_moment(control)) < 0)
 		return "too many overrides are in force: clear one first";
 	LOG_INFO("steer.override", kv_str("region", order.region), kv_str("service", order.service),
 		 kv_str("kind", order_kind_name(order.kind)),
@@ -110,7 +110,7 @@ static void on_override(struct admin_request *request, void *arg)
 	CLEANUP(json_drop)
 	json_t *root = json_pack(
 		"{s:o}", "overrides",
-		orders_to_json(pilot_orders(control_pilot(control)), control_moment(control).now));
+		orders_to_json(pilot_orders(control->pilot), control_moment(control).now));
 	admin_say(request, TAKE(root));
 }
 

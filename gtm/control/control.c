@@ -3,9 +3,7 @@
  * control: the GTM's hooks for daemon/lifecycle: what it adds to start-up, binary upgrade and
  * shutdown.
  */
-#include "gtm/control/admin.h"
 #include "gtm/control/control_priv.h"
-#include "gtm/control/overview.h"
 
 enum { COOKIE_ROTATION_MS = 24 * 3600 * 1000 };
 
@@ -217,20 +215,3 @@ const struct daemon_ops gtm_daemon_ops = {
 	.fini = gtm_fini,
 	.destroy = gtm_destroy,
 };
-
-/* ---- for the operator's pages -------------------------------------------------------------- */
-
-const struct gtm_plan *control_plan(const struct control *control)
-{
-	return control->plan;
-}
-
-const struct gtm_world *control_world(const struct control *control)
-{
-	return control->world;
-}
-
-const struct view *control_view(const struct control *control)
-{
-	return control->daemon.view;
-}

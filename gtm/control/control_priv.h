@@ -10,9 +10,11 @@
 #include "core/base/obj.h"
 #include "core/event/thread_pool.h"
 #include "core/log/log.h"
+#include "gtm/conf/compiled.h"
 #include "gtm/control/control.h"
 #include "gtm/keys/ds_check.h"
 #include "gtm/keys/resign_timer.h"
+#include "gtm/policy/planner.h"
 #include "gtm/worker/worker.h"
 #include "gtm/xfr/notify_out.h"
 #include "gtm/xfr/refresh.h"
@@ -47,8 +49,7 @@ struct control {
 	uint64_t gates_saved;          /* hash last saved */
 	mono_t gates_at;               /* the next comparison */
 	mono_t logbook_at;             /* the next full save */
-	/* Owned. One thread for slow jobs: compiling a configuration, loading transferred zones,
-	 * signing. */
+	/* Owned. One thread for slow jobs: reloads, loading transferred zones, signing. */
 	struct errands *toil;
 	struct state_writer *state_writer; /* of the logbook */
 	_Atomic bool ending;               /* the running job should give up */
@@ -65,7 +66,7 @@ struct control {
 
 #define CONTROL_KIND OBJ_KIND('g', 'c', 't', 'l')
 
-/* ---- zones.c ------------------------------------------------------------------------ */
+/* ---- zones.c --------------------------------------------------------------------------------- */
 
 /* Rebuilds the steering table, and sends it and the zones to the workers. Errors: -ENOMEM, -EIO. */
 int control_renew_world(struct control *control);
@@ -74,22 +75,29 @@ int control_open_zones(struct control *control);
 /* Points re-signing, zone transfers, DS checks and probes at the current configuration. */
 void control_watch_zones(struct control *control);
 
-/* ---- steering.c ------------------------------------------------------------------------ */
+/* ---- steering.c ------------------------------------------------------------------------------ */
 
+struct moment control_moment(const struct control *control);
+/* Runs the planner now, updates the answers and publishes the results. */
+void control_steer(struct control *control);
 /* Creates the planner and the table for the current configuration, from the previous planner or the
  * saved state. Errors: -ENOMEM, -EIO; the previous ones stay in use. */
 int control_renew_pilot(struct control *control);
-/* warnings.c. Call at least once a second. */
-void control_log_warnings(struct control *control);
 void gtm_view_changed(void *control);
 void control_on_digest(const char *region, const struct member_id *from,
 		       const struct digest_row *rows, size_t n, void *arg);
 
-/* ---- gauges.c ----------------------------------------------------------------------- */
+/* ---- admin*.c, overview.c, gauges.c ---------------------------------------------------------- */
 
+/* These three register routes. Errors: those of admin_page(). */
+int gtm_admin_pages(struct admin *admin, struct control *control);
+int dnssec_page(struct admin *admin, struct control *control);
+int override_page(struct admin *admin, struct control *control);
+void drill_settings_answer(struct admin_request *request, void *control);
+json_t *gtm_overview(void *control); /* owned by the caller; NULL: out of memory */
 void gtm_write_gauges(struct metric_sheet *sheet, void *control);
 
-/* ---- saved_state.c ---------------------------------------------------------------------- */
+/* ---- saved_state.c --------------------------------------------------------------------------- */
 
 /* Writes a state file's path into SMALL_FILE_PATH_MAX bytes. False if there is no directory for it,
  * or a successor owns the files. */
@@ -101,19 +109,20 @@ void control_keep_logbook(struct control *control);
 /* Writes all, and frees `state_writer`. */
 void control_close_logbook(struct control *control);
 
-/* ---- steered_signing.c -------------------------------------------------------------------------
- */
+/* ---- steered_signing.c ----------------------------------------------------------------------- */
 
 /* Starts re-signing the steered names if that is due. The answers change when it has finished. */
 void control_look_at_book(struct control *control);
 
-/* ---- drill.c ------------------------------------------------------------------------ */
+/* ---- drill.c --------------------------------------------------------------------------------- */
 
+/* The running and past drills, and the incident flag. Owned by the caller. */
+json_t *control_drills_json(const struct control *control);
 int control_open_drills(struct control *control); /* Errors: -ENOMEM. */
 /* Call with each view, and once a second. */
 void control_review_drills(struct control *control);
 
-/* ---- acme.c ------------------------------------------------------------------------- */
+/* ---- acme.c ---------------------------------------------------------------------------------- */
 
 /* Call with each view. The next steering step serves the changes. */
 void control_review_challenges(struct control *control);
@@ -121,8 +130,12 @@ void control_review_challenges(struct control *control);
 struct overlay *control_overlay(struct control *control);
 void control_close_challenges(struct control *control);
 
-/* ---- probes.c ----------------------------------------------------------------------- */
+/* ---- probes.c -------------------------------------------------------------------------------- */
 
+/* This member's probe results. Owned by the caller. */
+json_t *control_probes_json(const struct control *control);
+/* As address_health_to_json(). */
+json_t *control_addresses_json(const struct control *control);
 /* Errors: -ENOMEM. */
 int control_open_probes(struct control *control);
 void control_close_probes(struct control *control);
@@ -130,7 +143,7 @@ void control_close_probes(struct control *control);
 void control_review_probes(struct control *control);
 void control_review_probes_now(struct control *control);
 
-/* ---- sockets.c ---------------------------------------------------------------------- */
+/* ---- sockets.c ------------------------------------------------------------------------------- */
 
 /* Binds the sockets of all workers; the caller frees the array. Errors: those of sock_get(), which
  * are logged and added to the configuration's errors. */
@@ -142,6 +155,6 @@ int control_get_handover(struct control *control, int *ret_fd);
 /* Gives each worker its sockets. Errors: those of gtm_worker_set_sockets(). */
 int control_deal_sockets(struct control *control, const struct port_socket *sockets);
 
-/* ---- reload.c ----------------------------------------------------------------------- */
+/* ---- reload.c -------------------------------------------------------------------------------- */
 
 extern const struct reload_program gtm_reload_program;

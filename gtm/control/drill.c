@@ -8,7 +8,6 @@
 #include "core/base/hash.h"
 #include "core/base/small_file.h"
 #include "core/state/format_version.h"
-#include "gtm/control/admin_drill.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/drill/admin_plan.h"
 #include "gtm/drill/admin_registry.h"

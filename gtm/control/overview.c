@@ -3,7 +3,7 @@
  * overview: the GTM's part of the dashboard (daemon/dashboard/overview.h): regions, the state of
  * each site, the resulting client flows, overrides and drills.
  */
-#include "gtm/control/overview.h"
+#include "gtm/control/control_priv.h"
 
 #include <math.h>
 
@@ -147,15 +147,16 @@ static json_t *regions_json(const struct course *course)
 	return regions;
 }
 
-json_t *gtm_overview(void *control)
+json_t *gtm_overview(void *arg)
 {
-	struct pilot *pilot = control_pilot(control);
+	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct pilot *pilot = control->pilot;
 	const struct course *course = pilot_course(pilot);
 	json_t *decided = json_pack(
-		"{s:s, s:o, s:o, s:o, s:o}", "steered_by", control_plan(control)->gtm->node.name,
-		"regions", regions_json(course), "services", services_json(pilot), "overrides",
+		"{s:s, s:o, s:o, s:o, s:o}", "steered_by", control->plan->gtm->node.name, "regions",
+		regions_json(course), "services", services_json(pilot), "overrides",
 		orders_to_json(pilot_orders(pilot), control_moment(control).now), "warnings",
-		steer_warnings(course->conf, control_view(control)));
+		steer_warnings(course->conf, control->daemon.view));
 
 	address_health_warn(course->unreachable, decided);
 	json_object_set_new(decided, "drills", control_drills_json(control));

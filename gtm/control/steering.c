@@ -5,10 +5,9 @@
  */
 #include "gtm/control/control_priv.h"
 
-struct pilot *control_pilot(const struct control *control)
-{
-	return control->pilot;
-}
+#include "gtm/steer/warnings.h"
+
+enum { WARNINGS_MS = 2000 };
 
 struct moment control_moment(const struct control *control)
 {
@@ -63,6 +62,34 @@ void control_steer(struct control *control)
 	control_keep_logbook(control);
 }
 
+/* Logs each steering warning once, when two checks in a row have found it. A mismatch that lasts
+ * only while members join is not logged. */
+static void log_steering_warnings(struct control *control)
+{
+	mono_t now = loop_now(control->loop);
+	const json_t *item;
+	size_t i;
+
+	if (mono_before(now, control->warnings_at))
+		return;
+	control->warnings_at = mono_add_ms(now, WARNINGS_MS);
+	CLEANUP(json_drop)
+	json_t *messages = steer_warnings(&control->plan->steering.conf, control->daemon.view);
+	json_t *found = json_object();
+
+	json_array_foreach(messages, i, item)
+	{
+		const char *message = json_string_value(item);
+		const json_t *is_logged = json_object_get(control->warnings, message);
+
+		if (json_is_false(is_logged))
+			LOG_WARN("steer.misconfigured", kv_str("msg", message));
+		json_object_set_new(found, message, json_boolean(is_logged != NULL));
+	}
+	json_decref(control->warnings);
+	control->warnings = found;
+}
+
 static void on_steer(void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
@@ -70,7 +97,7 @@ static void on_steer(void *arg)
 	loop_timer_set(&control->steer_timer, mono_add_ms(loop_now(control->loop), MS_PER_S));
 	control_steer(control);
 	control_review_drills(control);
-	control_log_warnings(control);
+	log_steering_warnings(control);
 }
 
 /* Steering is deferred, so that views that arrive while a large table is built are coalesced. */
