@@ -6,8 +6,10 @@
 #include "core/base/small_file.h"
 
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -138,6 +140,20 @@ int small_file_path(const char *folder, const char *name, char *ret_path)
 	int n = snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s/%s", folder, name);
 
 	return n < 0 || n >= SMALL_FILE_PATH_MAX ? err_new(-ENAMETOOLONG) : 0;
+}
+
+bool storage_has_space(const char *path)
+{
+	char copy[SMALL_FILE_PATH_MAX];
+	struct statvfs fs;
+
+	snprintf(copy, sizeof(copy), "%s", path);
+	char *directory = dirname(copy);
+	if (statvfs(directory, &fs) < 0 && statvfs(dirname(directory), &fs) < 0)
+		return true;
+	/* File systems without a limit report a total of 0. */
+	return !(fs.f_flag & ST_RDONLY) && (fs.f_bfree > 0 || fs.f_blocks == 0) &&
+	       (fs.f_ffree > 0 || fs.f_files == 0);
 }
 
 void hex_write(struct span bytes, char *text)

@@ -34,6 +34,10 @@ int small_file_check_private(const char *path);
 enum { SMALL_FILE_PATH_MAX = 1024 };
 /* "folder/name" into `ret_path` (SMALL_FILE_PATH_MAX). Errors: -ENAMETOOLONG. */
 int small_file_path(const char *folder, const char *name, char *ret_path);
+/* False if statvfs() shows that the file system for `path` is full or read-only. The directory need
+ * not exist yet. */
+bool storage_has_space(const char *path);
+enum { STORAGE_RETRY_MS = 1000 }; /* between attempts to write to such a file system */
 
 /* Hexadecimal, lower case; `text` has room for 2 * bytes.len + 1. */
 void hex_write(struct span bytes, char *text);

@@ -13,7 +13,6 @@
 #include "core/base/json.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
-#include "core/state/save_retry.h"
 
 enum { JSON_PEEK_BYTES = 16 << 20, LOG_LINES_PER_S = 100 };
 
@@ -117,36 +116,4 @@ int format_read(const struct format *format, const char *path, struct buf *buf)
 	int r = format_check(format, path);
 
 	return err_pass(r < 0 ? r : small_file_read(path, buf));
-}
-
-static int write_or_retry(const struct format *format, const char *path, struct span bytes,
-			  mode_t mode, bool sync)
-{
-	storage_retry_cancel(path);
-	int r = format_check(format, path);
-	if (r == 0)
-		r = (sync ? small_file_write : small_file_write_soon)(path, bytes, mode);
-	if (storage_is_unwritable(r))
-		storage_retry_write(format, path, bytes, mode);
-	return err_pass(r);
-}
-
-int format_write(const struct format *format, const char *path, struct span bytes, mode_t mode)
-{
-	return write_or_retry(format, path, bytes, mode, true);
-}
-
-int format_write_soon(const struct format *format, const char *path, struct span bytes, mode_t mode)
-{
-	return write_or_retry(format, path, bytes, mode, false);
-}
-
-int format_remove(const struct format *format, const char *path)
-{
-	storage_retry_cancel(path);
-	int r = format_check(format, path);
-
-	if (r == 0 && unlink(path) < 0 && errno != ENOENT)
-		r = err_new(-errno);
-	return err_pass(r);
 }

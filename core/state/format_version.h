@@ -36,9 +36,5 @@ int format_check_version(const char *path, uint64_t version);
  * own read or write reports that. Other errors: -ENOMEM. */
 int format_check(const struct format *format, const char *path);
 
-/* format_check(), then small_file_read(), small_file_write(), small_file_write_soon(), unlink(). */
+/* format_check(), then small_file_read(). For logs and zone files; state files use state_file.h. */
 int format_read(const struct format *format, const char *path, struct buf *buf);
-int format_write(const struct format *format, const char *path, struct span bytes, mode_t mode);
-int format_write_soon(const struct format *format, const char *path, struct span bytes,
-		      mode_t mode);
-int format_remove(const struct format *format, const char *path);

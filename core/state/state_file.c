@@ -1,33 +1,193 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * state_file: JSON is YAML, so that there is one reader.
+ * state_file: saves state files, optionally in the background, and retries on a full disk.
+ *
+ * The retry thread and the writer thread each start on first use. The retry thread holds its lock
+ * while it writes, which orders its write before any newer one to the same file. The writer has a
+ * separate lock, so that a submission never waits for the disk. Its queue is a hash table by path,
+ * which keeps the order of insertion. The configuration parser reads JSON, a subset of YAML.
  */
 #include "core/state/state_file.h"
 
-#include "core/base/error.h"
+#include <bsd/sys/queue.h>
+#include <pthread.h>
+#include <stdio.h>
+
 #include "core/base/obj.h"
 #include "core/conf/conf_priv.h"
 #include "core/log/log.h"
-#include "core/state/format_version.h"
+#include "core/log/log_message.h"
 
-enum { MAX_BYTES = 8 << 20, MODE = 0600 };
+enum { MAX_JSON_BYTES = 8 << 20 };
 
-int saved_write(const char *path, const json_t *root, bool sync)
+const struct state_file state_plain = { .format = &format_plain, .mode = 0600 },
+			state_plain_cache = { .format = &format_plain,
+					      .mode = 0600,
+					      .no_sync = true },
+			state_json = { .format = &format_json, .mode = 0600 },
+			state_json_cache = { .format = &format_json,
+					     .mode = 0600,
+					     .no_sync = true };
+
+/* ---- retries --------------------------------------------------------------------------------- */
+
+struct pending {
+	LIST_ENTRY(pending) link;
+	const struct format *format;
+	char path[SMALL_FILE_PATH_MAX];
+	mode_t mode;
+	size_t len;
+	uint8_t bytes[];
+};
+
+static struct {
+	pthread_mutex_t lock; /* protects what follows */
+	pthread_cond_t stopped;
+	bool is_started, has_thread;
+	pthread_t thread;
+	LIST_HEAD(, pending) files;
+} retries = { .lock = PTHREAD_MUTEX_INITIALIZER, .stopped = PTHREAD_COND_INITIALIZER };
+
+static void pending_free(struct pending *file)
 {
-	struct buf text;
-	int r;
+	LIST_REMOVE(file, link);
+	explicit_bzero(file->bytes, file->len); /* it may be a keyring */
+	free(file);
+}
 
-	buf_init(&text, MAX_BYTES);
+static void retry_save(struct pending *file)
+{
+	if (!storage_has_space(file->path))
+		return;
+	int r = format_check(file->format, file->path);
+	if (r == 0)
+		r = small_file_write(file->path, span_of(file->bytes, file->len), file->mode);
+	if (storage_is_unwritable(r))
+		return;
+	if (r < 0)
+		LOG_ERROR("storage.unsaved", kv_str("file", file->path), kv_err(r),
+			  kv_str("msg", "the retried write failed; it is not retried again"));
+	else
+		LOG_INFO("storage.saved", kv_str("file", file->path));
+	pending_free(file);
+	if (LIST_EMPTY(&retries.files))
+		log_reminders_reset(); /* the next outage is reported at once */
+}
+
+static void *save_retry_thread(void *arg)
+{
+	struct pending *file, *next;
+	struct timespec until;
+
+	(void)arg;
+	pthread_mutex_lock(&retries.lock);
+	while (retries.is_started) {
+		clock_gettime(CLOCK_REALTIME, &until);
+		until.tv_sec += STORAGE_RETRY_MS / 1000;
+		pthread_cond_timedwait(&retries.stopped, &retries.lock, &until);
+		LIST_FOREACH_SAFE (file, &retries.files, link, next)
+			retry_save(file);
+	}
+	pthread_mutex_unlock(&retries.lock);
+	return NULL;
+}
+
+void state_files_stop_retries(void)
+{
+	struct pending *file, *next;
+
+	pthread_mutex_lock(&retries.lock);
+	bool has_thread = retries.has_thread;
+	retries.is_started = retries.has_thread = false;
+	LIST_FOREACH_SAFE (file, &retries.files, link, next)
+		pending_free(file);
+	pthread_cond_signal(&retries.stopped);
+	pthread_mutex_unlock(&retries.lock);
+	if (has_thread)
+		pthread_join(retries.thread, NULL);
+}
+
+/* Before each write or removal, so that a retry cannot undo it. */
+static void save_retry_cancel(const char *path)
+{
+	struct pending *file, *next;
+
+	pthread_mutex_lock(&retries.lock);
+	LIST_FOREACH_SAFE (file, &retries.files, link, next) {
+		if (strcmp(file->path, path) == 0)
+			pending_free(file);
+	}
+	pthread_mutex_unlock(&retries.lock);
+}
+
+void state_file_retry(const struct state_file *kind, const char *path, struct span bytes)
+{
+	struct pending *file = malloc(sizeof(*file) + bytes.len);
+
+	MUST(!kind->no_retry);
+	if (!file)
+		return;
+	*file = (struct pending){ .format = kind->format, .mode = kind->mode, .len = bytes.len };
+	snprintf(file->path, sizeof(file->path), "%s", path);
+	if (bytes.len)
+		memcpy(file->bytes, bytes.at, bytes.len);
+	save_retry_cancel(path);
+	pthread_mutex_lock(&retries.lock);
+	LIST_INSERT_HEAD(&retries.files, file, link);
+	if (!retries.is_started || strlen(path) >= sizeof(file->path))
+		pending_free(file);
+	else if (!retries.has_thread)
+		retries.has_thread =
+			pthread_create(&retries.thread, NULL, save_retry_thread, NULL) == 0;
+	pthread_mutex_unlock(&retries.lock);
+}
+
+/* ---- loading and saving ---------------------------------------------------------------------- */
+
+int state_file_load(const struct state_file *file, const char *path, struct buf *buf)
+{
+	return format_read(file->format, path, buf);
+}
+
+int state_file_save(const struct state_file *file, const char *path, struct span bytes)
+{
+	MUST(!(file->mode & ~0644U));
+	save_retry_cancel(path);
+	int r = format_check(file->format, path);
+	if (r == 0 && file->no_sync)
+		r = small_file_write_soon(path, bytes, file->mode);
+	else if (r == 0)
+		r = small_file_write(path, bytes, file->mode);
+	if (storage_is_unwritable(r) && !file->no_retry)
+		state_file_retry(file, path, bytes);
+	return err_pass(r);
+}
+
+int state_file_create(const struct state_file *file, const char *path, struct span bytes)
+{
+	MUST(!(file->mode & ~0644U) && !file->no_sync);
+	return small_file_create(path, bytes, file->mode);
+}
+
+int state_file_remove(const struct state_file *file, const char *path)
+{
+	save_retry_cancel(path);
+	int r = format_check(file->format, path);
+
+	if (r == 0 && unlink(path) < 0 && errno != ENOENT)
+		r = err_new(-errno);
+	return err_pass(r);
+}
+
+int state_file_save_json(const struct state_file *file, const char *path, const json_t *root)
+{
+	CLEANUP(buf_fini) struct buf text;
+
+	MUST(file->format == &format_json);
+	buf_init(&text, MAX_JSON_BYTES);
 	json_into(&text, root);
 	buf_add_byte(&text, '\n');
-	if (text.failed)
-		r = err_new(-ENOMEM);
-	else if (sync)
-		r = format_write(&format_json, path, buf_span(&text), MODE);
-	else
-		r = format_write_soon(&format_json, path, buf_span(&text), MODE);
-	buf_fini(&text);
-	return err_pass(r);
+	return text.failed ? err_new(-ENOMEM) : state_file_save(file, path, buf_span(&text));
 }
 
 static void log_damaged(const char *path, unsigned line, unsigned column, const char *reason)
@@ -37,15 +197,15 @@ static void log_damaged(const char *path, unsigned line, unsigned column, const 
 		  kv_str("so", "the file is ignored"));
 }
 
-int saved_read(const char *path, const struct conf_section *section, struct conf **ret_conf,
-	       void **ret_root)
+int state_file_load_json(const char *path, const struct conf_section *section,
+			 struct conf **ret_conf, void **ret_root)
 {
 	CLEANUP(buf_fini) struct buf text;
 
 	*ret_conf = NULL;
 	*ret_root = NULL;
-	buf_init(&text, MAX_BYTES);
-	int r = format_read(&format_json, path, &text);
+	buf_init(&text, MAX_JSON_BYTES);
+	int r = state_file_load(&state_json, path, &text);
 	if (r < 0 && r != -ENOENT && r != -FORMAT_ENEWER)
 		log_damaged(path, 0, 0, err_text(r));
 	if (r < 0)
@@ -60,4 +220,105 @@ int saved_read(const char *path, const struct conf_section *section, struct conf
 		*ret_root = NULL;
 	}
 	return 0;
+}
+
+/* ---- background writes ----------------------------------------------------------------------- */
+
+static struct {
+	pthread_mutex_t lock; /* protects what follows */
+	pthread_cond_t changed;
+	pthread_t thread;
+	struct state_write *queue;
+	bool is_started, has_thread, is_writing;
+} writer = { .lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER };
+
+static void *state_writer_thread(void *arg)
+{
+	(void)arg;
+	pthread_mutex_lock(&writer.lock);
+	while (writer.queue || writer.is_started) {
+		struct state_write *write = writer.queue;
+
+		if (!write) {
+			pthread_cond_wait(&writer.changed, &writer.lock);
+			continue;
+		}
+		TABLE_DELETE(writer.queue, write);
+		writer.is_writing = true;
+		pthread_mutex_unlock(&writer.lock);
+		write->run(write);
+		write->free(write);
+		pthread_mutex_lock(&writer.lock);
+		writer.is_writing = false;
+		pthread_cond_broadcast(&writer.changed);
+	}
+	pthread_mutex_unlock(&writer.lock);
+	return NULL;
+}
+
+/* With the lock held. *ret_older is the queued write that `write` replaces, if there is one. */
+static bool enqueue_write(struct state_write *write, struct state_write **ret_older)
+{
+	struct state_write *older;
+
+	if (!writer.has_thread && pthread_create(&writer.thread, NULL, state_writer_thread, NULL))
+		return false;
+	writer.has_thread = true;
+	TABLE_FIND(writer.queue, span_str(write->path), older);
+	if (older) {
+		TABLE_DELETE(writer.queue, older);
+		write->must_sync |= older->must_sync;
+	}
+	*ret_older = older;
+	pthread_cond_broadcast(&writer.changed);
+	return TABLE_ADD(writer.queue, span_str(write->path), write);
+}
+
+void state_file_submit(struct state_write *write)
+{
+	struct state_write *older = NULL;
+
+	MUST(write->path[0] && write->run && write->free);
+	pthread_mutex_lock(&writer.lock);
+	bool is_queued = writer.is_started && enqueue_write(write, &older);
+	pthread_mutex_unlock(&writer.lock);
+	if (older)
+		older->free(older);
+	if (is_queued)
+		return;
+	state_files_flush();
+	write->run(write);
+	write->free(write);
+}
+
+void state_files_flush(void)
+{
+	pthread_mutex_lock(&writer.lock);
+	MUST(!writer.has_thread || !pthread_equal(writer.thread, pthread_self())); /* deadlock */
+	while (writer.queue || writer.is_writing)
+		pthread_cond_wait(&writer.changed, &writer.lock);
+	pthread_mutex_unlock(&writer.lock);
+}
+
+void state_files_start(void)
+{
+	pthread_mutex_lock(&retries.lock);
+	retries.is_started = true;
+	pthread_mutex_unlock(&retries.lock);
+	pthread_mutex_lock(&writer.lock);
+	writer.is_started = true;
+	pthread_mutex_unlock(&writer.lock);
+}
+
+void state_files_stop(void)
+{
+	pthread_mutex_lock(&writer.lock);
+	bool has_thread = writer.has_thread;
+	writer.is_started = writer.has_thread = false;
+	pthread_cond_broadcast(&writer.changed);
+	pthread_mutex_unlock(&writer.lock);
+	if (has_thread)
+		pthread_join(writer.thread, NULL);
+	MUST(!writer.queue);
+	state_files_stop_retries();
 }

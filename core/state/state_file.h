@@ -1,18 +1,67 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * state_file: what a program writes down for its next life: a JSON object in a file, which the
- * configuration's tables read back. People may read and write it, too; what is damaged is as good
- * as none, and the log says so. Control thread.
+ * state_file: loads, saves and removes the files in which a daemon keeps state across restarts
+ * (docs/reference/formats.md). Append-only logs and cache segments are not state files.
+ *
+ * A save replaces the whole file atomically. A file of a newer format is never loaded, replaced or
+ * removed: the call logs `format.newer` and returns -FORMAT_ENEWER. A save that fails on a full or
+ * read-only file system returns its error, and is then retried every second until it succeeds, or
+ * until the file is saved again or removed.
+ *
+ * Any thread, unless stated otherwise. Calls block on the disk; see state_file_submit().
  */
 #pragma once
 
+#include "core/base/hash_table.h"
 #include "core/base/json.h"
-#include "core/conf/conf.h"
+#include "core/state/format_version.h"
 
-/* Whole, by rename, for its owner alone. `sync`: waits for the disk; without it a power cut may
- * leave the file empty. Errors: -ENOMEM, -FORMAT_ENEWER, -errno. */
-int saved_write(const char *path, const json_t *root, bool sync);
-/* Unknown keys are skipped. *ret_conf is NULL when the file is missing, damaged or of a newer
- * format. Errors: -ENOMEM. */
-int saved_read(const char *path, const struct conf_section *section, struct conf **ret_conf,
-	       void **ret_root);
+struct conf;
+struct conf_section;
+
+/* How one kind of file is stored. */
+struct state_file {
+	const struct format *format;
+	mode_t mode;   /* exact, whatever the umask; only the owner may write */
+	bool no_sync;  /* for state that can be rebuilt: a power cut may leave the file empty */
+	bool no_retry; /* for a caller that treats a failed save as not having happened */
+};
+/* The usual kinds, with mode 0600. A cache has no_sync. */
+extern const struct state_file state_plain, state_plain_cache, state_json, state_json_cache;
+
+/* Appends the content to `buf`. Errors: -ENOENT, -EFBIG (over the limit of `buf`), -errno. */
+int state_file_load(const struct state_file *file, const char *path, struct buf *buf);
+int state_file_save(const struct state_file *file, const char *path, struct span bytes);
+/* For a key, which must never be overwritten: -EEXIST. Always syncs, and never retries. */
+int state_file_create(const struct state_file *file, const char *path, struct span bytes);
+/* A missing file is not an error. */
+int state_file_remove(const struct state_file *file, const char *path);
+/* Copies `bytes` and leaves the save to the retry thread, which always syncs. */
+void state_file_retry(const struct state_file *file, const char *path, struct span bytes);
+
+/* Parses a JSON object with a configuration table, and skips unknown keys. *ret_conf is NULL if the
+ * file is missing, damaged (logged as `saved.wrong`) or of a newer format. Errors: -ENOMEM. */
+int state_file_load_json(const char *path, const struct conf_section *section,
+			 struct conf **ret_conf, void **ret_root);
+int state_file_save_json(const struct state_file *file, const char *path, const json_t *root);
+
+/* A background save, embedded in a struct that owns the content. */
+struct state_write {
+	UT_hash_handle hh;
+	char path[SMALL_FILE_PATH_MAX];
+	bool must_sync; /* for run(); also set if the write that this one replaced had it */
+	void (*run)(struct state_write *write);  /* encodes, saves and logs errors */
+	void (*free)(struct state_write *write); /* on either thread */
+};
+/* Takes `write` and runs it on the writer thread, in order of submission. It replaces a queued
+ * write of the same path. Without a thread or memory, it runs before this returns. */
+void state_file_submit(struct state_write *write);
+/* Waits until all submitted writes have finished. Not from run() or free(). */
+void state_files_flush(void);
+
+/* Control thread. Before the start and after the stop, nothing is retried and submitted writes run
+ * at once. The stop finishes the submitted writes and discards the retries. */
+void state_files_start(void);
+void state_files_stop(void);
+/* Ends only the retries: after a binary upgrade, the files belong to the new process. */
+void state_files_stop_retries(void);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests of core/format: which files count as newer, and that nothing changes them.
+ * Tests of format_version: which files count as newer, and that nothing changes them.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 
 #include <stdio.h>
 
@@ -70,17 +70,17 @@ static void newer_file_is_not_read_replaced_or_removed(void **state)
 	(void)state;
 	buf_init(&text, 64);
 	assert_int_equal(small_file_write_soon(path, newer, 0600), 0);
-	assert_int_equal(format_read(&format_plain, path, &text), -FORMAT_ENEWER);
-	assert_int_equal(format_write(&format_plain, path, ours, 0600), -FORMAT_ENEWER);
-	assert_int_equal(format_write_soon(&format_plain, path, ours, 0600), -FORMAT_ENEWER);
-	assert_int_equal(format_remove(&format_plain, path), -FORMAT_ENEWER);
+	assert_int_equal(state_file_load(&state_plain, path, &text), -FORMAT_ENEWER);
+	assert_int_equal(state_file_save(&state_plain, path, ours), -FORMAT_ENEWER);
+	assert_int_equal(state_file_save(&state_plain_cache, path, ours), -FORMAT_ENEWER);
+	assert_int_equal(state_file_remove(&state_plain, path), -FORMAT_ENEWER);
 	assert_int_equal(small_file_read(path, &text), 0);
 	assert_true(span_eq(buf_span(&text), newer));
 
 	unlink(path);
-	assert_int_equal(format_write_soon(&format_plain, path, ours, 0600), 0);
-	assert_int_equal(format_remove(&format_plain, path), 0);
-	assert_int_equal(format_read(&format_plain, path, &text), -ENOENT);
+	assert_int_equal(state_file_save(&state_plain_cache, path, ours), 0);
+	assert_int_equal(state_file_remove(&state_plain, path), 0);
+	assert_int_equal(state_file_load(&state_plain, path, &text), -ENOENT);
 }
 
 int main(void)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests of core/storage. Full and read-only file systems: tests/e2e/test_full_disk.py.
+ * Tests of save_retry. Full and read-only file systems: tests/e2e/test_full_disk.py.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "core/state/save_retry.h"
+#include "core/state/state_file.h"
 
 #include <poll.h>
 #include <stdlib.h>
@@ -34,15 +34,15 @@ static void retry_never_overwrites_a_later_write(void **state)
 	(void)state;
 	assert_non_null(mkdtemp(directory));
 	assert_int_equal(chdir(directory), 0);
-	storage_retry_write(&format_plain, "early", SPAN_LIT("before the start"), 0600);
-	storage_retries_start();
-	storage_retry_write(&format_plain, "replaced", SPAN_LIT("old"), 0600);
-	assert_int_equal(format_write(&format_plain, "replaced", SPAN_LIT("new"), 0600), 0);
-	storage_retry_write(&format_plain, "removed", SPAN_LIT("old"), 0600);
-	assert_int_equal(format_remove(&format_plain, "removed"), 0);
-	storage_retry_write(&format_plain, "retried", SPAN_LIT("saved"), 0600);
+	state_file_retry(&state_plain, "early", SPAN_LIT("before the start"));
+	state_files_start();
+	state_file_retry(&state_plain, "replaced", SPAN_LIT("old"));
+	assert_int_equal(state_file_save(&state_plain, "replaced", SPAN_LIT("new")), 0);
+	state_file_retry(&state_plain, "removed", SPAN_LIT("old"));
+	assert_int_equal(state_file_remove(&state_plain, "removed"), 0);
+	state_file_retry(&state_plain, "retried", SPAN_LIT("saved"));
 	expect_file("retried", "saved");
-	storage_retries_stop();
+	state_files_stop();
 	expect_file("replaced", "new");
 	assert_int_equal(unlink("replaced") | unlink("retried"), 0);
 	assert_int_equal(rmdir(directory), 0); /* nothing else was written */

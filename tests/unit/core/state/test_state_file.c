@@ -14,6 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "core/conf/conf.h"
+
 struct note {
 	uint32_t n;
 };
@@ -51,8 +53,10 @@ static void next_life_reads_what_was_written(void **state)
 
 	(void)state;
 	for (int sync = 0; sync < 2; sync++) {
-		assert_int_equal(saved_write(path, root, sync), 0);
-		assert_int_equal(saved_read(path, &note_section, &conf, &note), 0);
+		assert_int_equal(
+			state_file_save_json(sync ? &state_json : &state_json_cache, path, root),
+			0);
+		assert_int_equal(state_file_load_json(path, &note_section, &conf, &note), 0);
 		assert_non_null(conf);
 		assert_int_equal(((struct note *)note)->n, 7);
 		conf_free(conf);
@@ -69,13 +73,13 @@ static void what_is_missing_or_damaged_is_nothing(void **state)
 
 	(void)state;
 	unlink(path);
-	assert_int_equal(saved_read(path, &note_section, &conf, &note), 0);
+	assert_int_equal(state_file_load_json(path, &note_section, &conf, &note), 0);
 	assert_null(conf);
 	FILE *file = fopen(path, "we");
 	assert_non_null(file);
 	fputs("{\"n\": 7", file);
 	fclose(file);
-	assert_int_equal(saved_read(path, &note_section, &conf, &note), 0);
+	assert_int_equal(state_file_load_json(path, &note_section, &conf, &note), 0);
 	assert_null(conf);
 	assert_null(note);
 }

@@ -2,7 +2,7 @@
  *
  * Tests of core/state_writer: order, replacement of waiting writes, and that none is lost.
  */
-#include "core/state/state_writer.h"
+#include "core/state/state_file.h"
 
 #include <semaphore.h>
 #include <setjmp.h>
@@ -40,7 +40,7 @@ static void job_free(struct state_write *write)
 	free(CONTAINER_OF(write, struct job, write));
 }
 
-static void submit(struct state_writer *writer, char path, char content, bool must_sync)
+static void submit(char path, char content, bool must_sync)
 {
 	struct job *job = malloc(sizeof(*job));
 
@@ -49,36 +49,34 @@ static void submit(struct state_writer *writer, char path, char content, bool mu
 		{ .path = { path }, .must_sync = must_sync, .run = job_run, .free = job_free },
 		content
 	};
-	state_writer_submit(writer, &job->write);
+	state_file_submit(&job->write);
 }
 
 static void only_the_newest_write_of_a_file_waits_for_a_hung_disk(void **state)
 {
-	struct state_writer *writer;
-
 	(void)state;
 	written[0] = '\0';
 	assert_int_equal(sem_init(&has_begun, 0, 0), 0);
 	assert_int_equal(sem_init(&may_go_on, 0, 0), 0);
-	assert_int_equal(state_writer_new(&writer), 0);
-	submit(writer, 'a', '!', false);
+	state_files_start();
+	submit('a', '!', false);
 	sem_wait(&has_begun);
-	submit(writer, 'a', '1', true);
-	submit(writer, 'b', '2', false);
-	submit(writer, 'a', '3', false);
+	submit('a', '1', true);
+	submit('b', '2', false);
+	submit('a', '3', false);
 	sem_post(&may_go_on);
-	state_writer_flush(writer);
+	state_files_flush();
 	assert_string_equal(written, "!23s");
-	submit(writer, 'a', '4', false);
-	state_writer_free(writer);
+	submit('a', '4', false);
+	state_files_stop();
 	assert_string_equal(written, "!23s4");
 }
 
-static void without_a_writer_it_is_written_at_once(void **state)
+static void before_the_start_it_is_written_at_once(void **state)
 {
 	(void)state;
 	written[0] = '\0';
-	submit(NULL, 'a', '1', false);
+	submit('a', '1', false);
 	assert_string_equal(written, "1");
 }
 
@@ -86,7 +84,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_the_newest_write_of_a_file_waits_for_a_hung_disk),
-		cmocka_unit_test(without_a_writer_it_is_written_at_once),
+		cmocka_unit_test(before_the_start_it_is_written_at_once),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
