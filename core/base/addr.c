@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * addr: text and bytes of addresses and prefixes. An IPv4 address that is mapped into IPv6 counts
- * as the IPv4 address everywhere but in the sockaddr itself, so that an access list written for
- * IPv4 holds on a dual socket too.
+ * addr: parses, formats and compares addresses and prefixes. An IPv4-mapped IPv6 address counts as
+ * IPv4 everywhere except in the sockaddr, so that IPv4 access lists apply on a dual-stack socket.
  */
 #include "core/base/addr.h"
 
@@ -17,7 +16,7 @@ enum { V4_NETWORK = 24, V6_NETWORK = 48 }; /* bits: addr_network() */
 
 static const uint8_t mapped_prefix[12] = { [10] = 0xff, [11] = 0xff };
 
-/* inet_pton() wants a NUL. False for what is too long to be an address. */
+/* inet_pton() needs a NUL-terminated copy. */
 static bool ip_from_text(struct span text, int family, void *at)
 {
 	char copy[INET6_ADDRSTRLEN];
@@ -166,7 +165,7 @@ static char *octet_put(char *at, unsigned octet)
 	return at;
 }
 
-/* As inet_ntop(), which takes printf() to it: each proxied request wants one. */
+/* Faster than inet_ntop(), which uses printf(). Every proxied request needs this text. */
 static void v4_text(const uint8_t *ip, char *text)
 {
 	for (size_t i = 0; i < V4_BYTES; i++) {
@@ -233,7 +232,7 @@ bool addr_ip_eq(const struct addr *a, const struct addr *b)
 			strncmp(a->un.sun_path, b->un.sun_path, sizeof(a->un.sun_path)) == 0);
 	if (!span_eq(ip, addr_ip(b)))
 		return false;
-	/* The same link-local address is another host on another link. */
+	/* The same link-local address on another link is a different host. */
 	return ip.len == V4_BYTES || a->v6.sin6_scope_id == b->v6.sin6_scope_id;
 }
 
@@ -347,8 +346,7 @@ bool prefix_parse(struct span text, struct prefix *ret_prefix)
 			return false;
 		if (prefix.len == V4_BYTES && !is_v4_text) {
 			if (bits < MAPPED_BITS)
-				return false; /* the marker of a mapped address lies past the length
-					       */
+				return false; /* the prefix would cut into ::ffff:0:0/96 */
 			bits -= MAPPED_BITS;
 		}
 		struct prefix cut = prefix_cut(prefix, (uint8_t)bits);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * addr: an IPv4, IPv6 or unix socket address, and an IP prefix. Values: copied freely, any thread.
+ * addr: IPv4, IPv6 and unix socket addresses, and IP prefixes (CIDR). Plain values; any thread.
  */
 #pragma once
 
@@ -20,30 +20,29 @@ struct addr {
 	};
 };
 
-/* "[2001:db8::1]:65535", "unix:/run/x.sock"; an IP alone. */
+/* For "[2001:db8::1]:65535" or "unix:/run/x.sock", and for an IP without a port. */
 enum { ADDR_TEXT_MAX = 128, IP_TEXT_MAX = 64 };
 
-/* `192.0.2.1:80`, `[::1]:443`, `unix:/run/x.sock`; the port is required. False when it is none of
- * these. */
+/* Parses `192.0.2.1:80`, `[::1]:443` or `unix:/run/x.sock`. The port is required. */
 bool addr_parse(struct span text, struct addr *ret_addr);
-/* An IP without a port: `192.0.2.1`, `2001:db8::1`, `[::1]`; the port is 0. */
+/* Parses an IP without a port: `192.0.2.1`, `2001:db8::1` or `[::1]`. The port is set to 0. */
 bool addr_parse_ip(struct span text, struct addr *ret_addr);
 /* An IPv4 peer of a dual-stack socket becomes a plain IPv4 address. */
 struct addr addr_from_sockaddr(const struct sockaddr *sa, socklen_t len);
-/* 4 or 16 raw bytes, network order; none when len is another. */
+/* `ip` has 4 or 16 bytes in network order. Any other length gives an empty address. */
 struct addr addr_from_ip(struct span ip, uint16_t port);
 
-/* Into `text` (ADDR_TEXT_MAX), with port, as addr_parse() reads it; "-" for none. Returns text. */
+/* Formats into `text` (ADDR_TEXT_MAX) as addr_parse() reads it; "-" if empty. Returns `text`. */
 const char *addr_text(const struct addr *addr, char *text);
-/* Into `text` (IP_TEXT_MAX), without port; "unix" for a unix one. */
+/* Formats into `text` (IP_TEXT_MAX) without the port; "unix" for a unix socket. */
 const char *addr_ip_text(const struct addr *addr, char *text);
 uint16_t addr_port(const struct addr *addr); /* 0 for unix */
 void addr_set_port(struct addr *addr, uint16_t port);
-/* The 4 or 16 bytes; an IPv4 mapped into IPv6 gives its 4; empty for unix. Borrowed from addr. */
+/* The 4 or 16 bytes, borrowed from `addr`; 4 for an IPv4-mapped address; empty for unix. */
 struct span addr_ip(const struct addr *addr);
 bool addr_eq(const struct addr *a, const struct addr *b); /* address and port */
 bool addr_ip_eq(const struct addr *a, const struct addr *b);
-bool addr_is_loopback(const struct addr *addr); /* unix counts */
+bool addr_is_loopback(const struct addr *addr); /* true for unix */
 bool addr_is_any(const struct addr *addr);      /* 0.0.0.0 or :: */
 struct addr addr_any(int family, uint16_t port);
 /* What `:PORT` listens on: one socket for IPv4 and IPv6, or 0.0.0.0 if the kernel has no IPv6. The
@@ -52,10 +51,10 @@ struct addr addr_all_interfaces(uint16_t port);
 bool addr_is_dual_stack(const struct addr *addr);
 /* Whether listeners on both would get the same clients: equal, or `:80` and `[::]:80`. */
 bool addr_shares_socket(const struct addr *a, const struct addr *b);
-/* Where somebody is, not who: the first address of its /24, or /48; a unix one as it is. */
+/* Anonymizes an address: the first one of its /24 or /48. A unix address is unchanged. */
 struct addr addr_network(const struct addr *addr);
 
-/* A prefix: family by `len`, bits past `bits` are zero. */
+/* `len` gives the address family. Bits after the first `bits` are zero. */
 struct prefix {
 	uint8_t ip[16];
 	uint8_t len;  /* 4 or 16; 0: none */
@@ -63,9 +62,9 @@ struct prefix {
 };
 enum { PREFIX_TEXT_MAX = 64 };
 
-/* `10.0.0.0/8`, `2001:db8::/32`, or an IP alone (all its bits). Bits set past the length: false. */
+/* Parses `10.0.0.0/8`, `2001:db8::/32`, or a single IP. False if host bits are set. */
 bool prefix_parse(struct span text, struct prefix *ret_prefix);
-/* The first `bits` of an address; bits is cut to the family's width. */
+/* The first `bits` of an address; `bits` is capped at the family's width. */
 struct prefix prefix_of(const struct addr *addr, uint8_t bits);
 struct prefix prefix_cut(struct prefix prefix, uint8_t bits);
 bool prefix_has(const struct prefix *prefix, const struct addr *addr);

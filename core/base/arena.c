@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * arena: chunks of one usual size from malloc; what is too large for one gets a chunk of its own,
- * behind the newest, so that the newest goes on being filled.
+ * arena: allocates from fixed-size chunks. A large allocation gets its own chunk, which is linked
+ * after the newest one, so that the free space there is still used.
  */
 #include "core/base/arena.h"
 
@@ -35,7 +35,7 @@ void arena_fini(struct arena *arena)
 	arena_init(arena, arena->max_bytes);
 }
 
-/* In builds with slow checks a reader of what is gone finds nonsense, not yesterday's truth. */
+/* With slow checks, a use after arena_reset() reads garbage instead of plausible stale data. */
 static void chunk_spoil(struct arena_chunk *chunk)
 {
 #if defined(MERIDIAN_SLOW_CHECKS)
@@ -78,7 +78,7 @@ static struct arena_chunk *chunk_new(size_t len)
 	return chunk;
 }
 
-/* The newest chunk becomes one of the usual size. */
+/* Starts a new chunk of the standard size. */
 static bool arena_extend(struct arena *arena)
 {
 	struct arena_chunk *chunk = chunk_new(USUAL_BYTES);
@@ -92,7 +92,6 @@ static bool arena_extend(struct arena *arena)
 	return true;
 }
 
-/* A chunk for these bytes alone. */
 static uint8_t *arena_take_large(struct arena *arena, size_t len)
 {
 	struct arena_chunk *chunk = chunk_new(len);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * arena: memory that is given back all at once. An exchange has one for its heads, keys and small
- * strings; it is emptied at the end and kept for the next. One thread at a time.
+ * arena: an allocator whose memory is freed all at once. An exchange has one for its headers, keys
+ * and small strings, and reuses it for the next request. One thread at a time.
  */
 #pragma once
 
@@ -10,24 +10,24 @@
 struct arena_chunk;
 struct arena {
 	struct arena_chunk *chunks; /* newest first; owned */
-	uint8_t *at, *end;          /* what is free in the newest */
+	uint8_t *at, *end;          /* the free part of the newest chunk */
 	size_t used_bytes;
 	size_t max_bytes;
 };
 
-/* Allocates nothing yet. Past max_bytes, arena_take() gives NULL: answer 431 or 500. */
+/* Allocates nothing yet. Past max_bytes, arena_take() returns NULL: answer 431 or 500. */
 void arena_init(struct arena *arena, size_t max_bytes);
 void arena_fini(struct arena *arena);
-/* All that was taken becomes invalid; the first chunk is kept for the next user. */
+/* Invalidates all allocations. One chunk is kept for reuse. */
 void arena_empty(struct arena *arena);
 
 /* Aligned for any type, not zeroed; NULL when full or out of memory. */
 void *arena_take(struct arena *arena, size_t len);
-/* The same, not aligned: for bytes. */
+/* As arena_take(), but not aligned. */
 uint8_t *arena_take_bytes(struct arena *arena, size_t len);
-/* Copies; .at is NULL on failure (also for an empty input: .at is then not NULL). */
+/* Copies the bytes. .at is NULL only on failure, not for an empty input. */
 struct span arena_copy(struct arena *arena, struct span bytes);
-/* Copies with a NUL behind; NULL on failure. */
+/* Copies the bytes and appends a NUL; NULL on failure. */
 char *arena_copy_str(struct arena *arena, struct span bytes);
 __attribute__((format(printf, 2, 3))) char *arena_printf(struct arena *arena, const char *fmt, ...);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * buf: a growing run of bytes. It doubles up to its limit and has always room for one byte more, so
- * that buf_text() can put a NUL there and cannot fail late.
+ * buf: a growable byte buffer. Its capacity doubles up to the limit, and always has one spare byte,
+ * so that buf_text() can add a NUL without failing.
  */
 #include "core/base/buf.h"
 
@@ -16,7 +16,7 @@ enum { FIRST_BYTES = 256 };
 
 void buf_init(struct buf *buf, size_t max_bytes)
 {
-	/* The limit is one short of what can be counted, for the NUL. */
+	/* The limit leaves space for the NUL without overflowing size_t. */
 	*buf = (struct buf){ .max_bytes = MIN(max_bytes, SIZE_MAX - 1) };
 }
 
@@ -117,7 +117,7 @@ void buf_printf(struct buf *buf, const char *fmt, ...)
 	va_copy(again, args);
 	int len = vsnprintf(NULL, 0, fmt, args);
 	va_end(args);
-	MUST(len >= 0); /* a wrong format is ours */
+	MUST(len >= 0); /* a bad format string is a bug */
 	uint8_t *at = buf_room(buf, (size_t)len);
 	if (at) {
 		vsnprintf((char *)at, (size_t)len + 1, fmt, again);

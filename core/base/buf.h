@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * buf: a growing run of bytes with a limit from birth. For text that is composed and for input that
- * arrives in pieces; body bytes travel in chains (core/base/chain.h). One thread at a time.
+ * buf: a growable byte buffer with a maximum size, for composing text and collecting input. Body
+ * bytes use chains instead (core/base/chain.h). One thread at a time.
  *
- * The error sticks: an append that does not fit (limit or memory) changes nothing and sets
- * `failed`, so that a writer of many pieces looks once, at the end.
+ * Errors are sticky: an append that exceeds the limit or runs out of memory changes nothing and
+ * sets `failed`, so that the caller checks only once, at the end.
  */
 #pragma once
 
@@ -20,22 +20,20 @@ struct buf {
 
 void buf_init(struct buf *buf, size_t max_bytes);
 void buf_fini(struct buf *buf);
-/* len = 0 and not failed; memory is kept. */
+/* Resets `len` and `failed`, and keeps the memory. */
 void buf_empty(struct buf *buf);
 
 void buf_add(struct buf *buf, struct span bytes);
 void buf_add_str(struct buf *buf, const char *s);
 void buf_add_byte(struct buf *buf, uint8_t byte);
-void buf_add_u16(struct buf *buf, size_t value); /* big-endian; more than fits: failed */
-/* %XX for each byte but letters, digits and "-._~" (RFC 3986 2.3): a part of a URL, or of a file's
- * name. */
+void buf_add_u16(struct buf *buf, size_t value); /* big-endian; fails above 65535 */
+/* Percent-encodes all bytes except letters, digits and "-._~" (RFC 3986 2.3). */
 void buf_add_percent(struct buf *buf, struct span bytes);
 __attribute__((format(printf, 2, 3))) void buf_printf(struct buf *buf, const char *fmt, ...);
 
-/* Room for at least n more bytes behind len, or NULL (and failed). Write, then buf_grew(). */
+/* Reserves n bytes after `len`, or fails and returns NULL. Write them, then call buf_grew(). */
 uint8_t *buf_room(struct buf *buf, size_t n);
 void buf_grew(struct buf *buf, size_t n);
-/* Drops n bytes from the front. */
 void buf_drop_front(struct buf *buf, size_t n);
 
 static inline struct span buf_span(const struct buf *buf)
@@ -43,6 +41,5 @@ static inline struct span buf_span(const struct buf *buf)
 	return span_of(buf->at, buf->len);
 }
 
-/* The text with a NUL behind it; "" when empty; NULL when failed. Borrowed until the next append.
- */
+/* The NUL-terminated text, borrowed until the next append; NULL if `failed` is set. */
 const char *buf_text(struct buf *buf);

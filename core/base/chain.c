@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * chain: a ring of slices, and the slab that the blocks come from. The slab keeps what came back,
- * for the next user: in steady state nothing is allocated.
+ * chain: a ring of slices, and the slab of blocks. The slab reuses freed blocks, so the steady
+ * state allocates nothing.
  */
 #include "core/base/chain.h"
 
@@ -16,7 +16,7 @@ struct slab {
 };
 
 #define SLAB_KIND OBJ_KIND('s', 'l', 'a', 'b')
-enum { MAX_KEPT = 256 }; /* blocks kept free: 4 MiB */
+enum { MAX_KEPT = 256 }; /* 4 MiB */
 
 void slice_owner_ref(struct slice_owner *owner)
 {
@@ -136,8 +136,8 @@ static struct slice *slice_at(struct chain *chain, unsigned i)
 	return &chain->slices[(chain->first + i) % CHAIN_SLICES];
 }
 
-/* True: the bytes lengthen the last slice, which has a reference to their owner already. Members,
- * not a struct: a slice that is composed and copied at once stalls on its own stores. */
+/* True if the bytes extend the last slice, which already references their owner. The parameters are
+ * not a struct, because copying a freshly built slice stalls on store forwarding. */
 static inline bool joined(struct chain *chain, const uint8_t *at, uint32_t len,
 			  const struct slice_owner *owner)
 {
@@ -260,7 +260,7 @@ int chain_iov(const struct chain *chain, struct iovec *iov, int max_iov)
 	for (int i = 0; i < n; i++) {
 		const struct slice *slice =
 			&chain->slices[(chain->first + (unsigned)i) % CHAIN_SLICES];
-		/* writev(2) reads only, but its iovec cannot say so. */
+		/* writev(2) only reads, but iov_base is not const. */
 		iov[i].iov_base = (void *)(uintptr_t)slice->at; // NOLINT(performance-no-int-to-ptr)
 		iov[i].iov_len = slice->len;
 	}
@@ -274,7 +274,7 @@ struct span chain_front(const struct chain *chain)
 	return chain->n ? span_of(slice->at, slice->len) : SPAN_NONE;
 }
 
-/* Copies as much of `from` as fits in a block of its own behind `to`. False: no block. */
+/* Copies the front of `from` into one new block, and appends it to `to`. False: no block. */
 static bool block_fill(struct chain *to, struct chain *from, struct slab *slab)
 {
 	struct block *block = slab_take(slab);
@@ -301,7 +301,7 @@ bool chain_squeeze(struct chain *chain, struct slab *slab)
 			break;
 	}
 	bool whole = chain_empty(chain);
-	/* What was not copied stays behind what was. */
+	/* The bytes that were not copied follow those that were. */
 	chain_move(&squeezed, chain, SIZE_MAX);
 	MUST(chain_empty(chain));
 	*chain = squeezed;

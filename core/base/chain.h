@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * chain: body bytes on their way through, by reference.
+ * chain: zero-copy buffers for body bytes, and the slab allocator for their blocks.
  *
- * Bytes lie in fixed blocks from a worker's slab, or in objects that several threads share (a
- * cached object). A slice is a window on either and holds one reference to its owner. A chain is a
- * short queue of slices with a hard limit: a full chain is the back-pressure. An idle connection
- * holds no block. A slab, its blocks and a chain belong to one thread; a shared owner may be held
- * by any.
+ * Bytes are stored in fixed blocks from a worker's slab, or in objects that threads share, such as
+ * a cached response. A slice is a range of either, and holds one reference to its owner. A chain is
+ * a short queue of slices; a full chain applies back-pressure. An idle connection holds no block. A
+ * slab, its blocks and a chain belong to one thread. Any thread may hold a shared owner.
  */
 #pragma once
 
@@ -16,7 +15,7 @@
 
 enum { BLOCK_BYTES = 16 * 1024, CHAIN_SLICES = 16 };
 
-/* Who owns a slice's bytes. A worker's block counts plainly, a shared object atomically. */
+/* The reference-counted owner of a slice's bytes. */
 struct slice_owner {
 	uint32_t n_refs;
 	bool shared;                                /* n_refs is atomic; release from any thread */
@@ -32,7 +31,7 @@ struct slice {
 void slice_owner_ref(struct slice_owner *owner);   /* NULL is fine */
 void slice_owner_unref(struct slice_owner *owner); /* NULL is fine */
 
-/* A block: bytes[0..len) are filled. Slices of it keep it alive. */
+/* bytes[0..len) are filled. Slices keep the block alive. */
 struct block {
 	struct slice_owner owner;
 	struct slab *slab;
@@ -41,21 +40,21 @@ struct block {
 	uint8_t bytes[BLOCK_BYTES];
 };
 
-/* The worker's blocks. At most max_blocks are out at a time. */
+/* A worker's block allocator. At most max_blocks are in use at a time. */
 struct slab;
 int slab_new(size_t max_blocks, struct slab **ret_slab);
-void slab_free(struct slab *slab); /* NULL is fine; no block may be out */
-/* One reference, for the caller; NULL at the limit or out of memory: wait and try again. */
+void slab_free(struct slab *slab); /* NULL is fine; no block may be in use */
+/* Returns one reference. NULL at the limit or out of memory: wait and try again. */
 struct block *slab_take(struct slab *slab);
 size_t slab_n_out(const struct slab *slab);
 bool slab_has_block(const struct slab *slab); /* under the limit */
-/* Half is out: nobody should hold more than he needs to go on. */
+/* Half of the blocks are in use: callers should hold only what they need to make progress. */
 bool slab_is_tight(const struct slab *slab);
-/* It was scarce, and half is not free again: whoever holds some without need lets others wait. */
+/* The slab was scarce and is still tight: holding spare blocks makes other connections wait. */
 bool slab_ran_short(const struct slab *slab);
-/* The last eighth is left, for heads and for what is to go out: bodies that come in should wait. */
+/* The last eighth is reserved for heads and output: reading of bodies should pause. */
 bool slab_is_scarce(const struct slab *slab);
-/* A quarter of that is left, for what is to go out alone: heads that come in should wait, too. */
+/* The last 1/32 is reserved for output: reading of heads should pause too. */
 bool slab_is_spent(const struct slab *slab);
 static inline void block_unref(struct block *block)
 {
@@ -76,22 +75,21 @@ static inline bool chain_full(const struct chain *chain)
 {
 	return chain->n == CHAIN_SLICES;
 }
-/* The slice's reference moves into the chain. Joins it to the last when the bytes are adjacent in
- * the same owner. The chain must not be full. */
+/* Moves the slice's reference into the chain, which must not be full. The slice is merged with the
+ * last one if their bytes are adjacent in the same owner. */
 void chain_push(struct chain *chain, struct slice slice);
-/* As chain_push, but takes a reference of its own on the block: bytes [from, from + len). */
+/* As chain_push() for the bytes [from, from + len), but takes a new reference to the block. */
 void chain_push_block(struct chain *chain, struct block *block, uint32_t from, uint32_t len);
-/* Moves at most max_bytes from one to the other, splitting a slice if need be; stops when `to` is
- * full. Returns the bytes moved. */
+/* Moves at most max_bytes, splitting a slice if necessary, and stops when `to` is full. Returns the
+ * number of bytes moved. */
 size_t chain_move(struct chain *to, struct chain *from, size_t max_bytes);
-/* What chain_move() took from a chain that nobody has touched since, or the end of it, goes back to
- * where it was. */
+/* Undoes chain_move(), or its last part. `chain` must not have changed since the move. */
 void chain_put_back(struct chain *chain, struct chain *front);
 /* Drops n bytes from the front; n <= bytes. */
 void chain_drop(struct chain *chain, size_t n);
 void chain_clear(struct chain *chain);
-/* Copies the bytes into as few blocks as they need, so that many short slices hold no more. False:
- * no block was left before all was copied; no byte is lost. */
+/* Compacts the bytes into as few blocks as possible, so that short slices do not pin many blocks.
+ * False if the slab ran out before all bytes were copied; no byte is lost. */
 bool chain_squeeze(struct chain *chain, struct slab *slab);
 /* Fills iov from the front; returns the number filled. */
 int chain_iov(const struct chain *chain, struct iovec *iov, int max_iov);

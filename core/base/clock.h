@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * clock: monotonic time as a type of its own, so that it cannot be added to a wall time or a
- * length by mistake. Durations are plain integers with their unit in the name.
+ * clock: monotonic time as a distinct type, so that it cannot be mixed with a wall time or a length
+ * by mistake. Durations are plain integers with their unit in the name.
  */
 #pragma once
 
@@ -20,7 +20,7 @@ typedef struct {
 #define MONO_NEVER ((mono_t){ INT64_MAX })
 #define MONO_ZERO  ((mono_t){ 0 })
 
-/* For measuring alone; everything else asks loop_now(). Any thread. */
+/* Only for measurements; other code uses loop_now(). Any thread. */
 static inline mono_t mono_read(void)
 {
 	struct timespec ts;
@@ -29,7 +29,7 @@ static inline mono_t mono_read(void)
 	return (mono_t){ (int64_t)ts.tv_sec * 1000000000 + ts.tv_nsec };
 }
 
-/* Since 1970, for what loop_wall_s() is too coarse for. Any thread. */
+/* Unix time, where loop_wall_s() is too coarse. Any thread. */
 static inline int64_t wall_read_us(void)
 {
 	struct timespec ts;

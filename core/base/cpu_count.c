@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cpu_count: see the header. A container may see its own cgroup mounted as the root while
- * /proc/self/cgroup has the host's path. Reading every ancestor, up to the root, covers that too.
+ * cpu_count: reads the cgroup CPU quota. A container may see its own cgroup mounted as the root
+ * while /proc/self/cgroup has the host's path. Reading every ancestor covers that case too.
  */
 #include "core/base/cpu_count.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * crypto: OpenSSL's EVP behind a few plain functions. What OpenSSL would look up by name at each
- * call (a lock and a search) is fetched once a process; a sealing context keeps its key schedule,
- * so that a datagram costs one nonce and its bytes.
+ * crypto: wraps OpenSSL's EVP. Algorithms are fetched once per process, because a lookup by name
+ * takes a lock and a search. An AEAD context keeps its key schedule, so that a datagram costs only
+ * setting the nonce and encrypting its bytes.
  */
 #include "core/base/crypto.h"
 
@@ -41,7 +41,7 @@ struct aead {
 	EVP_CIPHER_CTX *open;
 };
 
-/* Fetched once, kept until the process ends; NULL where OpenSSL has none. */
+/* Fetched once and never freed; NULL if OpenSSL lacks the algorithm. */
 static struct {
 	EVP_MD *sha1, *sha256;
 	EVP_KDF *hkdf;
@@ -137,7 +137,7 @@ bool crypto_from_base64(struct span text, uint8_t *ret_bytes, size_t *ret_len)
 
 	while (n_padding < 2 && n_padding < text.len && text.at[text.len - 1 - n_padding] == '=')
 		n_padding++;
-	/* OpenSSL would skip blanks around it, and take padding anywhere. */
+	/* OpenSSL would skip surrounding blanks, and accept padding anywhere. */
 	for (size_t i = 0; i < text.len; i++) {
 		if (text.at[i] <= ' ' || (text.at[i] == '=' && i < text.len - n_padding))
 			return false;
@@ -151,7 +151,7 @@ bool crypto_from_base64(struct span text, uint8_t *ret_bytes, size_t *ret_len)
 	return true;
 }
 
-/* 64: it is none. */
+/* 64 for an invalid digit. */
 static uint8_t url_digit(uint8_t byte)
 {
 	if (byte >= 'A' && byte <= 'Z')
@@ -163,7 +163,7 @@ static uint8_t url_digit(uint8_t byte)
 	return byte == '-' ? 62 : byte == '_' ? 63 : 64;
 }
 
-/* Bits that are left over must be zero: one text for the same bytes. */
+/* Leftover bits must be zero, so that the encoding is canonical. */
 bool crypto_from_base64url(struct span text, uint8_t *ret_bytes, size_t *ret_len)
 {
 	uint32_t bits = 0;
@@ -194,7 +194,7 @@ int crypto_hmac_sha256(struct span key, struct span bytes, uint8_t ret_hash[CRYP
 	return 0;
 }
 
-/* OpenSSL takes no NULL for an empty octet string, and no const. */
+/* OpenSSL accepts neither const nor NULL for an empty octet string. */
 static OSSL_PARAM octets_param(const char *name, struct span bytes)
 {
 	static uint8_t nothing;
@@ -231,7 +231,7 @@ int crypto_hkdf_sha256(struct span secret, struct span salt, struct span info, u
 int crypto_hmac(const char *digest, struct span secret, const struct span *parts, size_t n_parts,
 		uint8_t ret_mac[CRYPTO_MAX_MAC_BYTES], size_t *ret_len)
 {
-	char name[16]; /* OpenSSL wants it writable */
+	char name[16]; /* OpenSSL needs it writable */
 	static const uint8_t nothing;
 
 	methods_need();
@@ -261,8 +261,7 @@ void crypto_wipe(void *at, size_t len)
 	OPENSSL_cleanse(at, len);
 }
 
-/* A fresh key pair of this type (EVP_PKEY_ED25519, EVP_PKEY_X25519), raw; ret_public may be NULL.
- */
+/* Generates a raw key pair of EVP_PKEY_ED25519 or EVP_PKEY_X25519. ret_public may be NULL. */
 static int pair_generate(int type, uint8_t *ret_private, uint8_t *ret_public)
 {
 	CLEANUP(pkey_ctx_drop) EVP_PKEY_CTX *ctx = EVP_PKEY_CTX_new_id(type, NULL);
@@ -377,8 +376,7 @@ int exchange_generate(uint8_t ret_private[CRYPTO_KEY_BYTES], uint8_t ret_public[
 	return pair_generate(EVP_PKEY_X25519, ret_private, ret_public);
 }
 
-/* A public key of small order gives zeros for every private one: OpenSSL refuses it, as RFC 7748
- * section 6.1 allows. */
+/* A public key of small order gives an all-zero secret. OpenSSL rejects it (RFC 7748 6.1). */
 int exchange_agree(const uint8_t private_key[CRYPTO_KEY_BYTES],
 		   const uint8_t public_key[CRYPTO_KEY_BYTES], uint8_t ret_secret[CRYPTO_KEY_BYTES])
 {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * crypto: the few primitives that members use among themselves, over OpenSSL's EVP: Ed25519,
- * X25519, HKDF, HMAC, AES-256-GCM, SHA-256, secure random numbers. Any thread; each object one at a
- * time.
+ * crypto: cryptographic primitives over OpenSSL's EVP: Ed25519, X25519, HKDF, HMAC, AES-256-GCM,
+ * hashes, base64 and secure random numbers. Any thread; one thread at a time for each object.
  */
 #pragma once
 
@@ -19,26 +18,25 @@ enum {
 	CRYPTO_MAX_MAC_BYTES = 64,
 };
 
-/* Errors of all: -EIO when OpenSSL refuses, -ENOMEM. */
+/* Errors of all functions: -EIO if OpenSSL fails, -ENOMEM. */
 int crypto_random(void *at, size_t len);
 int crypto_sha256(struct span bytes, uint8_t ret_hash[CRYPTO_HASH_BYTES]);
-/* For WebSocket's handshake (RFC 6455 4.2.2) and NSEC3's names (RFC 5155) alone: nothing depends on
- * it there. */
+/* Only for the WebSocket handshake (RFC 6455 4.2.2) and NSEC3 names (RFC 5155), whose security does
+ * not depend on it. */
 int crypto_sha1(struct span bytes, uint8_t ret_hash[CRYPTO_SHA1_BYTES]);
-/* For hashes of passwords that others have made (edge/guard/apr1.h) alone. The parts one after the
- * other. */
+/* Only for existing password hashes (edge/guard/apr1.h). Hashes the concatenated parts. */
 int crypto_md5(const struct span *parts, size_t n_parts, uint8_t ret_hash[CRYPTO_MD5_BYTES]);
-/* RFC 4648 4, with padding and a NUL: room for CRYPTO_BASE64_BYTES(bytes.len). */
+/* RFC 4648 4, with padding and a NUL. `ret_text` needs CRYPTO_BASE64_BYTES(bytes.len). */
 void crypto_base64(struct span bytes, char *ret_text);
 #define CRYPTO_BASE64_BYTES(len) (((len) + 2) / 3 * 4 + 1)
-/* The way back: room for text.len / 4 * 3 bytes. False: it is none. */
+/* `ret_bytes` needs text.len / 4 * 3 bytes. False if the text is invalid. */
 bool crypto_from_base64(struct span text, uint8_t *ret_bytes, size_t *ret_len);
-/* The same of RFC 4648 5, without padding, as in tokens and URLs: room for text.len bytes. */
+/* Decodes RFC 4648 5 without padding, as in tokens and URLs. `ret_bytes` needs text.len bytes. */
 bool crypto_from_base64url(struct span text, uint8_t *ret_bytes, size_t *ret_len);
 int crypto_hmac_sha256(struct span key, struct span bytes, uint8_t ret_hash[CRYPTO_HASH_BYTES]);
 int crypto_hkdf_sha256(struct span secret, struct span salt, struct span info, uint8_t *ret_key,
 		       size_t key_len);
-/* The parts one after the other. `digest` is OpenSSL's name: "SHA256". */
+/* Authenticates the concatenated parts. `digest` is OpenSSL's name, such as "SHA256". */
 int crypto_hmac(const char *digest, struct span secret, const struct span *parts, size_t n_parts,
 		uint8_t ret_mac[CRYPTO_MAX_MAC_BYTES], size_t *ret_len);
 bool crypto_equal(struct span a, struct span b); /* in constant time */
@@ -58,7 +56,6 @@ int verify_key_new(const uint8_t public_key[CRYPTO_KEY_BYTES], struct verify_key
 void verify_key_free(struct verify_key *key);
 bool verify_check(const struct verify_key *key, struct span bytes, struct span signature);
 
-/* X25519. */
 int exchange_generate(uint8_t ret_private[CRYPTO_KEY_BYTES], uint8_t ret_public[CRYPTO_KEY_BYTES]);
 int exchange_agree(const uint8_t private_key[CRYPTO_KEY_BYTES],
 		   const uint8_t public_key[CRYPTO_KEY_BYTES],
@@ -68,9 +65,9 @@ int exchange_agree(const uint8_t private_key[CRYPTO_KEY_BYTES],
 struct aead;
 int aead_new(const uint8_t key[CRYPTO_KEY_BYTES], struct aead **ret_aead);
 void aead_free(struct aead *aead);
-/* out has room for plain.len + CRYPTO_TAG_BYTES; out may be plain.at. */
+/* `out` needs plain.len + CRYPTO_TAG_BYTES, and may be plain.at. */
 int aead_seal(struct aead *aead, const uint8_t nonce[CRYPTO_NONCE_BYTES], struct span header,
 	      struct span plain, uint8_t *out);
-/* out has room for sealed.len - CRYPTO_TAG_BYTES. False: it does not open; do not read out. */
+/* `out` needs sealed.len - CRYPTO_TAG_BYTES. False if authentication fails: do not read `out`. */
 bool aead_open(struct aead *aead, const uint8_t nonce[CRYPTO_NONCE_BYTES], struct span header,
 	       struct span sealed, uint8_t *out);

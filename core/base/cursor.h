@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cursor: reading binary input safely. Numbers are big-endian. The error sticks: after the first
- * read past the end every read gives zero, and the caller looks at `failed` once.
+ * cursor: bounds-checked reading of binary input. Numbers are big-endian. Errors are sticky: after
+ * a read past the end, every read returns zero, so the caller checks `failed` only once.
  */
 #pragma once
 
@@ -23,7 +23,7 @@ static inline size_t cursor_offset(const struct cursor *c)
 	return (size_t)(c->rest.at - c->start);
 }
 
-/* The next n bytes, borrowed from the input; empty when they are not there. */
+/* The next n bytes, borrowed from the input; empty if fewer remain. */
 static inline struct span cursor_bytes(struct cursor *c, size_t n)
 {
 	if (c->failed || n > c->rest.len) {

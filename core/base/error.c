@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error: the cause and remedy of each errno, and, in builds with slow checks, the places that one
- * went through.
+ * error: the cause and remedy for each errno, and the error trace of builds with slow checks.
  */
 #include "core/base/error.h"
 
@@ -16,11 +15,11 @@ static _Thread_local char chain_text[CHAIN_TEXT_BYTES];
 #if defined(MERIDIAN_SLOW_CHECKS)
 int err_note(int r, const char *file, int line, int is_new)
 {
-	if (r >= 0) /* an outcome is no error: it has no chain */
+	if (r >= 0) /* an outcome has no trace */
 		return r;
 
 	size_t len = is_new ? 0 : strlen(chain_text);
-	/* A chain that is too long is cut; its beginning says more than its end. */
+	/* A long trace is truncated, because its start is more useful than its end. */
 	snprintf(chain_text + len, sizeof(chain_text) - len, "%s%s:%d", len ? " -> " : "", file,
 		 line);
 	return r;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error: one way to fail. `int` results; 0 is done; negative is -errno: something of ours broke,
- * forward it with err_pass(); positive is an outcome of the module's own enum, handled where it is
- * received and never forwarded. In builds with slow checks, err_new and err_pass leave a chain of
- * places that err_chain() prints; elsewhere they are the bare value.
+ * error: the convention for `int` results. 0 is success. A negative result is -errno, a local
+ * failure: forward it with err_pass(). A positive result is an outcome from the module's own enum,
+ * which the caller handles and never forwards. With slow checks, err_new() and err_pass() record a
+ * trace for err_chain(); otherwise they are the bare value.
  */
 #pragma once
 
@@ -28,8 +28,7 @@ int err_note(int r, const char *file, int line, int is_new); /* returns r */
 #define err_pass(r) (r)
 #endif
 
-/* "file:line -> file:line", newest last; "" when nothing was noted. Valid until this thread's
- * next err_new. */
+/* "file:line -> file:line", newest last, or "". Valid until this thread's next err_new(). */
 const char *err_chain(void);
 
 /* The text of -errno, for logs: err_text(-ENOMEM). Never NULL; any thread. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gcra: a request moves the moment at which the bucket is full by one interval; it passes
- * when that moment is then no further away than the burst allows.
+ * gcra: each request postpones the time at which the bucket is full by one interval. It passes if
+ * that time is no further ahead than the burst allows.
  */
 #include "core/base/gcra.h"
 
@@ -13,7 +13,7 @@
 struct limit_verdict limit_rate_take(const struct limit_rate *rate, mono_t now, int64_t *full_at_ns)
 {
 	int64_t burst_ns = rate->interval_ns * rate->burst;
-	/* A rate may have become another under a debt that was made before. */
+	/* The debt is capped, because a reload may have changed the rate. */
 	int64_t ahead_ns = MIN(*full_at_ns - now.ns, burst_ns + rate->interval_ns);
 
 	ahead_ns = MAX(ahead_ns, 0);

@@ -1,32 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gcra: the generic cell rate algorithm (ITU-T I.371), which is a bucket of tokens whose
- * whole state is one number: the moment at which the bucket will be full again. A bucket that has
- * been full for a while is like one that never was used. Pure: time comes in, and the number is the
- * caller's.
+ * gcra: rate limiting by the generic cell rate algorithm (ITU-T I.371). It is a token bucket whose
+ * only state is the time at which the bucket will be full again, so a full bucket equals an unused
+ * one. Pure: the caller supplies the time and stores the state.
  */
 #pragma once
 
 #include "core/base/clock.h"
 
 struct limit_rate {
-	int64_t interval_ns; /* from one request to the next, on average */
-	uint32_t burst;      /* how many may come before their time */
+	int64_t interval_ns; /* the sustained interval between requests */
+	uint32_t burst;      /* how many extra requests may arrive at once */
 };
 
 struct limit_verdict {
 	bool passes;
-	int64_t ns; /* how long before its time it came; or how long until one would pass */
+	int64_t ns; /* passed: how early it was; refused: the wait until one would pass */
 };
 
-/* One request. What is refused counts for nothing. */
+/* Counts one request, unless it is refused. */
 struct limit_verdict limit_rate_take(const struct limit_rate *rate, mono_t now,
 				     int64_t *full_at_ns);
-/* How many more would pass now. */
+/* How many more requests would pass now. */
 uint32_t limit_rate_left(const struct limit_rate *rate, mono_t now, int64_t full_at_ns);
 
-/* So many bytes: they take their place behind all that was taken before, and may leave in so many
- * ns. After a pause a second's worth may leave at once. bytes <= LIMIT_MAX_PIECE, bytes_per_s > 0.
- */
+/* Bandwidth limit: queues `bytes` after all earlier ones, and returns the delay in ns until they
+ * may be sent. The burst is one second's worth. bytes <= GCRA_MAX_SEND_BYTES, bytes_per_s > 0. */
 enum { LIMIT_MAX_PIECE = 1 << 30 };
 int64_t limit_rate_send(uint64_t bytes_per_s, uint64_t bytes, mono_t now, int64_t *full_at_ns);

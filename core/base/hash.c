@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * hash: XXH3 of libxxhash. The keyed one replaces its whole secret: a seed alone would let a
- * stranger find inputs that collide under every seed.
+ * hash: XXH3 from libxxhash. The keyed hash replaces the whole XXH3 secret, because with only a
+ * seed an attacker can find inputs that collide under every seed.
  */
 #include "core/base/hash.h"
 

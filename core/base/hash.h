@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * hash: XXH3, the one hash for tables, consistent hashing and keys. Any thread.
+ * hash: XXH3, for hash tables, consistent hashing and keys. Any thread.
  *
- * hash_keyed() mixes in a secret of this process: for tables that strangers fill. hash_fixed()
- * gives the same value in every process and on every machine: for choices that members must make
- * alike (steering by prefix, rendezvous).
+ * hash_keyed() mixes in a per-process secret: use it for tables with untrusted keys. hash_fixed()
+ * gives the same value on every machine: use it where members must make the same choice (steering
+ * by prefix, rendezvous hashing).
  */
 #pragma once
 
@@ -12,6 +12,6 @@
 
 uint64_t hash_keyed(struct span bytes);
 uint64_t hash_fixed(struct span bytes, uint64_t seed);
-/* Another value once the file is another: by its inode, size and time; its bytes are not read. A
- * file that is not there has a stamp, too. NULL: the seed. */
+/* A hash of the file's inode, size and mtime, to detect a change without reading it. A missing file
+ * has a stamp too. A NULL path returns the seed. */
 uint64_t hash_file_stamp(const char *path, uint64_t seed);

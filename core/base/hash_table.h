@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * hash_table: the only way to include uthash. Out of memory is reported and not fatal (the item is
- * then not in the table: look at TABLE_ADD's result), and the hash is keyed with a secret of this
- * process, so that a stranger cannot choose colliding names.
+ * hash_table: the only way to include uthash. Running out of memory is not fatal: TABLE_ADD returns
+ * false. The hash is keyed with a per-process secret, which prevents hash flooding.
  *
  *     struct thing { UT_hash_handle hh; char *name; };
  *     struct thing *things = NULL, *found;
@@ -18,7 +17,7 @@
 #define HASH_NONFATAL_OOM 1
 #include <uthash.h>
 
-/* The key is borrowed and must live as long as the item; it must not be changed in the table. */
+/* The key is borrowed. It must outlive the item, and not change while that is in the table. */
 #define TABLE_ADD(head, key, item)                                                                 \
 	({                                                                                         \
 		struct span table_key_ = (key);                                                    \
@@ -31,7 +30,7 @@
 		HASH_FIND(hh, head, table_key_.at, table_key_.len, ret_item);                      \
 	} while (0)
 #define TABLE_DELETE(head, item) HASH_DELETE(hh, head, item)
-#define TABLE_CLEAR(head)        HASH_CLEAR(hh, head) /* the items stay their owner's */
+#define TABLE_CLEAR(head)        HASH_CLEAR(hh, head) /* does not free the items */
 #define TABLE_COUNT(head)        HASH_COUNT(head)
-/* Safe against deletion of the item at hand. */
+/* The current item may be deleted. */
 #define TABLE_FOREACH(head, item, next) HASH_ITER(hh, head, item, next)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * json: what jansson leaves to us: foreign bytes that are no UTF-8, and limits on what is read.
+ * json: adds what jansson lacks: escaping of invalid UTF-8, and limits on depth and memory.
  */
 #include "core/base/json.h"
 
@@ -10,8 +10,8 @@
 
 enum { MAX_LEVELS = 64, MIN_MEMORY_BYTES = 160 << 20, MEMORY_PER_BYTE = 20 };
 
-/* Length of the UTF-8 character at the start, 0 when it is none (RFC 3629: nothing overlong, no
- * surrogates, nothing past U+10FFFF). */
+/* The length of the first UTF-8 character, or 0 if it is invalid (RFC 3629: overlong, a surrogate,
+ * or past U+10FFFF). */
 static size_t utf8_len(struct span s)
 {
 	uint8_t first = s.at[0];
@@ -79,8 +79,8 @@ struct shape {
 	size_t memory_bytes; /* an estimate of what jansson would allocate, without the text */
 };
 
-/* From the punctuation outside of strings. jansson's own limit is 2048 levels, each a frame on the
- * stack, and it has none on memory. */
+/* Measures by the punctuation outside strings. jansson allows 2048 levels, each a stack frame, and
+ * has no memory limit. */
 static struct shape shape_of(struct span text)
 {
 	enum { OBJECT_BYTES = 224, ARRAY_BYTES = 128, VALUE_BYTES = 64, KEY_BYTES = 64 };
@@ -92,7 +92,7 @@ static struct shape shape_of(struct span text)
 		uint8_t byte = text.at[i];
 
 		if (in_string && byte == '\\') {
-			i++; /* what is escaped ends no string */
+			i++; /* an escaped quote does not end the string */
 		} else if (byte == '"') {
 			in_string = !in_string;
 		} else if (in_string) {

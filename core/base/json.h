@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * json: jansson, where JSON leaves or enters.
+ * json: helpers for parsing and writing JSON with jansson.
  */
 #pragma once
 
@@ -15,10 +15,10 @@ static inline void json_drop(json_t **json)
 	json_decref(*json);
 }
 
-/* Adds a string that may hold foreign bytes: what is not UTF-8 is escaped as \xNN text. */
+/* Sets a string from untrusted bytes. Invalid UTF-8 is escaped as the text \xNN. */
 int json_set_span(json_t *object, const char *key, struct span value);
-/* Compact text into the buffer; sets buf->failed on failure. */
+/* Appends compact JSON. Sets out->failed on failure. */
 void json_into(struct buf *out, const json_t *json);
-/* Parses at most max_bytes and 64 levels; NULL with `reterr` (at least 160 bytes) set on failure.
- * Owned by the caller. */
+/* Parses at most max_bytes and 64 levels. The caller owns the result. On failure, returns NULL and
+ * sets `reterr` (at least 160 bytes). */
 json_t *json_from(struct span text, size_t max_bytes, char *reterr, size_t reterr_len);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * must: the last words of a process whose own invariant did not hold. Nothing here allocates or
- * takes a lock of ours, because the heap may be what broke.
+ * must: reports a failed assertion and aborts. It does not allocate or take any of the program's
+ * locks, because the heap may be corrupt.
  */
 #include "core/base/must.h"
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * must: what our own code guarantees, checked in every build.
+ * must: assertions, which are checked in every build.
  *
- * MUST states an invariant of ours. It is never used on input, memory, the network or the
- * configuration: those fail in ordinary ways and are handled in ordinary ways. A failed MUST
- * prints the condition, its place and a backtrace, and aborts; the supervisor restarts us.
+ * MUST states an invariant of the code. Never use it on input, allocations, the network or the
+ * configuration: those failures are ordinary errors. A failed MUST prints the condition, its
+ * location and a backtrace, and aborts. The supervisor then restarts the process.
  */
 #pragma once
 
@@ -16,7 +16,7 @@
 			must_failed(#cond, __FILE__, __LINE__, __func__);                          \
 	} while (0)
 
-/* For checks that walk a list or sum a table: compiled in by dev, asan and fuzz only. */
+/* For checks that walk a list or sum a table. Only in dev, asan and fuzz builds. */
 #if defined(MERIDIAN_SLOW_CHECKS)
 #define MUST_SLOW(cond) MUST(cond)
 #else

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * obj: the few idioms that every struct of ours shares.
+ * obj: macros for type-checked structs, ownership and scoped cleanup.
  *
- * A struct that outlives a loop turn or crosses a `void *` begins with `uint32_t kind`. It is made
- * with OBJ_NEW, seen again with OBJ_CAST, and freed with OBJ_FREE, which clears the kind first, so
- * that a use after the end stops at once and says where.
+ * A struct that outlives a loop turn or passes through `void *` begins with `uint32_t kind`.
+ * OBJ_NEW allocates it, OBJ_CAST checks it, and OBJ_FREE clears the kind before freeing it, so that
+ * a use after free fails an assertion.
  */
 #pragma once
 
@@ -51,7 +51,7 @@
 /* `CLEANUP(fd_drop) int fd = …;` runs fd_drop(&fd) when the scope ends. */
 #define CLEANUP(func) __attribute__((cleanup(func)))
 
-/* Ownership leaves this variable: the cleanup finds nothing to do. */
+/* Moves ownership out of the variable, so that its cleanup does nothing. */
 #define TAKE(pointer)                                                                              \
 	({                                                                                         \
 		typeof(pointer) take_ = (pointer);                                                 \

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * prefix_set: what others cover is left out, so that no two overlap; then, of all that begin at or
- * before an address, only the last can have it. A trie was measured: the 110 levels of an IPv6
- * address cost five times as much, and fifty times the memory.
+ * prefix_set: a sorted array without covered prefixes, so only the last prefix that starts at or
+ * before an address can contain it. A trie was measured: the 110 levels of an IPv6 address took
+ * five times as long, and fifty times the memory.
  */
 #include "core/base/prefix_set.h"
 
@@ -16,9 +16,8 @@ typedef unsigned __int128 ip_number; /* the first bit of an address is the highe
 enum { NUMBER_BITS = 128 };
 
 struct prefix_set {
-	ip_number
-		*from; /* owned; those of IPv4 first, each family sorted. Apart from their bits: */
-	uint8_t *bits; /* a search reads nothing else */
+	ip_number *from; /* owned; IPv4 first, each family sorted */
+	uint8_t *bits;   /* a separate array, so that a search reads only `from` */
 	size_t n, n_v4;
 };
 
@@ -31,7 +30,7 @@ static ip_number number_of(struct span ip)
 	return number;
 }
 
-/* A wide one before those that it covers. */
+/* A wide prefix sorts before those that it covers. */
 static int by_address(const void *a, const void *b)
 {
 	const struct prefix *left = a, *right = b;
@@ -95,7 +94,7 @@ bool prefix_set_has(const struct prefix_set *set, const struct addr *addr)
 
 	if (n == 0 || ip.len == 0)
 		return false;
-	while (n > 1) { /* the one that is looked for is among the n from `at` */
+	while (n > 1) { /* the candidate is in [at, at + n) */
 		size_t half = n / 2;
 		at += set->from[at + half] <= number ? half : 0;
 		n -= half;

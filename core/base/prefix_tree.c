@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * prefix_tree: see the header. Nodes lie in one array in the order in which they were joined; a
- * reference with its high bit set is a leaf and holds its value. A jump table over the first bits
- * (16, or 8 of a small tree) turns the top of every walk, where all queries would miss the cache
- * alike, into one load.
+ * prefix_tree: nodes are stored in one array, in the order of joining. A reference with its high
+ * bit set is a leaf and holds its value. A jump table over the first 16 bits (8 in a small tree)
+ * replaces the top of every walk, and its cache misses, with one load.
  */
 #include "core/base/prefix_tree.h"
 
@@ -19,7 +18,7 @@ struct node {
 
 struct jump {
 	uint32_t ref;
-	uint8_t depth; /* of ref: less than jump_bits when a leaf lies higher */
+	uint8_t depth; /* of ref; less than jump_bits for a shallower leaf */
 };
 
 struct prefix_tree {
@@ -119,7 +118,7 @@ int prefix_tree_copy(struct prefix_tree *tree, const struct prefix_tree *from,
 	return err_pass(repaint(tree, from, &brush, ret_part));
 }
 
-/* `part` takes the place of one half of `above`, and becomes what that is then. */
+/* Makes `part` the child `bit` of `above`, and then sets `part` to the resulting subtree. */
 static int put_back(struct prefix_tree *tree, uint32_t above, unsigned bit, prefix_part *part)
 {
 	if (above & LEAF) {
@@ -152,7 +151,7 @@ int prefix_tree_paint(struct prefix_tree *tree, prefix_part *root, const uint8_t
 	return err_pass(r);
 }
 
-/* Walks jump_bits of them, the highest first. */
+/* Follows at most jump_bits of `bits`, the highest first. */
 static struct jump walk_jump(const struct prefix_tree *tree, uint32_t ref, unsigned bits)
 {
 	struct jump jump = { .ref = ref };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rate_table: sets of four cache lines: a lock, the keys' hashes, and their numbers. Which set is
- * a key's the hash's upper half says.
+ * rate_table: each set fills four cache lines with a lock, the keys' hashes and their numbers. The
+ * upper half of the hash selects the set.
  */
 #include "core/base/rate_table.h"
 
@@ -16,7 +16,7 @@ enum { SET_PLACES = 13, SET_KEYS = 4 /* on average */, SET_BYTES = 256 };
 
 struct limit_set {
 	_Alignas(64) pthread_mutex_t lock;
-	uint64_t keys[SET_PLACES]; /* 0: none yet; its number is 0, too */
+	uint64_t keys[SET_PLACES]; /* 0: unused, and its number is 0 */
 	int64_t numbers[SET_PLACES];
 };
 _Static_assert(sizeof(struct limit_set) == SET_BYTES, "whole cache lines");
@@ -66,7 +66,7 @@ void limit_table_unref(struct limit_table *table)
 	free(table);
 }
 
-/* The place of this key, or else that of the least number. */
+/* The key's slot, or else the slot with the lowest number. */
 static size_t place_find(const struct limit_set *set, uint64_t hash)
 {
 	size_t least = 0;

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rate_table: a number for each of many keys that strangers choose, in a fixed piece of memory
- * that all workers share and that outlives a reload.
+ * rate_table: the per-key counters of rate limits, in a fixed amount of memory that all workers
+ * share and that survives a reload. Clients choose the keys.
  *
- * A key is known by its 64 bits of a keyed hash: among a million keys the chance that any two are
- * one is 3 in 100 million, and nobody can look for such a pair. It has its place in one of many
- * small sets, each behind a lock of its own that is held for some ten instructions.
+ * A key is identified by a keyed 64-bit hash. Among a million keys the chance of any collision is 3
+ * in 100 million, and an attacker cannot search for one. The table is set-associative. Each set has
+ * its own lock, which is held for about ten instructions.
  *
- * What a key's number says can get old: then its place is free, without anybody who tidies up. When
- * all places of a set hold what still counts, the least of them may be forgotten for a new key.
+ * A slot is free once its number is idle, so no sweep is needed. When all slots of a set are in
+ * use, the one with the lowest number may be evicted for a new key.
  */
 #pragma once
 
@@ -17,32 +17,31 @@
 
 struct limit_table;
 
-/* For so many keys at a time, 64 bytes each: when there are that many, one new one in 4000 finds
- * its set full. One reference, for the caller. Any thread. Errors: -ENOMEM. */
+/* Takes 64 bytes per key. With n_keys in use, one new key in 4000 finds its set full. Returns one
+ * reference. Any thread. Errors: -ENOMEM. */
 int limit_table_new(size_t n_keys, struct limit_table **ret_table);
 struct limit_table *limit_table_ref(struct limit_table *table);
 void limit_table_unref(struct limit_table *table); /* NULL is fine */
 
 enum limit_find {
-	LIMIT_FOUND,  /* or new: then the number is `idle` */
-	LIMIT_FORGOT, /* new, and another was forgotten that still counted */
-	LIMIT_FULL,   /* new, and there is no place: nothing is held */
+	LIMIT_FOUND,  /* or a new key, whose number is `idle` */
+	LIMIT_FORGOT, /* a new key, which replaced one in use */
+	LIMIT_FULL,   /* a new key without a slot; no lock is held */
 };
 
 struct limit_place {
 	struct limit_set *set;
-	int64_t *number; /* the key's own until limit_table_leave() */
+	int64_t *number; /* valid until rate_table_unlock() */
 };
 
-/* Numbers up to `idle` say nothing any more. `forgets`: the least may go when all say something. */
+/* Finds or adds the key, and locks its set. A number up to `idle` marks a free slot. */
 enum limit_find limit_table_enter(struct limit_table *table, struct span key, int64_t idle,
 				  bool forgets, struct limit_place *ret_place);
 void limit_table_leave(struct limit_place *place);
 
-/* How much of a limit is this edge's to give, in thousandths: all at first. It is the one thing
- * that whoever knows how busy the region's other edges are has to say; kept here, because it is
- * about what is counted and has to outlive a reload, too. Any thread. */
+/* This edge's share of a regional limit, in thousandths; initially all of it. It follows the load
+ * of the region's other edges, and is stored here to survive a reload. Any thread. */
 enum { LIMIT_WHOLE_SHARE = 1000 };
-void limit_table_set_share(struct limit_table *table, uint32_t share); /* from 1 */
-/* This edge's part of so many; at least 1. */
+void limit_table_set_share(struct limit_table *table, uint32_t share); /* at least 1 */
+/* This edge's share of `limit`; at least 1. */
 uint64_t limit_table_part(const struct limit_table *table, uint64_t whole);

@@ -31,8 +31,7 @@ void rng_seed(struct rng *rng, uint64_t seed)
 
 void rng_seed_os(struct rng *rng)
 {
-	/* It fails only where the kernel has no random numbers to give, or for more than 256
-	 * bytes. */
+	/* This fails only if the kernel has no entropy source, or for more than 256 bytes. */
 	MUST(getentropy(rng->s, sizeof(rng->s)) == 0);
 }
 
@@ -51,8 +50,7 @@ uint64_t rng_u64(struct rng *rng)
 	return result;
 }
 
-/* Lemire: the high word of a product is even once the few low words that fall short are drawn
- * again. */
+/* Lemire's method: rejecting the few low words below the threshold makes the high word uniform. */
 uint64_t rng_below(struct rng *rng, uint64_t below)
 {
 	MUST(below > 0);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rng: random numbers that are handed in, so that logic which draws them can be replayed.
- * xoshiro256**; not for secrets (core/base/crypto.h has those). A struct rng belongs to one thread.
+ * rng: a seedable random number generator (xoshiro256**), passed in so that tests can replay a run.
+ * For secrets, use core/base/crypto.h. A struct rng belongs to one thread.
  */
 #pragma once
 
@@ -11,12 +11,12 @@ struct rng {
 	uint64_t s[4];
 };
 
-/* The same seed gives the same numbers, for ever. */
+/* The same seed always gives the same sequence. */
 void rng_seed(struct rng *rng, uint64_t seed);
 /* Seeds from the kernel. */
 void rng_seed_os(struct rng *rng);
 uint64_t rng_u64(struct rng *rng);
-/* Evenly in [0, below); below > 0. */
+/* Uniform in [0, below); below > 0. */
 uint64_t rng_below(struct rng *rng, uint64_t below);
-/* Evenly in [0, 1). */
+/* Uniform in [0, 1). */
 double rng_unit(struct rng *rng);

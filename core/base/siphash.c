@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * siphash: see the header, and Aumasson and Bernstein, "SipHash: a fast short-input PRF".
+ * siphash: follows Aumasson and Bernstein, "SipHash: a fast short-input PRF".
  */
 #include "core/base/siphash.h"
 
@@ -40,7 +40,7 @@ static void take(struct state *s, uint64_t word)
 	s->a ^= word;
 }
 
-/* Up to eight bytes, the least significant first. */
+/* `len` is at most 8. */
 static uint64_t word_at(const uint8_t *at, size_t len)
 {
 	uint64_t word = 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * siphash: SipHash-2-4, for what other programs have to compute alike from a shared secret (RFC
- * 9018 4.4). Tables have hash_keyed(), which is faster. Any thread.
+ * siphash: SipHash-2-4, for DNS cookies, which other servers must compute from the same secret (RFC
+ * 9018 4.4). Hash tables use the faster hash_keyed(). Any thread.
  */
 #pragma once
 
@@ -9,5 +9,5 @@
 
 enum { SIPHASH_KEY_BYTES = 16 };
 
-/* As a number: its bytes go on the wire the least significant first. */
+/* On the wire, the result is little-endian. */
 uint64_t siphash(const uint8_t key[SIPHASH_KEY_BYTES], struct span bytes);

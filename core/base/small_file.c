@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * small_file: read whole, write by rename. A file that is half on disk would be worse than none, so
- * each write is synced before it gets its name.
+ * small_file: replaces a file by rename. A partial file would be worse than none, so the content is
+ * synced before the rename.
  */
 #include "core/base/small_file.h"
 
@@ -52,7 +52,7 @@ int fd_write_all(int fd, struct span bytes)
 	return 0;
 }
 
-/* The rename itself is only on disk once the folder is. */
+/* A rename is durable only once the directory is synced. */
 static int sync_folder_of(const char *path)
 {
 	char folder[SMALL_FILE_PATH_MAX] = ".";
@@ -70,7 +70,7 @@ static int sync_folder_of(const char *path)
 	return 0;
 }
 
-/* What stands there may be left of a crash, or a link that leads a process of root elsewhere. */
+/* An existing file may be left from a crash, or be a symlink that would redirect root's write. */
 static int write_new(const char *path, struct span bytes, mode_t mode, enum how how)
 {
 	(void)unlink(path);
@@ -167,7 +167,7 @@ void hex_write(struct span bytes, char *text)
 	text[2 * bytes.len] = '\0';
 }
 
-/* 16: none. */
+/* 16 for an invalid digit. */
 static unsigned digit_value(uint8_t c)
 {
 	if (c >= '0' && c <= '9')

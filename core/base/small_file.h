@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * small_file: keys, identities and what an operator has saved: read whole with a limit, written
- * whole so that a crash leaves either the old or the new one. Any thread; they block for as long as
- * a disk takes to sync.
+ * small_file: reads a whole file with a size limit, and replaces one atomically, so that a crash
+ * leaves the old or the new content. Daemons save their state through core/state/state_file.h. Any
+ * thread; calls block on the disk.
  */
 #pragma once
 
@@ -10,36 +10,33 @@
 
 #include "core/base/buf.h"
 
-/* All bytes behind what `buf` holds already. Errors: -ENOENT, -EACCES, …, -EFBIG (past buf's
- * limit). */
+/* Appends the content to `buf`. Errors: -EFBIG (over the limit of `buf`), -errno. */
 int small_file_read(const char *path, struct buf *buf);
-/* By a new file beside it, fsync, and rename; the folder is synced too. `mode` exactly, whatever
+/* Writes a temporary file, syncs and renames it, and syncs the directory. `mode` is exact, whatever
  * the umask. */
 int small_file_write(const char *path, struct span bytes, mode_t mode);
-/* The same, without waiting for the disk: for what can be learned again. After a power cut the file
- * may be empty. */
+/* As small_file_write(), but without fsync: after a power cut the file may be empty. */
 int small_file_write_soon(const char *path, struct span bytes, mode_t mode);
-/* As small_file_write(), but never over a file that is there: -EEXIST. */
+/* As small_file_write(), but never replaces a file: -EEXIST. */
 int small_file_create(const char *path, struct span bytes, mode_t mode);
-/* To a file that is open, in as many calls as it takes. What fails may have written a part. */
+/* Repeats write(2) until all bytes are written. On failure, a part may have been written. */
 int fd_write_all(int fd, struct span bytes);
-/* 0, or -ENOTSUP: it is there, but no file on a disk: to read a pipe may take for ever. */
+/* -ENOTSUP if the path exists but is not a regular file. Reading a pipe could block forever. */
 int small_file_check_plain(const char *path);
-/* 0, -EPERM when others than the owner and his group may read it, or others than the owner write
- * it, or -errno. */
+/* -EPERM if the file is group-writable, or if other users have any access. Other errors: -errno. */
 int small_file_check_private(const char *path);
-/* What to say then, behind the file's name. */
+/* The message for that -EPERM, to follow the file's name. */
 #define SMALL_FILE_NOT_PRIVATE "it is world-readable or writable by others: chmod 640"
 
 enum { SMALL_FILE_PATH_MAX = 1024 };
-/* "folder/name" into `ret_path` (SMALL_FILE_PATH_MAX). Errors: -ENAMETOOLONG. */
+/* Writes "dir/name" into `ret_path` (SMALL_FILE_PATH_MAX). Errors: -ENAMETOOLONG. */
 int small_file_path(const char *folder, const char *name, char *ret_path);
 /* False if statvfs() shows that the file system for `path` is full or read-only. The directory need
  * not exist yet. */
 bool storage_has_space(const char *path);
 enum { STORAGE_RETRY_MS = 1000 }; /* between attempts to write to such a file system */
 
-/* Hexadecimal, lower case; `text` has room for 2 * bytes.len + 1. */
+/* Lower-case hexadecimal. `text` needs 2 * bytes.len + 1 bytes. */
 void hex_write(struct span bytes, char *text);
-/* Exactly len bytes from exactly 2 * len digits. */
+/* False unless `text` is exactly 2 * len lower-case digits. */
 bool hex_read(struct span text, uint8_t *ret_bytes, size_t len);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * span: bytes that somebody else owns. Never NUL-terminated, never cast to a struct; valid for as
- * long as the lender says.
+ * span: a borrowed range of bytes. It is not NUL-terminated and is never cast to a struct. Its
+ * owner defines how long it is valid.
  */
 #pragma once
 
@@ -36,7 +36,7 @@ static inline bool span_eq(struct span a, struct span b)
 	return a.len == b.len && (a.len == 0 || memcmp(a.at, b.at, a.len) == 0);
 }
 
-/* ASCII case is folded: for names of hosts, header fields, schemes. */
+/* Ignores ASCII case: for host names, header names and schemes. */
 static inline bool span_ieq(struct span a, struct span b)
 {
 	return a.len == b.len &&
@@ -86,7 +86,7 @@ static inline size_t span_find(struct span s, uint8_t byte)
 	return at ? (size_t)(at - s.at) : s.len;
 }
 
-/* Spaces and tabs off both ends (OWS of RFC 9110 5.6.3). */
+/* Removes spaces and tabs from both ends (OWS, RFC 9110 5.6.3). */
 static inline struct span span_trim(struct span s)
 {
 	while (s.len && (s.at[0] == ' ' || s.at[0] == '\t')) {
@@ -98,8 +98,8 @@ static inline struct span span_trim(struct span s)
 	return s;
 }
 
-/* Cuts off what stands before the first `separator` and skips that; the whole when there is none.
- * False when nothing is left to cut. */
+/* Splits off the part before the first `separator`, or everything if there is none. False after the
+ * last part. */
 static inline bool span_cut(struct span *rest, uint8_t separator, struct span *ret_part)
 {
 	if (!rest->at)
@@ -110,7 +110,7 @@ static inline bool span_cut(struct span *rest, uint8_t separator, struct span *r
 	return true;
 }
 
-/* Digits alone, no sign, no space, not empty, not above max. */
+/* Accepts only decimal digits, at least one, with a value up to `max`. */
 static inline bool span_to_u64(struct span s, uint64_t max, uint64_t *ret_value)
 {
 	uint64_t value = 0;

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * url_userinfo: where in doubt, it hides too much: a URL may stand in a sentence, and a password
- * may have an "@" of its own.
+ * url_userinfo: errs on the side of redacting too much, because a URL may be part of a sentence,
+ * and a password may contain "@".
  */
 #include "core/base/url_userinfo.h"
 
 #include "core/base/obj.h"
 
-/* Where the authority ends that a text begins with. */
+/* The length of the URL authority at the start of the text. */
 static size_t authority_len(struct span text)
 {
 	size_t i = 0;
@@ -26,7 +26,7 @@ size_t url_user_len(struct span text)
 	return len ? len - 1 : 0;
 }
 
-/* What stands behind the colon of a URL that was cut off may be no port. */
+/* In a truncated URL, the text after the colon may be a password rather than a port. */
 static size_t hidden_len(struct span text, bool is_cut)
 {
 	struct span authority = span_first(text, authority_len(text));

@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * url_userinfo: the user and the password that may stand in a URL, to be left out wherever it is
- * written. Pure.
+ * url_userinfo: redacts the user name and password of URLs in logs and other output. Pure.
  */
 #pragma once
 
 #include "core/base/span.h"
 
-/* Of "user:password@host…", which "//" stood before: how long `user:password` is; 0: there is none.
- */
+/* `text` starts after "//". Returns the length of `user:password`, or 0 if there is none. */
 size_t url_user_len(struct span text);
 
-/* Puts three stars, or fewer, in their place, wherever in the text a URL stands. `is_cut`: the text
- * was longer, so that the "@" of its last URL may be missing. Returns the new length, never a
- * greater one; nothing is put behind it. */
+/* Replaces the userinfo of every URL in the text with up to three stars. `is_cut`: the text was
+ * truncated, so its last URL may lack the "@". Returns the new length, which is never greater. No
+ * NUL is added. */
 size_t url_users_hide(char *text, size_t len, bool is_cut);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * file_settle: see the header. Unlike core/event/file_watch.h it never loses patience: half a
- * configuration may be a valid one.
+ * file_settle: unlike core/event/file_watch.h, it waits without a time limit, because half of a
+ * configuration may be valid.
  */
 #include "core/event/file_settle.h"
 
@@ -20,7 +20,7 @@ void quiet_fini(struct quiet *quiet)
 	fd_drop(&quiet->notify_fd);
 }
 
-/* n_written: it is not. */
+/* Returns n_written if the watch is not listed. */
 static size_t written_at(const struct quiet *quiet, int watch)
 {
 	size_t i = 0;
@@ -44,7 +44,7 @@ static void hear(struct quiet *quiet, const struct inotify_event *event)
 
 void quiet_begin(struct quiet *quiet)
 {
-	struct inotify_event event; /* of a file: no name follows */
+	struct inotify_event event; /* for a file, no name follows */
 
 	if (quiet->notify_fd < 0)
 		quiet->notify_fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * file_watch: one timer, that inotify brings forward. What exactly has changed is seen by looking.
+ * file_watch: one timer, which an inotify event brings forward. The callback finds what changed.
  */
 #include "core/event/file_watch.h"
 
@@ -26,7 +26,7 @@ struct file_watch {
 	int notify_fd; /* -1: no inotify */
 	struct loop_io io;
 	struct loop_timer timer;
-	bool soon; /* inotify has said something, and the timer is set for it */
+	bool soon; /* the timer is set to the short delay */
 };
 
 static void look_after(struct file_watch *watch, int64_t wait_ms)
@@ -48,13 +48,13 @@ static void on_notified(void *arg)
 	char events[4096];
 
 	while (read(watch->notify_fd, events, sizeof(events)) > 0)
-		; /* what it was is seen by looking */
+		; /* the callback finds what changed */
 	if (!watch->soon)
 		look_after(watch, STEADY_MS);
 	watch->soon = true;
 }
 
-/* Without it the timer is enough. */
+/* Without inotify, the timer alone is enough. */
 static void notify_open(struct file_watch *watch)
 {
 	watch->notify_fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);

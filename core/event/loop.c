@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * loop: libevent waits for descriptors; timers are ours. They lie in a tree inside the structs of
- * their owners, so that setting one cannot fail, and one libevent timer wakes the loop for the
- * first of them. (libevent's own clock is coarse, up to 4 ms late; ours decides who is due.)
+ * loop: libevent waits for descriptors. Timers are nodes of a red-black tree, embedded in their
+ * owners, so that setting one cannot fail. One libevent timer wakes the loop for the earliest.
+ * libevent's clock is up to 4 ms late, so the loop's clock decides which timers are due.
  *
- * EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST is left out on purpose: it delays EPOLL_CTL_DEL past the
- * close(2) of the descriptor, and a socket that another process still holds (a handed-over
- * listener) would go on waking us for ever.
+ * EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST is not set on purpose. It delays EPOLL_CTL_DEL past
+ * close(2), so a listener that another process has inherited would keep waking this loop.
  */
 #include "core/event/loop.h"
 
@@ -23,7 +22,7 @@ enum { THREAD_NAME_BYTES = 16, NAME_BYTES = 32 };
 
 #define LOOP_KIND OBJ_KIND('l', 'o', 'o', 'p')
 
-/* Times of this turn, read when first asked for. */
+/* The times of this turn, read on first use. */
 struct turn_clock {
 	mono_t now;
 	int64_t wall_s;
@@ -37,19 +36,19 @@ struct loop {
 	uint32_t kind;
 	char name[NAME_BYTES];
 	struct event_base *base;  /* owned */
-	struct event wake;        /* the one timer that libevent knows */
+	struct event wake;        /* the only libevent timer */
 	mono_t wake_at;           /* MONO_NEVER: not set */
-	struct turn_clock *clock; /* &turn: reading a clock changes no loop */
+	struct turn_clock *clock; /* &turn, so that a const loop can cache the time */
 	struct turn_clock turn;
 	struct timer_tree timers;
 	struct task_list tasks, soon;
-	struct loop_task turn_end; /* tasks behind it wait for the next turn */
-	struct loop_io *current;   /* whose callbacks are under way */
-	size_t n_ios;              /* that are watched */
-	int64_t lag_us;            /* of the turn before */
+	struct loop_task turn_end; /* later tasks wait for the next turn */
+	struct loop_io *current;   /* the io whose callbacks are running */
+	size_t n_ios;              /* being watched */
+	int64_t lag_us;            /* of the previous turn */
 	bool timers_run;
 	bool stopping;
-	_Atomic pthread_t owner; /* 0: nobody yet */
+	_Atomic pthread_t owner; /* 0: not running */
 };
 
 /* ---- timers ---- */
@@ -131,23 +130,23 @@ static void on_wake(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	loop->wake_at = MONO_NEVER; /* timers_run() does the rest */
+	loop->wake_at = MONO_NEVER; /* timers_run() fires the timers */
 }
 
-/* Makes sure that the loop wakes at the first deadline. False: it must not sleep at all. */
+/* Arms the wake-up for the first deadline. False if the loop must not sleep. */
 static bool wake_set(struct loop *loop, mono_t limit)
 {
 	struct loop_timer *first = RB_MIN(timer_tree, &loop->timers);
 	mono_t at = first ? mono_min(first->set_at, limit) : limit;
 
 	if (!mono_before(at, loop->wake_at))
-		return true; /* waking too early does no harm */
+		return true; /* an early wake-up is harmless */
 	int64_t delay_us = (at.ns - mono_read().ns + NS_PER_US - 1) / NS_PER_US;
 	if (delay_us <= 0)
 		return false;
 	struct timeval delay = { delay_us / 1000000, delay_us % 1000000 };
 	if (event_add(&loop->wake, &delay) < 0)
-		return false; /* out of memory: a loop that spins still serves */
+		return false; /* out of memory: busy-polling still serves */
 	loop->wake_at = at;
 	return true;
 }
@@ -229,7 +228,7 @@ static void on_event(evutil_socket_t fd, short what, void *arg)
 	loop->current = io;
 	if (what & io->wanted & EV_READ)
 		io->on_readable(io->arg);
-	/* That may have stopped or freed the io: then it is no longer the current one. */
+	/* If that callback stopped or freed the io, it is no longer current. */
 	if (loop->current == io && (what & io->wanted & EV_WRITE))
 		io->on_writable(io->arg);
 	loop->current = NULL;
@@ -300,7 +299,7 @@ static struct event_base *base_new(void)
 
 	if (!config)
 		return NULL;
-	/* One thread alone; the clock is read where a delay is counted from it. */
+	/* One thread uses the base, and delays count from a fresh clock reading. */
 	event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK);
 	event_config_set_flag(config, EVENT_BASE_FLAG_IGNORE_ENV);
 	event_config_set_flag(config, EVENT_BASE_FLAG_NO_CACHE_TIME);
@@ -368,7 +367,7 @@ static int turn(struct loop *loop, mono_t limit)
 	int r = event_base_loop(loop->base, flags);
 	timers_run(loop);
 	tasks_run(loop);
-	/* Who has not asked for the time has done next to nothing. */
+	/* A turn that never read the time has done almost no work. */
 	loop->lag_us = loop->turn.has_now ? mono_diff_us(mono_read(), loop->turn.now) : 0;
 	loop->turn.in_turn = false;
 	return r < 0 ? err_new(-EIO) : 0;
@@ -379,7 +378,7 @@ int loop_run(struct loop *loop)
 	int r = 0;
 
 	atomic_store(&loop->owner, pthread_self());
-	if (gettid() != getpid()) { /* the main thread has the name of the process */
+	if (gettid() != getpid()) { /* the main thread keeps the process name */
 		char name[THREAD_NAME_BYTES];
 		snprintf(name, sizeof(name), "%.15s", loop->name);
 		pthread_setname_np(pthread_self(), name);

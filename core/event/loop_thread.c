@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * loop_thread: the loop is stopped by a mail, so that it happens on the thread itself.
+ * loop_thread: a mail stops the loop, so that loop_stop() runs on the loop's thread.
  */
 #include "core/event/loop_thread.h"
 

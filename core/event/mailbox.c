@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * mailbox: the eventfd is written with the lock held and only when the queue was empty: so it is
- * never written after mailbox_close() closed it, and a burst of mails costs one wake-up.
+ * mailbox: the eventfd is written under the lock, so never after mailbox_close() has closed it, and
+ * only when the queue was empty, so that a burst of mails costs one wake-up.
  */
 #include "core/event/mailbox.h"
 
@@ -12,7 +12,7 @@
 
 STAILQ_HEAD(mail_list, mail);
 
-/* Mails that are posted meanwhile wait for the next turn. */
+/* Mails that are posted during the callbacks wait for the next turn. */
 static void on_mail(void *arg)
 {
 	struct mailbox *mailbox = arg;
@@ -26,7 +26,7 @@ static void on_mail(void *arg)
 	pthread_mutex_unlock(&mailbox->lock);
 	while ((mail = STAILQ_FIRST(&mails))) {
 		STAILQ_REMOVE_HEAD(&mails, link);
-		mail->fn(mail, mailbox->closed); /* one of them may close the mailbox */
+		mail->fn(mail, mailbox->closed); /* a callback may close the mailbox */
 	}
 }
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * mailbox: messages between threads: a mutex, a queue and an eventfd, drained once a turn.
+ * mailbox: messages between threads: a mutex, a queue and an eventfd, drained once per turn.
  *
- * A mail is embedded in the message's own struct. Posting moves it: the receiver's thread runs fn,
- * and fn owns the message from then on. Mails of one sender arrive in order.
+ * A mail is embedded in the message's struct. Posting moves it: fn runs on the receiver's thread,
+ * and then owns the message. The mails of one sender arrive in order.
  */
 #pragma once
 
@@ -13,8 +13,8 @@
 
 struct mail {
 	STAILQ_ENTRY(mail) link;
-	/* Runs in the receiver's thread; owns the mail. `dropped`: the mailbox closed before it
-	 * was read; free the message and do nothing else. */
+	/* Runs on the receiver's thread, and owns the mail. `dropped`: the mailbox was closed
+	 * first, so only free the message. */
 	void (*fn)(struct mail *mail, bool dropped);
 };
 
@@ -29,6 +29,6 @@ struct mailbox {
 
 /* The loop's thread, or before it runs. Errors: -errno. */
 int mailbox_open(struct mailbox *mailbox, struct loop *loop);
-/* Drops what was not read, and from now on what is posted. The loop's thread, or after it ended. */
+/* Drops queued mails and all later ones. The loop's thread, or after it has ended. */
 void mailbox_close(struct mailbox *mailbox);
 void mailbox_post(struct mailbox *mailbox, struct mail *mail); /* any thread; moved */

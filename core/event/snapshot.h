@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * snapshot: something immutable that many threads read: a configuration, a view of the cluster, a
- * steering table. It is built by one thread, published once, and freed with its last reference.
- * Embed it as the first member. Any thread may ref and unref.
+ * snapshot: a reference-counted immutable object that many threads read, such as a configuration, a
+ * view of the cluster or a steering table. One thread builds and publishes it, and the last
+ * reference frees it. Embed it as the first member. Any thread may ref and unref.
  */
 #pragma once
 
@@ -15,12 +15,12 @@ struct snapshot {
 	void (*free)(struct snapshot *snapshot);
 };
 
-/* One reference, the caller's. */
+/* The caller gets the first reference. */
 void snapshot_init(struct snapshot *snapshot, void (*free)(struct snapshot *snapshot));
 struct snapshot *snapshot_ref(struct snapshot *snapshot);
 void snapshot_unref(struct snapshot *snapshot); /* NULL is fine */
 
-/* Hands a snapshot to another thread: there, between two callbacks, fn(snapshot, arg) runs and owns
- * the reference that is moved here. Errors: -ENOMEM (the reference is dropped). */
+/* Moves a reference to another thread, where fn(snapshot, arg) runs between two callbacks and owns
+ * it. Errors: -ENOMEM (the reference is dropped). */
 int snapshot_post(struct mailbox *mailbox, struct snapshot *snapshot,
 		  void (*fn)(struct snapshot *snapshot, void *arg), void *arg);

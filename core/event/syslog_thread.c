@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * syslog_thread: a mail a line.
+ * syslog_thread: each log line is one mail.
  */
 #include "core/event/syslog_thread.h"
 
@@ -64,8 +64,8 @@ static void log_mail_post(enum syslog_severity severity, const char *event, stru
 	mailbox_post(&post.thread.mailbox, &letter->mail);
 }
 
-/* It is there before the process reads signals: they are left to the main thread, but for those
- * that speak of what a thread itself does. */
+/* The thread starts before the process sets up signal handling. It blocks all signals except the
+ * synchronous ones, so that the main thread receives them. */
 static int thread_start(void)
 {
 	static const int own[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS };

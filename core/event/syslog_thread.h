@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * syslog_thread: lines of the log on their way to a syslog server. A thread of their own waits for
- * the server when it has to; who logs never does. What is lost is given to log_lost().
+ * syslog_thread: sends the process log to a syslog server. A separate thread waits for the server,
+ * so logging never blocks. Lost lines are counted with log_lost().
  */
 #pragma once
 

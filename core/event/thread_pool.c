@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * thread_pool: one queue, and as many threads as were ever needed at once, up to a few. It is in
- * the order of turns (start-time fair queueing): that of a client comes when the work is done that
- * it has sent before, or, if it has sent none, at once.
+ * thread_pool: one queue, and up to MAX_THREADS threads, which never exit early. The queue uses
+ * start-time fair queueing: a job is ordered after its client's earlier work, or first if the
+ * client has none.
  */
 #include "core/event/thread_pool.h"
 
@@ -13,7 +13,7 @@
 
 #define ERRANDS_KIND OBJ_KIND('e', 'r', 'n', 'd')
 
-enum { MAX_THREADS = 8, TOIL_NICE = 5, N_CLIENTS = 256 /* some share a place */ };
+enum { MAX_THREADS = 8, TOIL_NICE = 5, N_CLIENTS = 256 /* clients may share a slot */ };
 
 struct errands {
 	uint32_t kind;
@@ -21,13 +21,13 @@ struct errands {
 	pthread_mutex_t lock;
 	pthread_cond_t wake;
 	TAILQ_HEAD(errand_queue, errand) queue;
-	uint64_t turn;                 /* of the errand that was begun last */
-	uint64_t next_turn[N_CLIENTS]; /* once what each has sent is done */
+	uint64_t turn;                 /* of the job that started last */
+	uint64_t next_turn[N_CLIENTS]; /* the finish tag of each client's last job */
 	size_t n_queued, n_idle;
 	bool stopping;
 	size_t max_threads;
 	bool toils;
-	pthread_t threads[MAX_THREADS]; /* the sender's to look at */
+	pthread_t threads[MAX_THREADS]; /* used only by the submitting thread */
 	size_t n_threads;
 };
 
@@ -57,7 +57,7 @@ int errands_new_toil(struct mailbox *mailbox, struct errands **ret_errands)
 	return 0;
 }
 
-/* NULL: all is over. With the lock held. */
+/* With the lock held. NULL: the pool is stopping. */
 static struct errand *next_wait(struct errands *errands)
 {
 	struct errand *errand;
@@ -80,7 +80,7 @@ static void *thread_run(void *arg)
 	struct errands *errands = OBJ_CAST(struct errands, arg, ERRANDS_KIND);
 	struct errand *errand;
 
-	if (errands->toils) /* in Linux a thread has a priority of its own */
+	if (errands->toils) /* Linux has per-thread priorities */
 		(void)setpriority(PRIO_PROCESS, (id_t)gettid(), TOIL_NICE);
 	pthread_mutex_lock(&errands->lock);
 	while ((errand = next_wait(errands))) {

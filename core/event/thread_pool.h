@@ -1,32 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * thread_pool: threads for what may wait for a disk, so that a loop never does. They begin when
- * they are first needed. An errand is run on one of them, then comes back to the loop by mail. Each
- * loop that needs them has its own.
+ * thread_pool: threads for blocking work such as disk I/O, so that an event loop never waits.
+ * Threads start on demand. A job runs on one of them, and returns to the loop by mail. Each loop
+ * that needs a pool has its own.
  */
 #pragma once
 
 #include "core/event/mailbox.h"
 
-/* Embedded in what it is about. */
+/* Embedded in the struct that holds the job's data. */
 struct errand {
 	TAILQ_ENTRY(errand) link;
-	void (*run)(struct errand *errand); /* on another thread */
-	/* Whose it is, by a hash, and about how much work, in the sender's measure: who has sent
-	 * little does not wait for all that another has sent. Cost 0: as they come. */
+	void (*run)(struct errand *errand); /* on a pool thread */
+	/* For fair queueing: a hash of the client, and the cost in the submitter's own unit. A
+	 * light client does not wait for the backlog of a heavy one. With cost 0, jobs run in
+	 * order. */
 	uint64_t client, cost;
-	uint64_t turn;    /* for thread_pool.c */
-	struct mail mail; /* its fn follows, on the loop's thread: it owns the errand */
+	uint64_t turn;    /* private */
+	struct mail mail; /* its fn then runs on the loop's thread, and owns the job */
 };
 
 struct errands;
 
-/* The mailbox is the loop's. Errors: -ENOMEM. */
+/* `mailbox` belongs to the submitting loop. Errors: -ENOMEM. */
 int errands_new(struct mailbox *mailbox, struct errands **ret_errands);
-/* For what takes CPU instead: one thread, which steps back behind all others. */
+/* For CPU-bound work: one thread, at a lower priority. */
 int errands_new_toil(struct mailbox *mailbox, struct errands **ret_errands);
-/* Waits for those that run; those that wait are not run, and their mails come as dropped. Before
+/* Waits for running jobs. Queued jobs do not run, and their mails arrive as dropped. Call it before
  * the mailbox is closed. NULL is fine. */
 void errands_free(struct errands *errands);
-/* Moved. Errors: -EAGAIN: there is no thread, and none can be made; then it stays the caller's. */
+/* Takes the job. Errors: -EAGAIN if no thread exists or can start; the caller then keeps the job.
+ */
 int errands_send(struct errands *errands, struct errand *errand);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * log: a line is composed in a fixed buffer on the stack and leaves at once, so that the last one
- * before a crash is there to be read; only a syslog server has a thread that waits for it. A field
- * that does not fit is left out and the line says truncated=true.
+ * log: composes each line in a stack buffer and writes it at once, so that the last line before a
+ * crash is not lost. Only syslog output goes through a thread. A field that does not fit is
+ * omitted, and the line gets truncated=true.
  */
 #include "core/log/log.h"
 
@@ -27,13 +27,12 @@
 #include "core/log/timeline.h"
 
 enum {
-	LINE_BYTES = 4096, /* at most PIPE_BUF: one write stays in one piece also on a pipe */
+	LINE_BYTES = 4096, /* at most PIPE_BUF, so that a write to a pipe is atomic */
 	TAIL_BYTES = 24,   /* for truncated=true and the end of the line */
 	VALUE_BYTES = 1024,
 	MAX_LINES_PER_S = 10,
 };
 
-/* What a line is to say. */
 struct record {
 	enum log_level level;
 	const char *event;
@@ -46,7 +45,7 @@ struct record {
 struct line {
 	char at[LINE_BYTES];
 	size_t len;
-	size_t body; /* where the event begins: syslog has a time and a level of its own */
+	size_t body; /* the offset of the event; syslog has its own time and level */
 	bool json;
 	bool full; /* the last addition did not fit */
 };
@@ -55,8 +54,8 @@ static struct {
 	_Atomic int level, format;
 	const struct log_sink *_Atomic sink; /* NULL: lines go to `file` */
 	_Atomic bool truncate_clients;
-	_Atomic uint32_t n_lost; /* lines that the next one is to speak of */
-	pthread_mutex_t lock;    /* holds what follows */
+	_Atomic uint32_t n_lost; /* for the next line to report */
+	pthread_mutex_t lock;    /* protects what follows */
 	struct log_file file;
 	char *path; /* the file's; owned; NULL: standard error */
 } the_log = {
@@ -121,12 +120,12 @@ __attribute__((format(printf, 2, 3))) static void line_printf(struct line *line,
 	va_start(args, fmt);
 	int len = vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	MUST(len >= 0 && (size_t)len < sizeof(text)); /* numbers and times: they fit */
+	MUST(len >= 0 && (size_t)len < sizeof(text)); /* only numbers and times are printed */
 	line_add(line, text, (size_t)len);
 }
 
-/* The length of the well-formed UTF-8 sequence at the front, 0 for anything else; C1 controls,
- * which steer a terminal, count as anything else. */
+/* The length of the first UTF-8 sequence, or 0 if it is invalid. C1 controls count as invalid,
+ * because they can control a terminal. */
 static size_t utf8_len(struct span s)
 {
 	uint8_t first = s.at[0];
@@ -170,7 +169,7 @@ static void line_add_escape(struct line *line, uint8_t byte)
 		line_printf(line, "\\x%02x", byte);
 	else if (byte < 0x80)
 		line_printf(line, "\\u%04x", byte);
-	else /* no character at all: JSON has no way to say it, so its text does */
+	else /* JSON cannot express an invalid byte, so the text \xNN stands for it */
 		line_printf(line, "\\\\x%02x", byte);
 }
 
@@ -198,7 +197,6 @@ static void line_add_quoted(struct line *line, struct span value)
 	line_add_str(line, is_cut ? "...\"" : "\"");
 }
 
-/* In a text line a plain word needs no quotes. */
 static bool is_plain(struct span value)
 {
 	for (size_t i = 0; i < value.len; i++) {
@@ -285,7 +283,7 @@ static void line_add_value(struct line *line, const struct log_field *field)
 	UNREACHABLE();
 }
 
-/* A field is in the line whole or not at all. */
+/* Adds the whole field or nothing. */
 static bool line_add_field(struct line *line, const struct log_field *field)
 {
 	size_t before = line->len;
@@ -301,7 +299,7 @@ static bool line_add_field(struct line *line, const struct log_field *field)
 	return false;
 }
 
-/* Nothing, if there were none. */
+/* Omits a count of 0. */
 static bool line_add_count(struct line *line, const char *key, uint32_t n)
 {
 	struct log_field field = kv_uint(key, n);
@@ -363,7 +361,7 @@ static void line_compose(struct line *line, const struct record *record, enum lo
 	line_end(line, is_truncated);
 }
 
-/* ---- leaving ---- */
+/* ---- output ---- */
 
 void log_lost(uint32_t n_lines)
 {
@@ -376,7 +374,7 @@ static void record_divert(struct record record, const char *path, int r)
 	struct log_file fallback = { .fd = STDERR_FILENO };
 	struct line line;
 
-	/* This line comes here too, but is then not due again. */
+	/* This line is diverted too, but does not recurse further: it is a repeated disk error. */
 	LOG_ERROR("log.write", kv_str("file", path), kv_err(r),
 		  kv_str("msg", "cannot write the log file; lines go to standard error until "
 				"writing succeeds"));
@@ -404,11 +402,11 @@ static void line_send(const struct line *line, const struct record *record)
 	pthread_mutex_unlock(&the_log.lock);
 	if (path)
 		record_divert(*record, path, r);
-	if (r < 0) /* the next line also reports the losses that this one should have */
+	if (r < 0) /* the next line also reports this line's lost count */
 		log_lost(record->n_lost + 1);
 }
 
-/* Threads that meet here may let one line more through at the turn of a second. */
+/* Racing threads may let one extra line through when the second changes. */
 static bool site_admits(struct log_site *site, uint32_t *ret_n_suppressed)
 {
 	int64_t second = mono_read().ns / (NS_PER_MS * MS_PER_S) + 1; /* 0: never used */
@@ -492,7 +490,7 @@ void log_write(struct log_site *site, enum log_level level, const char *event,
 
 /* ---- opening ---- */
 
-/* Both are moved. */
+/* Takes ownership of both. */
 static void file_set(struct log_file file, char *path)
 {
 	pthread_mutex_lock(&the_log.lock);
@@ -505,8 +503,8 @@ static void file_set(struct log_file file, char *path)
 	free(path_before);
 }
 
-/* What is not a file's goes to standard error: also what comes before a syslog server's thread, and
- * after it. */
+/* A NULL path selects standard error, which also gets the lines before the syslog thread starts and
+ * after it stops. */
 static int file_open(const char *path, bool may_defer)
 {
 	CLEANUP(free_drop) char *copy = path ? strdup(path) : NULL;
@@ -566,7 +564,7 @@ void log_reopen(void)
 	CLEANUP(free_drop) char *path = the_log.path ? strdup(the_log.path) : NULL;
 	pthread_mutex_unlock(&the_log.lock);
 	int r = path ? file_open(path, false) : 0;
-	if (r < 0) /* into the old file, which is still there */
+	if (r < 0) /* goes to the old file, which is still open */
 		LOG_ERROR("log.reopen_failed", kv_str("file", path), kv_err(r));
 }
 

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * log: one line an event, `ts level event key=value…` or JSON, to stderr, a file or syslog.
+ * log: the process log: one line per event, as `ts level event key=value…` or JSON, to stderr, a
+ * file or syslog.
  *
  *     LOG_WARN("origin.down", kv_str("pool", pool->name), kv_addr("origin", &o->addr));
  *
- * The event name is fixed and searchable; no prose in it. Values are typed, so foreign bytes are
- * escaped and a JSON line is right by construction. error: a person must act. warn: we coped, but
- * look. info: the life of the process. debug: for finding out. Each call site is limited to ten
- * lines a second; what was left out is said by the next as suppressed=N. Nobody waits for a pipe
- * that is not read or a server that is gone. Secrets, keys, cookies and bodies are never logged;
- * a URL loses its user and password here. Any thread.
+ * The event name is a fixed, searchable literal. Values are typed, so untrusted bytes are escaped
+ * and JSON is always valid. Levels: error needs an operator, warn is a handled problem, info is the
+ * life cycle, and debug is for diagnosis. Each call site is limited to ten lines a second, and its
+ * next line reports suppressed=N. Logging never waits for a full pipe or an absent server. Never
+ * log secrets, keys, cookies or bodies. The userinfo of URLs is redacted here. Any thread.
  */
 #pragma once
 
@@ -28,8 +28,8 @@ enum log_target { LOG_TARGET_STDERR, LOG_TARGET_FILE, LOG_TARGET_SYSLOG };
 struct log_sink {
 	/* Replaces an open connection. Main thread. Errors: -ENOMEM, -EMFILE, -EAGAIN. */
 	int (*open)(const struct syslog_conf *conf, const char *program);
-	/* Copies the line, which itself reports `n_told` lost lines. Any thread. A line that cannot
-	 * be sent is counted with log_lost(). */
+	/* Copies the line, which itself reports `n_reported` lost lines. Any thread. A line that
+	 * cannot be sent is counted with log_lost(). */
 	void (*post)(enum syslog_severity severity, const char *event, struct span line,
 		     uint32_t n_told);
 	/* Returns when every line is sent, or the server has timed out. */
@@ -44,7 +44,7 @@ struct log_conf {
 	struct syslog_conf syslog;   /* LOG_TARGET_SYSLOG */
 	const struct log_sink *sink; /* LOG_TARGET_SYSLOG */
 	const char *name;            /* of the program, for syslog; borrowed for the call */
-	bool truncate_clients;       /* only their networks: addr_network() */
+	bool truncate_clients;       /* logs only addr_network() */
 };
 
 enum log_field_type {
@@ -102,36 +102,36 @@ static inline struct log_field kv_addr(const char *key, const struct addr *value
 {
 	return (struct log_field){ .key = key, .type = LOG_FIELD_ADDR, .addr = value };
 }
-/* That of a person, who may have a right not to be in a log. */
+/* A client's address, which is personal data: truncate_clients applies to it. */
 static inline struct log_field kv_client(const char *key, const struct addr *value)
 {
 	return (struct log_field){ .key = key, .type = LOG_FIELD_CLIENT, .addr = value };
 }
-/* -errno as its text. */
+/* The field `error`, from -errno. */
 static inline struct log_field kv_err(int r)
 {
 	return (struct log_field){ .key = "error", .type = LOG_FIELD_ERR, .i = r };
 }
 
-/* What a call site remembers for its limit; zeroed at first. */
+/* The rate limit state of a call site; initially zeroed. */
 struct log_site {
-	uint32_t max_per_s; /* 0: ten */
-	uint64_t subject;   /* for the timeline; 0: the event and its texts */
+	uint32_t max_per_s; /* 0: the default of 10 */
+	uint64_t subject;   /* for the timeline; 0: the event and its string fields */
 	_Atomic int64_t second;
 	_Atomic uint32_t n;
 	_Atomic uint32_t n_suppressed;
 };
 
-/* Before it is called, lines go to stderr as text at level info. Main thread. Errors: -errno of the
- * file; the log stays as it was. */
+/* Until this call, lines go to stderr as text at level info. Main thread. Errors: -errno of the
+ * file, which leave the log unchanged. */
 int log_open(const struct log_conf *conf);
-/* The log's file, if it is one, is that user's from now on, who has to open it anew one day. For
- * root, before he becomes him. Errors: -EPERM. */
+/* Gives the log file to the user that must reopen it after a rotation. Call it as root, before
+ * dropping privileges. Errors: -EPERM. */
 int log_give_file(uid_t uid, gid_t gid);
 void log_set_level(enum log_level level);
-void log_reopen(void); /* after a rotation; any thread but a signal handler */
+void log_reopen(void); /* after a rotation; any thread, but not a signal handler */
 void log_close(void);
-/* So many lines went out that did not arrive; the next says so as lost=N. Any thread. */
+/* Counts lines that did not arrive. The next line reports lost=N. Any thread. */
 void log_lost(uint32_t n_lines);
 bool log_wants(enum log_level level);
 void log_write(struct log_site *site, enum log_level level, const char *event,

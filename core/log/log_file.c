@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * log_file: standard error is shared with others, so it is not made non-blocking: poll(2) says
- * whether a pipe has a page free, and no more than that is written at a time, in whole lines where
- * they fit. What broke off in a line, on a disk that was full, is ended before the next.
+ * log_file: standard error is shared with other processes, so it is not made non-blocking. Instead
+ * poll(2) shows whether a pipe has a free page, and each write is at most that long, in complete
+ * lines if possible. A line that a full disk cut off is terminated before the next one.
  */
 #include "core/log/log_file.h"
 
@@ -53,7 +53,7 @@ static bool wait_writable(struct log_file *file, mono_t deadline)
 	return !file->given_up;
 }
 
-/* What a pipe with a free page takes at once: the lines that fit, else a part of the first. */
+/* At most PIPE_BUF bytes: the lines that fit, or else a part of the first. */
 static struct span piece_of(struct span lines)
 {
 	struct span piece = span_first(lines, PIPE_BUF);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * syslog: messages are gathered, framed as the server wants them, and sent until the last is gone
- * or patience is. A stream that broke begins anew with the message that it broke in. The socket is
- * connected also for datagrams: so a server that is not there is heard of.
+ * syslog: batches and frames messages, and sends them until done or timed out. After a broken
+ * stream, sending resumes with the interrupted message. Datagram sockets are connected too, so that
+ * an absent server causes an error.
  *
- * glibc's own syslog(3) speaks to this machine's socket alone, and for the whole process at once.
+ * glibc's syslog(3) is not used: it has one destination per process, and only the local socket.
  */
 #include "core/log/syslog.h"
 
@@ -25,11 +25,11 @@ enum {
 	WHO_BYTES = 400,
 	ID_BYTES = 32,                          /* RFC 5424 6 */
 	HEAD_BYTES = 64 + WHO_BYTES + ID_BYTES, /* of a message */
-	MESSAGE_BYTES = HEAD_BYTES + SYSLOG_LINE_BYTES + 8 /* and its frame */,
+	MESSAGE_BYTES = HEAD_BYTES + SYSLOG_LINE_BYTES + 8 /* with framing */,
 	BATCH_BYTES = 64 * 1024,
 	BATCH_MESSAGES = 256,
 	RETRY_MS = 50,
-	VANISHED_MS = 10000, /* no word from a server over TCP about what it was sent */
+	VANISHED_MS = 10000, /* for unacknowledged TCP data */
 };
 
 enum sent { SENT, SENT_NOT_NOW, SENT_BROKEN };
@@ -39,15 +39,15 @@ struct syslog {
 	struct syslog_conf conf;
 	bool is_rfc5424, is_stream;
 	int64_t patience_ms;
-	char who[WHO_BYTES]; /* what stands in each head */
+	char who[WHO_BYTES]; /* host, program and PID */
 	int fd;              /* -1: none */
-	bool stands;         /* it is connected */
-	bool given_up;       /* it was waited for in vain: nobody waits until it is back */
-	mono_t deadline;     /* of the call */
-	uint32_t n_lost;     /* in the call */
-	uint32_t n, next;    /* messages in the batch; the first that is not gone yet */
-	size_t sent;         /* bytes of the batch that are gone */
-	bool has_rest;       /* its first is the rest of one that a stream has taken in part */
+	bool stands;
+	bool given_up;    /* sends do not wait until the server is back */
+	mono_t deadline;  /* of the current call */
+	uint32_t n_lost;  /* in the current call */
+	uint32_t n, next; /* messages in the batch; the first unsent one */
+	size_t sent;      /* bytes of the batch already sent */
+	bool has_rest;    /* the first message is the rest of a partly sent one */
 	size_t ends[BATCH_MESSAGES];
 	uint8_t batch[BATCH_BYTES];
 };
@@ -61,7 +61,7 @@ bool syslog_conf_eq(const struct syslog_conf *a, const struct syslog_conf *b)
 /* ---- messages ----------------------------------------------------------------------------------
  */
 
-/* The server of this machine knows where it is, and takes the next word for the program. */
+/* A local server adds the host name itself, and would read one as the program name. */
 static void who_write(struct syslog *syslog, const char *program, bool is_local)
 {
 	char host[HOST_BYTES] = "";
@@ -78,7 +78,7 @@ static void who_write(struct syslog *syslog, const char *program, bool is_local)
 		 is_local ? "" : " ", program, (int)getpid());
 }
 
-/* RFC 5424 6, or what RFC 3164 4.1 has found. */
+/* RFC 5424 6 or RFC 3164 4.1. */
 static size_t head_write(const struct syslog *syslog, enum syslog_severity severity, struct span id,
 			 char *head)
 {
@@ -142,7 +142,7 @@ static void hang_up(struct syslog *syslog)
 		syslog->n_lost++;
 	}
 	syslog->has_rest = false;
-	/* What it has not read whole it has not understood. */
+	/* A partly sent message is sent again from its start. */
 	syslog->sent = syslog->next ? syslog->ends[syslog->next - 1] : 0;
 }
 
@@ -160,7 +160,7 @@ static bool wait_writable(const struct syslog *syslog)
 	return poll(&io, 1, ms_left(syslog)) > 0;
 }
 
-/* Before the next try. False: there is no time for one. */
+/* Sleeps before the next attempt. False if the deadline has passed. */
 static bool wait_some(const struct syslog *syslog)
 {
 	int ms = ms_left(syslog);
@@ -193,7 +193,7 @@ static bool begin(struct syslog *syslog)
 	return syslog->stands || errno == EINPROGRESS;
 }
 
-/* A connection that is still being made is left for the next call. */
+/* A connect that is still in progress continues in the next call. */
 static enum sent reach(struct syslog *syslog)
 {
 	int error = 0;
@@ -219,7 +219,7 @@ static enum sent outcome_of(int error)
 /* ---- sending -----------------------------------------------------------------------------------
  */
 
-/* A server that has closed would take one more write, and nobody would read it. */
+/* After the server has closed, one more write would succeed and be lost. */
 static bool has_closed(const struct syslog *syslog)
 {
 	uint8_t nothing[64];
@@ -251,7 +251,7 @@ static enum sent send_datagram(struct syslog *syslog)
 	if (n < 0 && errno == EINTR)
 		return SENT;
 	if (n < 0 && errno == ECONNREFUSED && syslog->conf.server.any.sa_family != AF_UNIX) {
-		syslog->n_lost++; /* the one before: this one was not sent */
+		syslog->n_lost++; /* the error is for the previous message */
 		return SENT;
 	}
 	if (n < 0 && errno != EMSGSIZE)
@@ -262,7 +262,7 @@ static enum sent send_datagram(struct syslog *syslog)
 	return SENT;
 }
 
-/* False: it is of no use to go on. */
+/* False if the caller should give up. */
 static bool send_some(struct syslog *syslog)
 {
 	enum sent sent = reach(syslog);
@@ -281,7 +281,7 @@ static bool send_some(struct syslog *syslog)
 	UNREACHABLE();
 }
 
-/* Of what is left nothing stays but the rest of a message that was begun. */
+/* Discards the unsent messages, except the rest of a partly sent one. */
 static void batch_end(struct syslog *syslog)
 {
 	size_t begin = syslog->next ? syslog->ends[syslog->next - 1] : 0;
@@ -330,8 +330,7 @@ uint32_t syslog_send(struct syslog *syslog, enum syslog_severity severity, struc
 	return syslog->n_lost;
 }
 
-/* ---- life --------------------------------------------------------------------------------------
- */
+/* ---- life cycle ---- */
 
 int syslog_new(const struct syslog_conf *conf, const char *program, int64_t patience_ms,
 	       struct syslog **ret_syslog)

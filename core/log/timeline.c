@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * timeline: a queue of lines as the log has composed them, escaped and without secrets. They are
- * parsed when somebody asks, outside the lock.
+ * timeline: a queue of JSON lines as the log composed them, escaped and redacted. They are parsed
+ * on request, outside the lock.
  */
 #include "core/log/timeline.h"
 
@@ -13,7 +13,7 @@
 
 enum { RUN_GAP_US = 60 * 1000000, MAX_TEXT_BYTES = 2 * TIMELINE_MAX_BYTES };
 
-/* Beginnings of events' names. Each of these is kept. */
+/* Prefixes of event names. Every occurrence is kept. */
 static const char *const steps[] = {
 	"acme.",
 	"certificates.",
@@ -41,7 +41,7 @@ static const char *const steps[] = {
 	"cluster.report_",
 	"takeover.given",
 };
-/* These come in runs, as other errors may: a ramp has a step each second. */
+/* Repeats of these are merged, as are those of other errors. A ramp logs a step every second. */
 static const char *const runs[] = { "admin.change", "cluster.alone", "steer.admits" };
 
 struct entry {
@@ -54,7 +54,7 @@ struct entry {
 
 static struct {
 	_Atomic bool is_open;
-	pthread_mutex_t lock; /* holds what follows */
+	pthread_mutex_t lock; /* protects what follows */
 	TAILQ_HEAD(, entry) entries;
 	size_t n, n_bytes;
 	int64_t last_us;

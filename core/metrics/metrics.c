@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * metrics: blocks of equal definitions and labels form a group. A block's cells have one writer, so
- * that counting is a load and a store. A group outlives its blocks and keeps what their counters
- * held; the registry's lock is held to make, free and sum blocks, never to count.
+ * metrics: blocks with equal definitions and labels form a group. A block's cells have one writer,
+ * so counting is a load and a store. A group outlives its blocks and keeps their counts. The
+ * registry's lock is held to create, free and sum blocks, never to count.
  */
 #include "core/metrics/metrics.h"
 
@@ -20,7 +20,7 @@
 /* A group's key begins with the address of its table of definitions. */
 enum { CACHE_LINE_BYTES = 64, KEY_PLACE_BYTES = sizeof(uintptr_t) };
 
-/* 1, 2, 5 a decade; closer where round trips over the Internet and objectives for latency lie. */
+/* 1, 2, 5 per decade, and finer in the range of Internet round trips and latency objectives. */
 /* clang-format off */
 const uint64_t metric_bounds_us[N_BOUNDS] = {
 	50, 100, 200, 500, 1000, 2000, 5000,
@@ -31,13 +31,13 @@ const uint64_t metric_bounds_us[N_BOUNDS] = {
 
 struct metric_group {
 	UT_hash_handle hh;
-	const struct metric_def *defs; /* borrowed for ever */
+	const struct metric_def *defs; /* never freed */
 	size_t n_defs, n_cells;
 	char *labels;                      /* owned; "" for none */
-	uint8_t *key;                      /* owned: the table's place, then the labels */
+	uint8_t *key;                      /* owned: the table's address, then the labels */
 	uint32_t *cell_of;                 /* owned: where each definition's cells begin */
 	uint64_t *retired;                 /* owned: what freed blocks have counted */
-	struct metric_exemplar *exemplars; /* owned: one a cell; NULL: none yet */
+	struct metric_exemplar *exemplars; /* owned: one per cell; NULL: none yet */
 	LIST_HEAD(, metric_block) blocks;
 };
 
@@ -71,7 +71,7 @@ static uint64_t cell_read(const _Atomic uint64_t *cell)
 	return atomic_load_explicit(cell, memory_order_relaxed);
 }
 
-/* The block has one writer: no locked instruction is needed. */
+/* The block has one writer, so no atomic add is needed. */
 static void cell_add(_Atomic uint64_t *cell, uint64_t n)
 {
 	atomic_store_explicit(cell, cell_read(cell) + n, memory_order_relaxed);
@@ -202,7 +202,7 @@ static bool group_list(struct metric_group *group)
 	return TABLE_ADD(registry.groups, group_key(group), group);
 }
 
-/* The group of these, made if need be. The lock is held. NULL: out of memory. */
+/* Finds or creates the group. The lock is held. NULL: out of memory. */
 static struct metric_group *group_get(const struct metric_def *defs, size_t n_defs,
 				      const char *labels)
 {
@@ -280,7 +280,7 @@ void metric_block_free(struct metric_block *block)
 	pthread_mutex_lock(&registry.lock);
 	LIST_REMOVE(block, link);
 	for (size_t i = 0; i < group->n_defs; i++) {
-		/* A gauge says how things are: what is gone counts no more. */
+		/* A gauge is a current value, so a freed block no longer contributes. */
 		size_t n =
 			group->defs[i].kind == METRIC_GAUGE ? 0 : kind_cells(group->defs[i].kind);
 		for (size_t j = group->cell_of[i]; n-- > 0; j++)
@@ -324,7 +324,7 @@ void metric_source_remove(struct metric_source *source)
 
 /* ---- reading ---- */
 
-/* Adds what all blocks of a group have of one definition to `cells`. The lock is held. */
+/* Adds one definition's cells, over all blocks of the group, to `cells`. The lock is held. */
 static void series_add(const struct metric_group *group, size_t which, uint64_t *cells)
 {
 	const struct metric_block *block;
@@ -337,7 +337,7 @@ static void series_add(const struct metric_group *group, size_t which, uint64_t 
 	}
 }
 
-/* Takes from the front of `wanted` what stands in `labels`. */
+/* Removes from the front of `wanted` the labels that occur in `labels`. */
 static void labels_tick_off(struct span labels, struct span *wanted)
 {
 	struct span label;
@@ -358,7 +358,7 @@ static bool series_is(const struct metric_group *group, size_t which, const char
 	return labels.len == 0;
 }
 
-/* Adds all series that fit to `cells`. One of their definitions; NULL: none fits. */
+/* Adds all matching series to `cells`. Returns one of their definitions, or NULL. */
 static const struct metric_def *series_sum(const char *name, const char *labels,
 					   uint64_t cells[HISTOGRAM_CELLS])
 {
@@ -418,7 +418,7 @@ static void group_copy(const struct metric_group *group, struct metric_sheet *sh
 		uint64_t cells[HISTOGRAM_CELLS] = { 0 };
 
 		if (group->defs[i].kind == METRIC_GAUGE && LIST_EMPTY(&group->blocks))
-			continue; /* what is gone is not 0 */
+			continue; /* a gauge without blocks is absent, not 0 */
 		series_add(group, i, cells);
 		metric_sheet_add(sheet, &group->defs[i], group->labels, cells,
 				 group->exemplars ? group->exemplars + group->cell_of[i] : NULL);

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * metrics_priv: what metrics.c (the registry) and prometheus_text.c (how it is shown) share.
+ * metrics_priv: shared by the registry (metrics.c) and the text output (prometheus_text.c).
  */
 #pragma once
 
 #include "core/metrics/metrics.h"
 
-/* A histogram's cells: a bucket for each bound, one for what is above, and the sum. */
+/* A histogram's cells: a bucket for each bound, the +Inf bucket, and the sum. */
 enum { N_BOUNDS = 24, SUM_CELL = N_BOUNDS + 1, HISTOGRAM_CELLS = N_BOUNDS + 2 };
 enum { MAX_LABELS_BYTES = 4096 };
 
@@ -22,7 +22,7 @@ static inline struct span def_name(const struct metric_def *def)
 	return span_of(def->name, strcspn(def->name, "{"));
 }
 
-/* What stands in its braces; empty: it has none. */
+/* The label in the name's braces; empty if there is none. */
 static inline struct span def_label(const struct metric_def *def)
 {
 	const char *brace = strchr(def->name, '{');
@@ -30,8 +30,8 @@ static inline struct span def_label(const struct metric_def *def)
 	return brace ? span_of(brace + 1, strlen(brace) - 2) : SPAN_NONE;
 }
 
-/* All series, as they are now. */
+/* Copies the current values of all series. */
 void metrics_gather(struct metric_sheet *sheet);
-/* One of them; copied. `exemplars`: one a cell, or NULL. */
+/* Copies one series. `exemplars`: one per cell, or NULL. */
 void metric_sheet_add(struct metric_sheet *sheet, const struct metric_def *def, const char *labels,
 		      const uint64_t *cells, const struct metric_exemplar *exemplars);

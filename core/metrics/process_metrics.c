@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * process_metrics: see the header. What the kernel does not tell is left out.
+ * process_metrics: a value that the kernel does not report is omitted.
  */
 #include "core/metrics/process_metrics.h"
 
@@ -42,11 +42,11 @@ static void say_memory(struct metric_sheet *sheet)
 		metric_say(sheet, &defs[RESIDENT], NULL, (double)n_pages * getpagesize());
 }
 
-/* 0: unknown. Where the kernel does not say it, to list a million would hold up health checks. */
+/* 0: unknown. Older kernels report no count, and listing a million would delay health checks. */
 static int64_t count_fds(void)
 {
 	struct stat about;
-	int64_t n = -3; /* ".", ".." and the listing's own */
+	int64_t n = -3; /* ".", ".." and the listing's own fd */
 
 	if (stat("/proc/self/fd", &about) == 0 && about.st_size > 0)
 		return about.st_size;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * process_metrics: which program this is and what it takes of the machine, under the names that
- * Prometheus's own libraries use. The control thread's.
+ * process_metrics: the build, CPU time, memory and file descriptors of the process, under the names
+ * that Prometheus client libraries use. Control thread.
  */
 #pragma once
 

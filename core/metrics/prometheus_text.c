@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * prometheus_text: the two formats that Prometheus reads. All series are copied to a sheet first,
+ * prometheus_text: renders the Prometheus text format and OpenMetrics. All series are copied first,
  * so that the registry's lock is not held while they are sorted and printed.
  */
 #include <inttypes.h>
@@ -13,22 +13,22 @@
 
 enum { MAX_SHEET_BYTES = 256 << 20, US_PER_S = 1000000 };
 
-/* One series. What it points to is in the sheet's arena. */
+/* One series. Its data is in the scrape's arena. */
 struct row {
 	const struct metric_def *def;
 	const char *name, *labels;
 	double value;
-	uint64_t *cells;                   /* of a histogram, instead */
+	uint64_t *cells;                   /* for a histogram, instead of `value` */
 	struct metric_exemplar *exemplars; /* NULL: none */
 };
 
 struct metric_sheet {
 	struct arena arena;
-	struct buf rows; /* of struct row; failed: something is missing */
+	struct buf rows; /* of struct scrape_row; `failed` if one is missing */
 	bool is_open;    /* for OpenMetrics */
 };
 
-/* ---- the sheet ---- */
+/* ---- collecting ---- */
 
 static void *sheet_keep(struct metric_sheet *sheet, const void *from, size_t n_bytes)
 {
@@ -84,7 +84,7 @@ static int row_compare(const void *a, const void *b)
 	return order ? order : strcmp(left->labels, right->labels);
 }
 
-/* Two tables may declare one name: then it is one series. */
+/* If two tables declare the same name, their series are merged. */
 static void row_merge(struct row *row, const struct row *same)
 {
 	MUST(row->def->kind == same->def->kind);
@@ -93,7 +93,7 @@ static void row_merge(struct row *row, const struct row *same)
 		row->cells[i] += same->cells[i];
 }
 
-/* ---- its text ---- */
+/* ---- printing ---- */
 
 static const char *kind_name(enum metric_kind kind)
 {
@@ -119,7 +119,7 @@ static void print_family(struct buf *out, const struct row *row, bool is_open)
 		   SPAN_FMT(name), kind_name(row->def->kind));
 }
 
-/* `name_suffix{labels} value`, with braces only around something. */
+/* Prints `name_suffix{labels} value`, without braces if there are no labels. */
 static void print_sample(struct buf *out, const struct row *row, const char *suffix, double value)
 {
 	buf_printf(out, "%s%s", row->name, suffix);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * format_version: nothing is remembered between calls. Every save looks at the file that it would
- * replace, so a file that appears later is protected too, and saving resumes once it is moved away.
+ * format_version: reads the version from the file on every call. A save checks the file that it
+ * would replace, so a file that appears later is protected too, and saving resumes once it is moved
+ * away.
  */
 #include "core/state/format_version.h"
 
