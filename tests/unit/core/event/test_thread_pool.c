@@ -23,7 +23,7 @@ enum { N_ERRANDS = 100, PATIENCE_MS = 10000 };
 		assert_true(cond);                                                                 \
 	} while (0)
 
-struct job {
+struct test_job {
 	struct errand errand;
 	pthread_t ran_on;
 	pthread_mutex_t *gate; /* waits for it; NULL: none */
@@ -35,7 +35,7 @@ static size_t n_back;
 
 static void job_run(struct errand *errand)
 {
-	struct job *job = CONTAINER_OF(errand, struct job, errand);
+	struct test_job *job = CONTAINER_OF(errand, struct test_job, errand);
 
 	if (job->gate) {
 		pthread_mutex_lock(job->gate);
@@ -48,7 +48,7 @@ static void job_run(struct errand *errand)
 static void on_back(struct mail *mail, bool dropped)
 {
 	struct errand *errand = CONTAINER_OF(mail, struct errand, mail);
-	struct job *job = CONTAINER_OF(errand, struct job, errand);
+	struct test_job *job = CONTAINER_OF(errand, struct test_job, errand);
 
 	assert_false(job->back);
 	job->back = true;
@@ -56,14 +56,14 @@ static void on_back(struct mail *mail, bool dropped)
 	job->dropped = dropped;
 }
 
-static void job_send(struct errands *errands, struct job *job, pthread_mutex_t *gate)
+static void job_send(struct errands *errands, struct test_job *job, pthread_mutex_t *gate)
 {
-	*job = (struct job){ .errand = { .run = job_run, .mail = { .fn = on_back } },
-			     .gate = gate };
+	*job = (struct test_job){ .errand = { .run = job_run, .mail = { .fn = on_back } },
+				  .gate = gate };
 	assert_int_equal(errands_send(errands, &job->errand), 0);
 }
 
-static bool all_back(const struct job *jobs)
+static bool all_back(const struct test_job *jobs)
 {
 	for (int i = 0; i < N_ERRANDS; i++) {
 		if (!jobs[i].back)
@@ -74,7 +74,7 @@ static bool all_back(const struct job *jobs)
 
 static void all_run_elsewhere_and_come_back(void **state)
 {
-	struct job jobs[N_ERRANDS];
+	struct test_job jobs[N_ERRANDS];
 	struct errands *errands;
 	struct mailbox mailbox;
 	struct loop *loop;
@@ -100,7 +100,7 @@ static void slow_one_does_not_hold_up_the_next(void **state)
 	pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
 	struct errands *errands;
 	struct mailbox mailbox;
-	struct job slow, quick;
+	struct test_job slow, quick;
 	struct loop *loop;
 
 	(void)state;
@@ -127,7 +127,7 @@ static void who_sends_little_does_not_wait_for_who_sends_much(void **state)
 	} rows[] = { { 1, 9 }, { 1, 9 }, { 1, 9 }, { 2, 1 }, { 2, 1 }, { 3, 9 } };
 	static const size_t order[] = { 0, 3, 5, 4, 1, 2 };
 	pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
-	struct job jobs[ARRAY_LEN(rows)];
+	struct test_job jobs[ARRAY_LEN(rows)];
 	struct errands *errands;
 	struct mailbox mailbox;
 	struct loop *loop;
@@ -139,11 +139,11 @@ static void who_sends_little_does_not_wait_for_who_sends_much(void **state)
 	pthread_mutex_lock(&gate);
 	n_back = 0;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		jobs[i] = (struct job){ .errand = { .run = job_run,
-						    .mail = { .fn = on_back },
-						    .client = rows[i].client,
-						    .cost = rows[i].cost },
-					.gate = &gate };
+		jobs[i] = (struct test_job){ .errand = { .run = job_run,
+							 .mail = { .fn = on_back },
+							 .client = rows[i].client,
+							 .cost = rows[i].cost },
+					     .gate = &gate };
 		assert_int_equal(errands_send(errands, &jobs[i].errand), 0);
 	}
 	pthread_mutex_unlock(&gate);
@@ -157,7 +157,7 @@ static void who_sends_little_does_not_wait_for_who_sends_much(void **state)
 
 static void those_that_are_left_are_dropped(void **state)
 {
-	struct job jobs[N_ERRANDS];
+	struct test_job jobs[N_ERRANDS];
 	struct errands *errands;
 	struct mailbox mailbox;
 	struct loop *loop;

@@ -17,14 +17,14 @@
 static char written[32];
 static sem_t has_begun, may_go_on;
 
-struct job {
+struct test_job {
 	struct state_write write;
 	char content; /* '!' blocks, like a hung disk */
 };
 
 static void job_run(struct state_write *write)
 {
-	const struct job *job = CONTAINER_OF(write, struct job, write);
+	const struct test_job *job = CONTAINER_OF(write, struct test_job, write);
 	size_t len = strlen(written);
 
 	if (job->content == '!') {
@@ -37,15 +37,15 @@ static void job_run(struct state_write *write)
 
 static void job_free(struct state_write *write)
 {
-	free(CONTAINER_OF(write, struct job, write));
+	free(CONTAINER_OF(write, struct test_job, write));
 }
 
 static void submit(char path, char content, bool must_sync)
 {
-	struct job *job = malloc(sizeof(*job));
+	struct test_job *job = malloc(sizeof(*job));
 
 	assert_non_null(job);
-	*job = (struct job){
+	*job = (struct test_job){
 		{ .path = { path }, .must_sync = must_sync, .run = job_run, .free = job_free },
 		content
 	};
