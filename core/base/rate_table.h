@@ -34,7 +34,8 @@ struct limit_place {
 	int64_t *number; /* valid until rate_table_unlock() */
 };
 
-/* Finds or adds the key, and locks its set. A number up to `idle` marks a free slot. */
+/* Finds or adds the key, and locks its set. A number up to `idle` marks a free slot.
+ * `may_evict`: if no slot is free, the key replaces the one with the lowest number. */
 enum limit_find limit_table_enter(struct limit_table *table, struct span key, int64_t idle,
 				  bool forgets, struct limit_place *ret_place);
 void limit_table_leave(struct limit_place *place);

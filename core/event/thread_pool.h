@@ -12,9 +12,8 @@
 struct errand {
 	TAILQ_ENTRY(errand) link;
 	void (*run)(struct errand *errand); /* on a pool thread */
-	/* For fair queueing: a hash of the client, and the cost in the submitter's own unit. A
-	 * light client does not wait for the backlog of a heavy one. With cost 0, jobs run in
-	 * order. */
+	/* For fair queueing: a hash of the client, and the cost in the submitter's unit. A light
+	 * client does not wait for a heavy one's backlog. Jobs of cost 0 run in order. */
 	uint64_t client, cost;
 	uint64_t turn;    /* private */
 	struct mail mail; /* its fn then runs on the loop's thread, and owns the job */
@@ -29,6 +28,5 @@ int errands_new_toil(struct mailbox *mailbox, struct errands **ret_errands);
 /* Waits for running jobs. Queued jobs do not run, and their mails arrive as dropped. Call it before
  * the mailbox is closed. NULL is fine. */
 void errands_free(struct errands *errands);
-/* Takes the job. Errors: -EAGAIN if no thread exists or can start; the caller then keeps the job.
- */
+/* Takes the job. Errors: -EAGAIN if no thread exists or can start; the caller keeps the job. */
 int errands_send(struct errands *errands, struct errand *errand);
