@@ -14,7 +14,6 @@
 #include "core/event/loop_thread.h"
 #include "core/log/log.h"
 #include "core/state/format_version.h"
-#include "core/state/save_retry.h"
 
 #define JOURNAL_KIND OBJ_KIND('j', 'r', 'n', 'l')
 

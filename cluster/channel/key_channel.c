@@ -14,7 +14,7 @@
 #include "core/base/small_file.h"
 #include "core/event/file_watch.h"
 #include "core/log/log.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 
 enum {
 	/* Nobody was away for so many changes: who says so wants to use the numbers up. */
@@ -37,7 +37,7 @@ static void save(const struct agent *agent, const char *name, struct span bytes)
 	int r = small_file_path(agent->conf->identity, name, path);
 
 	if (r == 0)
-		r = format_write(identity_file_format(name), path, bytes, 0600);
+		r = state_file_save(identity_file_kind(name), path, bytes);
 	if (r < 0)
 		LOG_ERROR("cluster.keys_unsaved", kv_str("file", name),
 			  kv_str("folder", agent->conf->identity), kv_err(r));
@@ -228,7 +228,7 @@ static int load_evictions(struct agent *agent)
 
 	buf_init(&bytes, EVICTIONS_MAX_BYTES);
 	if (r == 0)
-		r = format_read(&format_plain, path, &bytes);
+		r = state_file_load(&state_plain, path, &bytes);
 	/* One of another cluster is none of ours; the others will say what holds here. */
 	if (r == 0 &&
 	    !evictions_read(agent->identity->authority, buf_span(&bytes), 0, &agent->evictions))

@@ -16,7 +16,7 @@
 #include "core/base/small_file.h"
 #include "core/event/thread_pool.h"
 #include "core/log/log.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 
 enum {
 	SAVE_MS = 30000,
@@ -25,7 +25,6 @@ enum {
 	TELL_MS = 10000,        /* the living need so long, at most, to tell us of all others */
 	REPORT_WAIT_MS = 10000, /* the longest delay of a save for a restarted edge's report */
 	MAX_FILE_BYTES = 64 * 1024 * 1024,
-	FILE_MODE = 0600,
 	MAX_MEMBERS = 16384, /* that --check reads */
 	FACTS_A_MESSAGE = SWIM_MAX_STREAM_BYTES / SWIM_MAX_FACT_BYTES - 1,
 };
@@ -111,7 +110,7 @@ static void write_file(struct errand *errand)
 {
 	struct saving *saving = CONTAINER_OF(errand, struct saving, errand);
 
-	int r = format_write_soon(&format_plain, saving->path, buf_span(&saving->bytes), FILE_MODE);
+	int r = state_file_save(&state_plain_cache, saving->path, buf_span(&saving->bytes));
 	if (r < 0)
 		LOG_WARN("cluster.unsaved", kv_str("file", saving->path), kv_err(r),
 			 kv_str("do", "check the disk and the directory's permissions"));
@@ -262,7 +261,7 @@ static int member_cache_start(struct agent *agent, const struct cluster_start *s
 	channel->past_env.verify = trust;
 	buf_init(&file, MAX_FILE_BYTES);
 	if (small_file_path(agent->conf->identity, "remembered", path) == 0 &&
-	    format_read(&format_plain, path, &file) == 0 &&
+	    state_file_load(&state_plain_cache, path, &file) == 0 &&
 	    agent_new_swim(agent, &channel->past_env, &channel->past) == 0) {
 		for (struct span rest = buf_span(&file), bytes; next_message(&rest, &bytes);)
 			recall(agent, channel->past, bytes);
@@ -454,7 +453,8 @@ struct view *remembered_view_read(const struct cluster_conf *conf)
 
 	buf_init(&file, MAX_FILE_BYTES);
 	if (!reader || small_file_path(conf->identity, "remembered", path) < 0 ||
-	    small_file_check_plain(path) < 0 || format_read(&format_plain, path, &file) < 0 ||
+	    small_file_check_plain(path) < 0 ||
+	    state_file_load(&state_plain_cache, path, &file) < 0 ||
 	    !read_authority(conf->keyring, &reader->authority))
 		return NULL;
 	door_init(&reader->messages, SWIM_MAX_STREAM_BYTES);

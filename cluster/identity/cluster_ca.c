@@ -12,7 +12,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 
 enum {
 	SECONDS_A_DAY = 86400,
@@ -64,10 +64,11 @@ static int write_part(const char *folder, const char *name, struct span bytes, m
 		      char *reterr)
 {
 	char path[SMALL_FILE_PATH_MAX];
+	const struct state_file file = { .format = identity_file_kind(name)->format, .mode = mode };
 	int r = small_file_path(folder, name, path);
 
 	if (r == 0)
-		r = format_write(identity_file_format(name), path, bytes, mode);
+		r = state_file_save(&file, path, bytes);
 	return r < 0 ? fault(reterr, folder, name, err_pass(r)) : 0;
 }
 
@@ -84,7 +85,7 @@ static int make_key(const char *folder, const char *name, uint8_t ret_seed[CRYPT
 	text[sizeof(text) - 2] = '\n';
 	r = small_file_path(folder, name, path);
 	if (r == 0)
-		r = small_file_create(path, span_of(text, sizeof(text) - 1), 0600);
+		r = state_file_create(&state_plain, path, span_of(text, sizeof(text) - 1));
 	crypto_wipe(text, sizeof(text));
 	return r < 0 ? fault(reterr, folder, name, err_pass(r)) : 0;
 }
@@ -98,7 +99,7 @@ static int read_seed(const char *folder, const char *name, uint8_t ret_seed[CRYP
 	buf_init(&buf, 2 * CRYPTO_KEY_BYTES + 1);
 	int r = small_file_path(folder, name, path);
 	if (r == 0)
-		r = format_read(&format_plain, path, &buf);
+		r = state_file_load(&state_plain, path, &buf);
 	struct span text = buf_span(&buf);
 	if (r == 0 &&
 	    !hex_read(span_first(text, 2UL * CRYPTO_KEY_BYTES), ret_seed, CRYPTO_KEY_BYTES))
@@ -158,7 +159,7 @@ static int next_serial(const char *folder, uint64_t *ret_serial, char *reterr)
 	if (r < 0)
 		return fault(reterr, folder, AUTHORITY_SERIAL_FILE, err_pass(r));
 	buf_init(&buf, 32);
-	r = format_read(&format_plain, path, &buf);
+	r = state_file_load(&state_plain, path, &buf);
 	struct span number = span_first(buf_span(&buf), buf.len > 0 ? buf.len - 1 : 0);
 	if (r == -ENOENT)
 		r = 0;
@@ -276,7 +277,7 @@ static int read_evictions(const char *folder, const struct sign_key *key,
 	buf_init(&bytes, EVICTIONS_MAX_BYTES);
 	r = small_file_path(folder, AUTHORITY_EVICTIONS_FILE, path);
 	if (r == 0)
-		r = format_read(&format_plain, path, &bytes);
+		r = state_file_load(&state_plain, path, &bytes);
 	if (r == 0 && !evictions_read(authority, buf_span(&bytes), 0, ret_evictions))
 		r = err_new(-EINVAL);
 	buf_fini(&bytes);

@@ -14,7 +14,7 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "core/log/log.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 
 #define IDENTITY_KIND OBJ_KIND('i', 'd', 'n', 't')
 
@@ -24,9 +24,9 @@ static int fault(char *reterr, const char *folder, const char *name, const char 
 	return err_new(-EINVAL);
 }
 
-const struct format *identity_file_format(const char *name)
+const struct state_file *identity_file_kind(const char *name)
 {
-	return strcmp(name, IDENTITY_KEYRING_FILE) == 0 ? &keyring_format : &format_plain;
+	return strcmp(name, IDENTITY_KEYRING_FILE) == 0 ? &keyring_state_file : &state_plain;
 }
 
 static int read_part(const char *folder, const char *name, struct buf *buf, char *reterr)
@@ -35,7 +35,7 @@ static int read_part(const char *folder, const char *name, struct buf *buf, char
 	int r = small_file_path(folder, name, path);
 
 	if (r == 0)
-		r = format_read(&format_plain, path, buf);
+		r = state_file_load(&state_plain, path, buf);
 	if (r < 0) {
 		(void)fault(reterr, folder, name,
 			    r == -ENOENT ? "the file is missing; check cluster.identity, or create "
@@ -120,7 +120,7 @@ static int load_incarnation(struct identity *identity, const char *folder, char 
 	uint64_t saved = 0;
 
 	buf_init(&buf, 32);
-	int r = format_read(&format_plain, identity->incarnation_path, &buf);
+	int r = state_file_load(&state_plain, identity->incarnation_path, &buf);
 	struct span text = buf_span(&buf);
 	if (text.len > 0 && text.at[text.len - 1] == '\n')
 		text.len--;
@@ -220,8 +220,8 @@ int identity_raise_incarnation(struct identity *identity, uint64_t incarnation)
 	if (incarnation >= identity->saved_incarnation) {
 		uint64_t ahead = incarnation + IDENTITY_INCARNATIONS_AHEAD;
 		int n = snprintf(text, sizeof(text), "%llu\n", (unsigned long long)ahead);
-		int r = format_write(&format_plain, identity->incarnation_path,
-				     span_of(text, (size_t)n), 0600);
+		int r = state_file_save(&state_plain, identity->incarnation_path,
+					span_of(text, (size_t)n));
 
 		/* Wrong permissions need an operator; a full or failing disk is an outage to
 		 * survive. */

@@ -30,7 +30,7 @@ enum {
 #define IDENTITY_EVICTIONS_FILE   "evictions"
 
 /* The format of the file of that name, in a member's or the CA's directory. */
-const struct format *identity_file_format(const char *name);
+const struct state_file *identity_file_kind(const char *name);
 
 struct identity {
 	uint32_t kind;

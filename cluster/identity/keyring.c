@@ -10,7 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 
 struct reading {
 	struct keyring keyring;
@@ -153,7 +153,8 @@ static uint64_t file_version(struct span start)
 	return format_number_in_line(start, "version ");
 }
 
-const struct format keyring_format = { file_version, FORMAT_PEEK_BYTES };
+static const struct format keyring_format = { file_version, FORMAT_PEEK_BYTES };
+const struct state_file keyring_state_file = { .format = &keyring_format, .mode = 0600 };
 
 static int read_private(const char *path, struct buf *buf, char *reterr)
 {
@@ -164,7 +165,7 @@ static int read_private(const char *path, struct buf *buf, char *reterr)
 		return err_pass(r);
 	}
 	if (r == 0)
-		r = format_read(&keyring_format, path, buf);
+		r = state_file_load(&keyring_state_file, path, buf);
 	if (r < 0) {
 		snprintf(reterr, KEYRING_ERROR_MAX, "%s",
 			 r == -ENOENT ? "the file is missing; check cluster.keyring, or copy "

@@ -43,7 +43,7 @@ int keyring_parse(struct span text, struct keyring *ret_keyring, char *reterr);
 /* The same from a file that nobody but its owner may read. Errors: also -ENOENT, -EPERM, …; reterr
  * names the file. */
 int keyring_load(const char *path, struct keyring *ret_keyring, char *reterr);
-extern const struct format keyring_format; /* core/state/format_version.h */
+extern const struct state_file keyring_state_file; /* core/state/state_file.h */
 void keyring_print(const struct keyring *keyring, struct buf *out);
 /* Fills in group_tag from cluster_public. Errors: -EIO. */
 int keyring_derive(struct keyring *keyring);

@@ -16,8 +16,8 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
+#include "core/base/small_file.h"
 #include "core/log/log.h"
-#include "core/state/save_retry.h"
 #include "core/tls/tls_priv.h"
 
 enum {

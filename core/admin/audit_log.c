@@ -15,7 +15,6 @@
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
 #include "core/state/format_version.h"
-#include "core/state/save_retry.h"
 
 enum { TAIL_BYTES = 128 << 10 }; /* twice the longest line */
 

@@ -19,7 +19,7 @@
 #include "core/base/obj.h"
 #include "core/listen/sock_priv.h"
 #include "core/log/log.h"
-#include "core/state/save_retry.h"
+#include "core/state/state_file.h"
 
 #define OFFER_KIND OBJ_KIND('s', 'o', 'f', 'r')
 #define HEIR_KIND  OBJ_KIND('h', 'e', 'i', 'r')
@@ -151,7 +151,7 @@ static void next_batch_send(struct sock_offer *offer)
 static void taken(struct sock_offer *offer)
 {
 	offer->registry->given = true;
-	storage_retries_stop();
+	state_files_stop_retries();
 	heir_drop(offer, NULL);
 	loop_io_stop(&offer->io);
 	LOG_INFO("takeover.given", kv_uint("sockets", offer->registry->n_entries));

@@ -24,7 +24,7 @@
 #include "core/metrics/metrics.h"
 #include "core/process/privileges.h"
 #include "core/process/seccomp.h"
-#include "core/state/save_retry.h"
+#include "core/state/state_file.h"
 
 enum { PID_TEXT_BYTES = 32, PID_FILE_MODE = 0644 };
 
@@ -151,7 +151,7 @@ int process_new(struct loop *loop, const struct process_handlers *handlers,
 	MUST(pthread_sigmask(SIG_BLOCK, &signals, NULL) == 0);
 	MUST(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
 	MUST(signal(SIGXFSZ, SIG_IGN) != SIG_ERR); /* a write past ulimit -f fails instead */
-	storage_retries_start();
+	state_files_start();
 	*ret_process = TAKE(process);
 	return 0;
 }
@@ -178,7 +178,7 @@ void process_free(struct process *process)
 	loop_io_stop(&process->io);
 	fd_drop(&process->fd);
 	metric_block_free(process->metrics);
-	storage_retries_stop();
+	state_files_stop();
 	if (process->pid_file)
 		pid_file_remove(process->pid_file);
 	free(process->pid_file);
@@ -272,7 +272,8 @@ static int pid_file_write(const char *path)
 	if (!storage_is_unwritable(r))
 		return err_pass(r);
 	LOG_WARN("process.pid_file", kv_str("file", path), kv_err(r));
-	storage_retry_write(&format_plain, path, pid, PID_FILE_MODE);
+	state_file_retry(&(struct state_file){ .format = &format_plain, .mode = PID_FILE_MODE },
+			 path, pid);
 	return 0;
 }
 

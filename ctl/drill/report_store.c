@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 
 #include "core/base/error.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 #include "ctl/drill/report_html.h"
 #include "ctl/drill/report_json.h"
 
@@ -37,6 +37,7 @@ static uint64_t file_version(struct span start)
 }
 
 static const struct format report_format = { file_version, REPORT_MAX_BYTES };
+static const struct state_file report_file = { .format = &report_format, .mode = 0644 };
 
 json_t *shelf_read(const char *path)
 {
@@ -44,7 +45,7 @@ json_t *shelf_read(const char *path)
 	char error[160];
 
 	buf_init(&text, REPORT_MAX_BYTES);
-	if (small_file_check_plain(path) < 0 || format_read(&report_format, path, &text) < 0)
+	if (small_file_check_plain(path) < 0 || state_file_load(&report_file, path, &text) < 0)
 		return NULL;
 	CLEANUP(json_drop)
 	json_t *report = json_from(buf_span(&text), REPORT_MAX_BYTES, error, sizeof(error));
@@ -104,7 +105,7 @@ static int put_as(const char *folder, const json_t *report, const char *ending,
 	if (text.failed || !buf_text(&name))
 		return err_new(-ENOMEM);
 	int r = small_file_path(folder, buf_text(&name), ret_path);
-	return err_pass(r < 0 ? r : format_write(&report_format, ret_path, buf_span(&text), 0644));
+	return err_pass(r < 0 ? r : state_file_save(&report_file, ret_path, buf_span(&text)));
 }
 
 int shelf_put(const char *folder, json_t *report)

@@ -11,8 +11,8 @@
 
 #include "core/base/error.h"
 #include "core/base/hash.h"
+#include "core/conf/conf.h"
 #include "core/log/log.h"
-#include "core/state/format_version.h"
 #include "core/state/state_file.h"
 
 enum {
@@ -45,13 +45,18 @@ static const char *id_text(uint64_t id, char text[ID_TEXT])
 	return text;
 }
 
+static const struct state_file bundle_file = { .format = &format_plain,
+					       .mode = 0600,
+					       .no_retry = true };
+
 static void state_recall(struct holding *holding)
 {
 	struct conf *conf = NULL;
 	char id[ID_TEXT];
 	void *root;
 
-	if (saved_read(holding->wanted->state_file, &state_section, &conf, &root) < 0 || !conf)
+	if (state_file_load_json(holding->wanted->state_file, &state_section, &conf, &root) < 0 ||
+	    !conf)
 		return;
 	const struct state *state = root;
 	if (strcmp(state->id, id_text(holding->wanted->id, id)) == 0) {
@@ -72,7 +77,7 @@ void holding_init(struct holding *holding, const struct acme_certificate_conf *w
 	state_recall(holding);
 	if (holding->standing.edition == 0)
 		return;
-	int r = format_read(&format_plain, wanted->file, &holding->bundle);
+	int r = state_file_load(&bundle_file, wanted->file, &holding->bundle);
 	const char *wrong =
 		r < 0 ? err_text(r)
 		      : bundle_read(buf_span(&holding->bundle), wanted, &holding->validity);
@@ -130,7 +135,7 @@ int holding_save(const struct holding *holding, const struct acme_standing *stan
 	int r = root ? write_prepare(holding) : err_new(-ENOMEM);
 
 	if (r == 0)
-		r = saved_write(file, root, true);
+		r = state_file_save_json(&state_json, file, root);
 	if (r < 0)
 		LOG_ERROR("acme.unsaved", kv_str("file", file), kv_err(r));
 	return err_pass(r);
@@ -141,7 +146,7 @@ static int bundle_write(struct holding *holding, struct span bundle)
 	int r = write_prepare(holding);
 
 	if (r == 0)
-		r = small_file_write(holding->wanted->file, bundle, 0600);
+		r = state_file_save(&bundle_file, holding->wanted->file, bundle);
 	if (r == 0)
 		holding->file_stamp = hash_file_stamp(holding->wanted->file, 0);
 	return err_pass(r);

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "core/base/small_file.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 #include "edge/acme/manager_priv.h"
 
 enum { ECHO_PATIENCE_MS = 60000, ORDER_PATIENCE_MS = 15 * 60000 };
@@ -64,11 +64,11 @@ static int order_open(struct acme_keeper *keeper, const struct holding *holding)
 	CLEANUP(bundle_fini) struct buf key;
 
 	bundle_init(&key);
-	int r = format_read(&format_plain, wanted->account_file, &key);
+	int r = state_file_load(&state_plain, wanted->account_file, &key);
 	if (r == -ENOENT) {
 		r = bundle_add_key(&key);
 		if (r == 0)
-			r = small_file_create(wanted->account_file, buf_span(&key), 0600);
+			r = state_file_create(&state_plain, wanted->account_file, buf_span(&key));
 	}
 	if (holding->standing.edition)
 		bundle_cert_id(buf_span(&holding->bundle), replaces);

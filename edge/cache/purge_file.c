@@ -18,7 +18,6 @@
 #include "core/event/loop_thread.h"
 #include "core/log/log.h"
 #include "core/state/format_version.h"
-#include "core/state/save_retry.h"
 
 #define PURGE_FILE_KIND OBJ_KIND('p', 'r', 'g', 'f')
 

@@ -10,7 +10,6 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
-#include "core/state/save_retry.h"
 #include "edge/cache/disk_record.h"
 #include "edge/cache/store_priv.h"
 

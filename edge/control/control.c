@@ -9,7 +9,7 @@
 #include "core/base/chain.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/state/state_writer.h"
+#include "core/state/state_file.h"
 #include "edge/control/control_priv.h"
 #include "edge/trace/exporter.h"
 
@@ -60,8 +60,6 @@ static int edge_init(void *arg)
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 	int r = errands_new(&control->daemon.mailbox, &control->readers);
 
-	if (r == 0)
-		r = state_writer_new(&control->state_writer);
 	if (r == 0)
 		r = errands_new_toil(&control->daemon.mailbox, &control->loader.thread);
 	control_loader_keep(&control->loader, control->first->certs);
@@ -255,7 +253,7 @@ static void edge_upgrade_begins(void *arg)
 {
 	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
 
-	state_writer_flush(control->state_writer); /* the new process reads these files next */
+	state_files_flush(); /* the new process reads these files next */
 	control_origins_bequeath(control);
 }
 
@@ -304,7 +302,7 @@ static void edge_fini(void *arg)
 	trace_exporter_free(control->exporter);
 	ejector_free(control->ejector);
 	origin_watch_free(control->watch);
-	state_writer_free(control->state_writer);
+	state_files_flush();
 	origin_view_unref(control->watched_before);
 	origin_view_unref(control->origins);
 	origin_stats_table_free(control->stats);

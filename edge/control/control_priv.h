@@ -25,9 +25,8 @@ struct control {
 	struct daemon daemon;
 	struct loop *loop; /* the daemon's */
 	struct control_loader loader;
-	struct errands *readers;           /* read the files of guards and discovery */
-	struct state_writer *state_writer; /* for files in state_folder */
-	struct edge_plan *first;           /* for settings that need a restart */
+	struct errands *readers; /* read the files of guards and discovery */
+	struct edge_plan *first; /* for settings that need a restart */
 	struct edge_plan *plan;
 
 	/* Origins: reload.c. */

@@ -5,7 +5,7 @@
  */
 #include "core/base/error.h"
 #include "core/base/small_file.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 #include "edge/control/control_priv.h"
 
 enum { MAX_FILE_BYTES = 8 << 20, MAX_REASON_BYTES = 200, LOOK_MS = 1000 };
@@ -86,7 +86,7 @@ static bool save(const struct control *control)
 		return true;
 	json_into(&text, control->drains);
 	int r = text.failed ? err_new(-ENOMEM)
-			    : format_write(&format_json, path, buf_span(&text), 0600);
+			    : state_file_save(&state_json, path, buf_span(&text));
 	if (r < 0)
 		LOG_ERROR("edge.drains", kv_str("file", path), kv_err(r),
 			  kv_str("do", "the drains apply, but a restart loses them"));
@@ -116,7 +116,7 @@ static json_t *recall(const struct control *control)
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	int r = path_of(control, path) ? format_read(&format_json, path, &text) : -ENOENT;
+	int r = path_of(control, path) ? state_file_load(&state_json, path, &text) : -ENOENT;
 	CLEANUP(json_drop)
 	json_t *drains =
 		r < 0 ? NULL : json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));

@@ -7,8 +7,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/state/format_version.h"
-#include "core/state/state_writer.h"
+#include "core/state/state_file.h"
 #include "edge/control/control_priv.h"
 #include "edge/origin/dns_cache.h"
 
@@ -140,7 +139,7 @@ void control_origins_remember(struct control *control)
 		return;
 	}
 	snapshot_ref(&job->view->snapshot);
-	state_writer_submit(control->state_writer, &TAKE(job)->write);
+	state_file_submit(&TAKE(job)->write);
 }
 
 /* The file lies beside the upgrade socket, whose directory exists and is writable. */
@@ -168,7 +167,7 @@ int control_origins_recall(struct control *control)
 	if (r == 0 && control->daemon.predecessor) {
 		bequest_path(control, path);
 		r = origin_memory_read(path, &control->origins);
-		(void)format_remove(&format_json, path); /* it is true for this moment alone */
+		(void)state_file_remove(&state_json_cache, path); /* valid only for this upgrade */
 	}
 	if (r < 0 || !control->plan->edge->state_folder)
 		return err_pass(r);

@@ -139,7 +139,6 @@ int control_watch(struct control *control, const struct edge_plan *plan)
 		.edits = control->edits,
 		.zone = plan->edge->node.zone,
 		.state_folder = plan->edge->state_folder,
-		.state_writer = control->state_writer,
 		.readers = control->readers,
 		.secret = span_of(control->secret, sizeof(control->secret)),
 		.before = control->origins,

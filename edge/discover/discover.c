@@ -13,7 +13,7 @@
 #include "core/base/obj.h"
 #include "core/base/url_userinfo.h"
 #include "core/log/log.h"
-#include "core/state/state_writer.h"
+#include "core/state/state_file.h"
 #include "edge/discover/discover_source.h"
 #include "edge/discover/list_cache.h"
 #include "edge/discover/server_list.h"
@@ -97,7 +97,7 @@ static int save(const struct discover *discover)
 	if (r == 0)
 		r = server_list_make(discover->list.servers, discover->list.n, &job->list);
 	if (r == 0)
-		state_writer_submit(setup->state_writer, &TAKE(job)->write);
+		state_file_submit(&TAKE(job)->write);
 	return err_pass(r);
 }
 

@@ -22,8 +22,7 @@ struct discover_setup {
 	int64_t max_ttl_ms;       /* of what DNS says */
 	const char *pool;         /* its name */
 	const char *state_folder; /* where the last list outlasts the process; NULL: nowhere */
-	struct state_writer *state_writer; /* saves that list; NULL: the loop's thread does */
-	struct errands *readers;           /* parse files and large answers; NULL: likewise */
+	struct errands *readers;  /* parse files and large answers; NULL: the loop does */
 	const struct discover_conf *conf;
 	const struct origin_conf *known; /* the list before a reload; copied. NULL: none */
 	size_t n_known;

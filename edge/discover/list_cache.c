@@ -5,7 +5,6 @@
 #include "edge/discover/list_cache.h"
 
 #include "core/base/error.h"
-#include "core/state/format_version.h"
 #include "core/state/state_file.h"
 
 enum { NAME_BYTES = 256 };
@@ -29,7 +28,7 @@ int discover_memory_read(const char *path, struct conf **ret_conf,
 {
 	void *list;
 
-	int r = saved_read(path, &origin_list_section, ret_conf, &list);
+	int r = state_file_load_json(path, &origin_list_section, ret_conf, &list);
 	*ret_list = list;
 	return err_pass(r);
 }
@@ -54,9 +53,9 @@ int discover_memory_write(const char *path, const struct origin_conf *servers, s
 	for (size_t i = 0; i < n; i++)
 		json_array_append_new(origins, server_json(&servers[i]));
 	json_object_set_new(root, "origins", origins);
-	int r = saved_write(path, root, false); /* first, to be in place if the process crashes */
+	int r = state_file_save_json(&state_json_cache, path, root); /* first, in case of a crash */
 	if (r == 0 && has_removal)
-		r = saved_write(path, root, true);
+		r = state_file_save_json(&state_json, path, root);
 	if (r < 0 && r != -FORMAT_ENEWER && has_removal)
 		(void)unlink(path);
 	return err_pass(r);

@@ -12,7 +12,6 @@
 #include "core/event/loop_thread.h"
 #include "core/log/log.h"
 #include "core/log/log_file.h"
-#include "core/state/save_retry.h"
 #include "edge/http/edge_metrics.h"
 
 #define WRITER_KIND OBJ_KIND('a', 'l', 'o', 'w')

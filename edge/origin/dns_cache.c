@@ -9,6 +9,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/conf/conf.h"
 #include "core/state/state_file.h"
 
 struct line {
@@ -88,7 +89,7 @@ int origin_memory_write(const struct origin_view *view, bool with_health, const 
 	for (size_t i = 0; i < view->n_pools; i++)
 		pool_put(&view->pools[i], with_health, addresses);
 	json_object_set_new(root, "addresses", addresses);
-	return err_pass(saved_write(path, root, false));
+	return err_pass(state_file_save_json(&state_json_cache, path, root));
 }
 
 /* ---- reading -----------------------------------------------------------------------------------
@@ -153,7 +154,7 @@ int origin_memory_read(const char *path, struct origin_view **ret_view)
 	void *lines;
 
 	*ret_view = NULL;
-	int r = saved_read(path, &lines_section, &conf, &lines);
+	int r = state_file_load_json(path, &lines_section, &conf, &lines);
 	if (r == 0 && conf)
 		r = view_make(lines, ret_view);
 	conf_free(conf);

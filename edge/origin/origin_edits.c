@@ -259,7 +259,7 @@ int origin_edits_save(const struct origin_edits *edits, const char *path)
 	for (size_t i = 0; i < edits->n; i++)
 		json_array_append_new(servers, edit_json(&edits->entries[i].edit));
 	json_object_set_new(root, "servers", servers);
-	return err_pass(saved_write(path, root, true));
+	return err_pass(state_file_save_json(&state_json, path, root));
 }
 
 static int saved_take(struct origin_edits *edits, const struct saved *saved)
@@ -276,7 +276,7 @@ int origin_edits_load(struct origin_edits *edits, const char *path)
 	struct conf *conf;
 	void *saved;
 
-	int r = saved_read(path, &saved_section, &conf, &saved);
+	int r = state_file_load_json(path, &saved_section, &conf, &saved);
 	if (r == 0 && conf)
 		r = saved_take(edits, saved);
 	conf_free(conf);

@@ -20,12 +20,11 @@ struct origin_watch_setup {
 	struct tls_context *const *pool_tls; /* of each; borrowed likewise. NULL: all are plain */
 	struct resolver_conf resolver;
 	int64_t max_ttl_ms;
-	struct origin_stats_table *stats;  /* borrowed for the watch's life, as are these: */
-	const struct origin_edits *edits;  /* what the operator says; NULL: nothing */
-	const char *zone;                  /* ours; NULL: none */
-	bool is_upgrade;                   /* the first watch of a process that replaces another */
-	const char *state_folder;          /* for what shall outlast the process; NULL: none */
-	struct state_writer *state_writer; /* as in discover_setup, like the next */
+	struct origin_stats_table *stats; /* borrowed for the watch's life, as are these: */
+	const struct origin_edits *edits; /* what the operator says; NULL: nothing */
+	const char *zone;                 /* ours; NULL: none */
+	bool is_upgrade;                  /* the first watch of a process that replaces another */
+	const char *state_folder;         /* for what shall outlast the process; NULL: none */
 	struct errands *readers;
 	struct span secret;               /* of the process: for pools that have none */
 	const struct origin_view *before; /* what an earlier watch knew; NULL: nothing. Borrowed for

@@ -286,7 +286,6 @@ static int discover_begin(struct watched_pool *pool)
 		.max_ttl_ms = watch->setup.max_ttl_ms,
 		.pool = pool->conf->name,
 		.state_folder = watch->setup.state_folder,
-		.state_writer = watch->setup.state_writer,
 		.readers = watch->setup.readers,
 		.is_upgrade = watch->setup.is_upgrade,
 		.conf = &pool->conf->discover,

@@ -9,11 +9,13 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 #include "gtm/dnssec/sig_store.h"
 #include "gtm/zone/wire.h"
 
-enum { MAX_FILE_BYTES = 64 << 20, FILE_MODE = 0644 };
+enum { MAX_FILE_BYTES = 64 << 20 };
+
+static const struct state_file list_file = { .format = &format_plain, .mode = 0644 };
 
 bool zone_is_signed(const struct zone *zone)
 {
@@ -112,7 +114,7 @@ static int read_list(const char *path, struct buf *list)
 {
 	int r = small_file_check_plain(path);
 
-	return r < 0 ? r : format_read(&format_plain, path, list);
+	return r < 0 ? r : state_file_load(&list_file, path, list);
 }
 
 /* ---- checking ------------------------------------------------------------------------------- */
@@ -275,8 +277,7 @@ void signed_zones_save(const struct gtm_conf *first, const struct gtm_plan *plan
 	(void)read_list(path, &saved); /* a missing file is an empty list */
 	if (span_eq(buf_span(&list), buf_span(&saved)))
 		return;
-	int r = list.failed ? -ENOMEM
-			    : format_write(&format_plain, path, buf_span(&list), FILE_MODE);
+	int r = list.failed ? -ENOMEM : state_file_save(&list_file, path, buf_span(&list));
 	if (r < 0)
 		LOG_WARN("dnssec.unsaved", kv_str("file", path), kv_err(r),
 			 kv_str("msg",

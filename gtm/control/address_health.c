@@ -10,11 +10,11 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 #include "daemon/probe/address_assignment.h"
 #include "gtm/conf/probe_requests.h"
 
-enum { MAX_LISTED = 100, MAX_WARNINGS = 10, FILE_MODE = 0600, REFRESH_MS = 60000 };
+enum { MAX_LISTED = 100, MAX_WARNINGS = 10, REFRESH_MS = 60000 };
 
 struct address_health {
 	struct reachability *reachability;
@@ -168,8 +168,7 @@ void address_health_save(struct address_health *health, const char *path)
 		return;
 	health->saved_revision = revision;
 	reachability_save(health->reachability, &file);
-	int r = file.failed ? -ENOMEM
-			    : format_write_soon(&format_plain, path, buf_span(&file), FILE_MODE);
+	int r = file.failed ? -ENOMEM : state_file_save(&state_plain_cache, path, buf_span(&file));
 	if (r < 0)
 		LOG_WARN("steer.unsaved", kv_str("file", path), kv_err(r),
 			 kv_str("then", "after a restart, earlier probe results are fetched from "
@@ -181,7 +180,7 @@ static void load(struct address_health *health, const char *path, mono_t now)
 	CLEANUP(buf_fini) struct buf file;
 
 	buf_init(&file, REACHABILITY_MAX_SAVED_BYTES);
-	int r = format_read(&format_plain, path, &file);
+	int r = state_file_load(&state_plain_cache, path, &file);
 	if (r == 0)
 		reachability_load(health->reachability, buf_span(&file), now);
 	else if (r != -ENOENT)

@@ -51,15 +51,14 @@ struct control {
 	mono_t logbook_at;             /* the next full save */
 	/* Owned. One thread for slow jobs: reloads, loading transferred zones, signing. */
 	struct errands *toil;
-	struct state_writer *state_writer; /* of the logbook */
-	_Atomic bool ending;               /* the running job should give up */
-	struct zone_changes *changes;      /* owned */
-	struct refresher *refresher;       /* owned */
-	struct notifier *notifier;         /* owned */
-	struct follower *follower;         /* owned */
-	struct parents *parents;           /* owned */
-	struct control_probes *probes;     /* owned */
-	struct control_drill *drill;       /* owned */
+	_Atomic bool ending;           /* the running job should give up */
+	struct zone_changes *changes;  /* owned */
+	struct refresher *refresher;   /* owned */
+	struct notifier *notifier;     /* owned */
+	struct follower *follower;     /* owned */
+	struct parents *parents;       /* owned */
+	struct control_probes *probes; /* owned */
+	struct control_drill *drill;   /* owned */
 	struct acme_board acme_board;
 	struct overlay *overlay; /* a reference: the ACME challenge records, or NULL */
 };
@@ -106,7 +105,7 @@ bool control_state_path(const struct control *control, const char *name, char *r
 void control_read_logbook(struct control *control);
 /* Writes the parts that are due. */
 void control_keep_logbook(struct control *control);
-/* Writes all, and frees `state_writer`. */
+/* Writes all parts, and waits for the disk. */
 void control_close_logbook(struct control *control);
 
 /* ---- steered_signing.c ----------------------------------------------------------------------- */

@@ -7,7 +7,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/small_file.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/drill/admin_plan.h"
 #include "gtm/drill/admin_registry.h"
@@ -29,7 +29,7 @@ static void recall(struct control *control)
 
 	buf_init(&file, NOTE_MAX_BYTES);
 	int r = control_state_path(control, file_name, path)
-			? format_read(&format_json, path, &file)
+			? state_file_load(&state_json, path, &file)
 			: -ENOENT;
 	if (r == 0)
 		board_recall(&control->drill->board, buf_span(&file), control_moment(control));
@@ -47,7 +47,7 @@ static void save(struct control *control, struct span note)
 	if (hash == control->drill->saved_hash || !control_state_path(control, file_name, path))
 		return;
 	control->drill->saved_hash = hash;
-	int r = format_write(&format_json, path, note, 0600);
+	int r = state_file_save(&state_json, path, note);
 	if (r < 0)
 		LOG_WARN("drill.unsaved", kv_str("file", path), kv_err(r),
 			 kv_str("then", "after a restart, past drills and the incident flag are "

@@ -5,11 +5,10 @@
  * another thread, and at shutdown.
  */
 #include "core/base/hash.h"
-#include "core/state/format_version.h"
-#include "core/state/state_writer.h"
+#include "core/state/state_file.h"
 #include "gtm/control/control_priv.h"
 
-enum { WRITE_MS = 5 * 60 * 1000, GATES_MS = 5000, FILE_MODE = 0600 };
+enum { WRITE_MS = 5 * 60 * 1000, GATES_MS = 5000 };
 
 struct entry {
 	struct state_write write;
@@ -43,7 +42,7 @@ void control_read_logbook(struct control *control)
 		CLEANUP(buf_fini) struct buf file;
 
 		buf_init(&file, LOGBOOK_MAX_BYTES);
-		int r = find_path(control, part, path) ? format_read(&format_plain, path, &file)
+		int r = find_path(control, part, path) ? state_file_load(&state_plain, path, &file)
 						       : -ENOENT;
 		if (r == 0 &&
 		    !pilot_recall(control->pilot, buf_span(&file), control_moment(control)))
@@ -60,9 +59,9 @@ void control_read_logbook(struct control *control)
 static void write_entry(struct state_write *write)
 {
 	const struct entry *entry = CONTAINER_OF(write, struct entry, write);
-	int r = entry->bytes.failed ? -ENOMEM
-				    : format_write(&format_plain, write->path,
-						   buf_span(&entry->bytes), FILE_MODE);
+	int r = entry->bytes.failed
+			? -ENOMEM
+			: state_file_save(&state_plain, write->path, buf_span(&entry->bytes));
 
 	if (r < 0)
 		LOG_WARN(
@@ -91,10 +90,7 @@ static void write_part(struct control *control, enum logbook_part part)
 	buf_init(&entry->bytes, LOGBOOK_MAX_BYTES);
 	if (pilot_write(control->pilot, part, control_moment(control), &entry->bytes) < 0)
 		entry->bytes.failed = true;
-	if (!control->state_writer)
-		(void)state_writer_new(
-			&control->state_writer); /* without one we wait for the disk */
-	state_writer_submit(control->state_writer, &entry->write);
+	state_file_submit(&entry->write);
 }
 
 /* Saves changes within 5 s, because a successor reads the file before this process knows of it. */
@@ -118,7 +114,7 @@ void control_keep_logbook(struct control *control)
 	if (is_time || revision != control->orders_saved)
 		write_part(control, LOGBOOK_ORDERS);
 	if (revision != control->orders_saved)
-		state_writer_flush(control->state_writer);
+		state_files_flush();
 	control->orders_saved = revision;
 	keep_gates(control, is_time);
 	if (!is_time)
@@ -133,5 +129,5 @@ void control_close_logbook(struct control *control)
 {
 	for (enum logbook_part part = 0; control->daemon.view && part < N_LOGBOOK_PARTS; part++)
 		write_part(control, part);
-	state_writer_free(TAKE(control->state_writer));
+	state_files_flush();
 }

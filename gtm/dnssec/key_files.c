@@ -12,7 +12,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
 
@@ -51,6 +51,9 @@ int dnskey_make(uint8_t algorithm, uint16_t flags, struct span zone, struct dnsk
 /* ---- its files ----------------------------------------------------------------------------- */
 
 static const char *const endings[] = { ".key", ".private" };
+
+#define KEY_FILE(m)                                                                                \
+	(&(struct state_file){ .format = &dnskey_format, .mode = (m), .no_retry = true })
 
 struct place {
 	const char *folder;
@@ -113,7 +116,7 @@ static int save_secret(const struct place *place, const struct dnskey *key)
 	buf_init(&text, MAX_BYTES);
 	uint8_t *room = buf_room(&text, MAX_BYTES); /* it never moves: no copy stays behind */
 	print_secret(key, &text);
-	r = room && !text.failed ? small_file_create(path, buf_span(&text), SECRET_MODE)
+	r = room && !text.failed ? state_file_create(KEY_FILE(SECRET_MODE), path, buf_span(&text))
 				 : err_new(-ENOMEM);
 	wipe(&text);
 	return r < 0 ? err_pass(r) : err_pass(give_away(place->folder, path));
@@ -131,7 +134,7 @@ static int save_public(const struct place *place, const struct dnskey *key)
 	ldns_rr_free(rr);
 	if (!line)
 		return err_new(-ENOMEM);
-	r = small_file_create(path, span_str(line), PUBLIC_MODE);
+	r = state_file_create(KEY_FILE(PUBLIC_MODE), path, span_str(line));
 	return r < 0 ? err_pass(r) : err_pass(give_away(place->folder, path));
 }
 
@@ -151,12 +154,12 @@ static int save_times(const struct place *place, const struct dnskey *key)
 	if (!buf_room(&old, MAX_BYTES) || !buf_room(&fresh, MAX_BYTES))
 		r = err_new(-ENOMEM);
 	if (r == 0)
-		r = small_file_read(path, &old);
+		r = state_file_load(KEY_FILE(SECRET_MODE), path, &old);
 	key_times_write(buf_span(&old), &key->times, &fresh);
 	if (r == 0)
-		r = fresh.failed
-			    ? err_new(-EFBIG)
-			    : small_file_write(path, buf_span(&fresh), file.st_mode & SECRET_MODE);
+		r = fresh.failed ? err_new(-EFBIG)
+				 : state_file_save(KEY_FILE(file.st_mode & SECRET_MODE), path,
+						   buf_span(&fresh));
 	wipe(&old);
 	wipe(&fresh);
 	return r < 0 ? err_pass(r) : err_pass(give_away(place->folder, path));
@@ -169,10 +172,10 @@ static int remove_files(const struct place *place, const struct dnskey *key)
 
 	for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
 		int r = path_of(place, key, endings[i], path);
+		if (r == 0)
+			r = state_file_remove(KEY_FILE(SECRET_MODE), path);
 		if (r < 0)
 			return err_pass(r);
-		if (unlink(path) < 0 && errno != ENOENT)
-			return err_new(-errno);
 	}
 	return 0;
 }

@@ -12,7 +12,7 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "core/log/log.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 #include "gtm/dnssec/resign.h"
 #include "gtm/dnssec/signature_walk.h"
 #include "gtm/zone/wire.h"
@@ -165,6 +165,9 @@ static uint64_t file_version(struct span start)
 }
 
 static const struct format ledger_format = { file_version, FORMAT_PEEK_BYTES };
+static const struct state_file signatures_file = { .format = &ledger_format,
+						   .mode = FILE_MODE,
+						   .no_sync = true };
 
 static int path_of(const char *folder, struct span zone, char *ret_path)
 {
@@ -191,7 +194,7 @@ struct ledger *ledger_recall(const char *folder, struct span zone)
 	if (r == 0)
 		r = small_file_check_plain(path);
 	if (r == 0)
-		r = format_read(&ledger_format, path, &bytes);
+		r = state_file_load(&signatures_file, path, &bytes);
 	if (r == 0)
 		r = ledger_open(&bytes, &ledger);
 	buf_fini(&bytes);
@@ -211,7 +214,7 @@ void ledger_keep(const char *folder, const struct zone *zone, const struct dnske
 	if (r == 0)
 		r = ledger_write(zone, keys, &bytes);
 	if (r == 0)
-		r = format_write_soon(&ledger_format, path, buf_span(&bytes), FILE_MODE);
+		r = state_file_save(&signatures_file, path, buf_span(&bytes));
 	buf_fini(&bytes);
 	if (r < 0)
 		LOG_WARN("dnssec.keep", kv_str("file", path), kv_err(r),

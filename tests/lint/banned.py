@@ -12,6 +12,15 @@ BANNED = [
     (re.compile(r"#\s*include\s*<assert\.h>"), "use MUST"),
     (re.compile(r"\b(TODO|FIXME|XXX|HACK)\b"), "nothing is left open without an issue"),
 ]
+# The daemons save whole files through core/state/state_file.h, except for these.
+STATE_BANNED = [(re.compile(r"\b(small_file_(write|write_soon|create)|rename|renameat)\((?!\))"),
+                 "use core/state/state_file.h")]
+MAY_REPLACE_FILES = (
+    "tests/", "ctl/", "core/state/", "core/base/small_file.",
+    "core/process/", "core/listen/",  # the PID file and the upgrade socket
+    "cluster/channel/event_journal.c", "edge/cache/",  # append-only logs and the disk cache
+    "gtm/xfr/xfr_load.c",  # parses the new zone file before it renames it
+)
 PY_BANNED = [(re.compile(r"\btime\.sleep\("), "wait for a condition with a deadline (tests/e2e/wait.py)")]
 # The helper that waits may sleep, and a measurement of what happens in a given time.
 MAY_SLEEP = {"tests/e2e/wait.py", "tests/bench/cluster_group.py"}
@@ -29,6 +38,8 @@ def main() -> int:
         if path == "tests/lint/banned.py":
             continue
         rules = BANNED if not path.endswith(".py") else BANNED[2:] + (PY_BANNED if path not in MAY_SLEEP else [])
+        if not path.endswith(".py") and not path.startswith(MAY_REPLACE_FILES):
+            rules = rules + STATE_BANNED
         for number, line in enumerate(pathlib.Path(path).read_text().splitlines(), 1):
             for pattern, why in rules:
                 match = pattern.search(code_only(line))
