@@ -55,10 +55,8 @@ static const char *reason_of(int e)
 static void owner_leave(struct conn *conn)
 {
 	_Atomic uint32_t *count = TAKE(conn->count);
-	struct conn_attachment *attachment = TAKE(conn->attachment);
 
-	if (attachment)
-		attachment->on_closed(attachment);
+	conn_info_close(&conn->info);
 	if (count)
 		atomic_fetch_sub_explicit(count, 1, memory_order_relaxed);
 	crowd_leave(&conn->member);
@@ -109,7 +107,9 @@ static struct conn *conn_new(struct loop *loop, int fd, const struct conn_target
 	conn->loop = loop;
 	conn->events = events;
 	conn->arg = arg;
-	conn->from = target->addr;
+	conn->info.ops = &conn_tcp_info_ops;
+	conn->info.remote = target->addr;
+	conn->info.is_tls = target->tls != NULL;
 	conn->task = (struct loop_task){ .fn = on_task, .arg = conn };
 	loop_io_init(&conn->io, loop, fd, on_io_readable, on_io_writable, conn);
 	loop_timer_init(&conn->deadline, loop, on_timer, conn);

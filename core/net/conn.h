@@ -11,12 +11,11 @@
 
 #include <sys/uio.h>
 
-#include "core/base/addr.h"
 #include "core/event/loop.h"
+#include "core/net/conn_info.h"
 #include "core/net/conn_limit.h"
 #include "core/net/splice.h"
 #include "core/tls/tls.h"
-#include "core/tls/tls_peer.h"
 #include "core/tls/tls_resume.h"
 
 struct conn;
@@ -97,13 +96,6 @@ void conn_end_lingering(struct loop *loop);
 /* Changes owner: a kept origin connection goes to its next user. */
 void conn_set_events(struct conn *conn, const struct conn_events *events, void *arg);
 
-/* State that lives as long as the conn, whichever protocol owns the conn. At most one. */
-struct conn_attachment {
-	void (*on_closed)(struct conn_attachment *attachment); /* from inside the owner's close */
-};
-void conn_attach(struct conn *conn, struct conn_attachment *attachment);
-struct conn_attachment *conn_attached(const struct conn *conn); /* NULL: none */
-
 /* All three: CONN_OK with at least one byte, or another outcome with none. */
 int conn_read(struct conn *conn, uint8_t *at, size_t len, size_t *ret_n);
 int conn_readv(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n);
@@ -130,36 +122,16 @@ void conn_want(struct conn *conn, bool read, bool write);
 /* MONO_NEVER: none. Cheap to push out. */
 void conn_set_deadline(struct conn *conn, mono_t at);
 
-/* A connection that somebody else has, as he tells of it. */
-struct conn_told {
-	struct addr from, local;
-	const char *tls_version, *tls_cipher; /* "": plain */
-	struct span server_name;
-	struct tls_peer peer; /* without a fingerprint: none was shown */
-};
-/* A conn that answers the questions below by that, and is good for nothing else. In the arena, and
- * never closed; texts are borrowed. NULL: the arena is full. */
-struct conn *conn_stand_in(const struct conn_told *told, struct arena *arena);
-
-const struct addr *conn_from(const struct conn *conn); /* the other side */
-const struct addr *conn_local(struct conn *conn);      /* ours, asked of the kernel once */
+/* Returns what request processing may know of the conn. Valid until the owner closes the conn. */
+struct conn_info *conn_get_info(struct conn *conn);
+const struct addr *conn_remote_addr(const struct conn *conn);
+const struct addr *conn_local_addr(struct conn *conn); /* calls getsockname() once */
 /* Another address of ours, that a proxy in front has told. Errors: -ENOMEM. */
 int conn_set_local(struct conn *conn, const struct addr *local);
-bool conn_is_tls(const struct conn *conn);
-struct span conn_alpn(const struct conn *conn);        /* empty: none agreed */
-struct span conn_server_name(const struct conn *conn); /* SNI as asked; empty: none */
-const char *conn_tls_version(const struct conn *conn); /* "TLSv1.3"; "" for plain */
-const char *conn_tls_cipher(const struct conn *conn);
-bool conn_tls_resumed(const struct conn *conn); /* by a session, without a full handshake */
-/* False: the other side has shown no certificate. What it has shown was verified. */
-bool conn_peer(const struct conn *conn, struct arena *arena, struct tls_peer *ret_peer);
-/* What was found of the other side by core/tls/tls_member.h; NULL: it has not come that way. */
-const void *conn_vouched(const struct conn *conn);
+bool conn_has_tls(const struct conn *conn);
+struct span conn_alpn(const struct conn *conn); /* empty: none agreed */
 /* Until when its certificate holds; 0: there is none. */
 int64_t conn_peer_until_s(const struct conn *conn);
-/* May a request for this host come on this connection (RFC 9110 7.4)? Not when the client asked for
- * a name by SNI, and the certificate that it got for it does not hold the host. Plain: always. */
-bool conn_covers(struct conn *conn, struct span host);
 const char *conn_reason(const struct conn *conn); /* of CONN_BROKEN and on_failed: "reset", … */
 /* In on_failed: TCP had come to stand, so it is the handshake that failed. */
 bool conn_is_established(const struct conn *conn);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conn_priv: what conn.c (the life of a conn) and conn_info.c (what it can tell) share.
+ * conn_priv: what conn.c (the life of a conn) and conn_tcp_info.c (what it can tell) share.
  */
 #pragma once
 
@@ -42,20 +42,20 @@ struct conn {
 	bool write_failed; /* of a plain conn: what has come can still be read */
 	bool finish_asked; /* FIN when all that is left has gone */
 	bool established;
-	bool is_told; /* conn_stand_in(): it has no socket */
 	struct loop *loop;
 	struct tls_pipe *pipe; /* behind us in memory; NULL: plain */
 	const struct conn_events *events;
 	void *arg;
-	const char *reason;                 /* static text */
-	struct addr *local;                 /* owned; NULL: not asked yet */
-	struct preamble *preamble;          /* owned; NULL: none, or it was sent */
-	_Atomic uint32_t *count;            /* borrowed; NULL: we are not counted */
-	struct conn_attachment *attachment; /* NULL: none */
+	const char *reason;        /* static text */
+	struct addr *local;        /* owned; NULL: not asked yet */
+	struct preamble *preamble; /* owned; NULL: none, or it was sent */
+	_Atomic uint32_t *count;   /* borrowed; NULL: we are not counted */
 	struct crowd_member member;
 	LIST_ENTRY(conn) lingerers;
 	struct loop_io io;
 	struct loop_timer deadline;
 	struct loop_task task; /* on_open of an accepted conn; pending bytes of TLS */
-	struct addr from;
+	struct conn_info info;
 };
+
+extern const struct conn_info_ops conn_tcp_info_ops;

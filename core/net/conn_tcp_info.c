@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conn_info: what a conn can tell of itself, of the other side, and of its place in a crowd.
+ * conn_tcp_info: the conn_info operations of a TCP conn, and its RTT and send queue from the
+ * kernel.
  */
 #include <linux/sockios.h>
 #include <linux/tcp.h>
@@ -10,35 +11,28 @@
 #include "core/net/conn_priv.h"
 #include "core/tls/tls_priv.h"
 
-struct stand_in {
-	struct conn conn;
-	struct conn_told told;
-};
-
-struct conn *conn_stand_in(const struct conn_told *told, struct arena *arena)
+struct conn_info *conn_get_info(struct conn *conn)
 {
-	struct stand_in *in = arena_take(arena, sizeof(*in));
-
-	if (!in)
-		return NULL;
-	in->told = *told;
-	in->conn = (struct conn){
-		.fd = -1, .is_told = true, .local = &in->told.local, .from = told->from
-	};
-	return &in->conn;
+	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
+	return &conn->info;
 }
 
-/* Of one without TLS of its own. */
-static const struct conn_told *told_of(const struct conn *conn)
+/* The result is not const, because some lookups are cached in the conn. */
+static struct conn *conn_of_info(const struct conn_info *info)
 {
-	static const struct conn_told plain = { .tls_version = "", .tls_cipher = "" };
+	union {
+		const struct conn_info *in;
+		struct conn_info *out;
+	} cast = { .in = info };
+	struct conn *conn = CONTAINER_OF(cast.out, struct conn, info);
 
-	return conn->is_told ? &((const struct stand_in *)conn)->told : &plain;
+	MUST(conn->kind == CONN_KIND);
+	return conn;
 }
 
-const struct addr *conn_from(const struct conn *conn)
+const struct addr *conn_remote_addr(const struct conn *conn)
 {
-	return &conn->from;
+	return &conn->info.remote;
 }
 
 int conn_set_local(struct conn *conn, const struct addr *local)
@@ -51,7 +45,7 @@ int conn_set_local(struct conn *conn, const struct addr *local)
 	return 0;
 }
 
-const struct addr *conn_local(struct conn *conn)
+const struct addr *conn_local_addr(struct conn *conn)
 {
 	static const struct addr none;
 	union {
@@ -71,9 +65,9 @@ const struct addr *conn_local(struct conn *conn)
 	return conn->local;
 }
 
-bool conn_is_tls(const struct conn *conn)
+bool conn_has_tls(const struct conn *conn)
 {
-	return conn->pipe || (conn->is_told && told_of(conn)->tls_version[0]);
+	return conn->info.is_tls;
 }
 
 struct span conn_alpn(const struct conn *conn)
@@ -86,44 +80,9 @@ struct span conn_alpn(const struct conn *conn)
 	return span_of(at, len);
 }
 
-struct span conn_server_name(const struct conn *conn)
-{
-	if (!conn->pipe)
-		return told_of(conn)->server_name;
-	return span_str(SSL_get_servername(conn->pipe->ssl, TLSEXT_NAMETYPE_host_name));
-}
-
-const char *conn_tls_version(const struct conn *conn)
-{
-	return conn->pipe ? SSL_get_version(conn->pipe->ssl) : told_of(conn)->tls_version;
-}
-
-const char *conn_tls_cipher(const struct conn *conn)
-{
-	return conn->pipe ? SSL_get_cipher_name(conn->pipe->ssl) : told_of(conn)->tls_cipher;
-}
-
-bool conn_tls_resumed(const struct conn *conn)
-{
-	return conn->pipe && conn->pipe->ssl && SSL_session_reused(conn->pipe->ssl);
-}
-
 bool conn_is_established(const struct conn *conn)
 {
 	return conn->established;
-}
-
-bool conn_peer(const struct conn *conn, struct arena *arena, struct tls_peer *ret_peer)
-{
-	if (conn->pipe && conn->pipe->ssl)
-		return tls_peer_read(conn->pipe->ssl, arena, ret_peer);
-	*ret_peer = told_of(conn)->peer;
-	return ret_peer->fingerprint.len > 0;
-}
-
-const void *conn_vouched(const struct conn *conn)
-{
-	return conn->pipe && conn->pipe->ssl ? tls_vouched(conn->pipe->ssl) : NULL;
 }
 
 int64_t conn_peer_until_s(const struct conn *conn)
@@ -131,11 +90,45 @@ int64_t conn_peer_until_s(const struct conn *conn)
 	return conn->pipe && conn->pipe->ssl ? tls_peer_until_s(conn->pipe->ssl) : 0;
 }
 
-bool conn_covers(struct conn *conn, struct span host)
+static const struct addr *tcp_info_local_addr(const struct conn_info *info)
 {
-	struct tls_pipe *pipe = conn->pipe;
+	return conn_local_addr(conn_of_info(info));
+}
 
-	if (!pipe || !pipe->ssl || tls_ssl_asked(pipe->ssl, host))
+static const char *tcp_info_tls_version(const struct conn_info *info)
+{
+	return info->is_tls ? SSL_get_version(conn_of_info(info)->pipe->ssl) : "";
+}
+
+static const char *tcp_info_tls_cipher(const struct conn_info *info)
+{
+	return info->is_tls ? SSL_get_cipher_name(conn_of_info(info)->pipe->ssl) : "";
+}
+
+static struct span tcp_info_server_name(const struct conn_info *info)
+{
+	const struct tls_pipe *pipe = conn_of_info(info)->pipe;
+
+	return span_str(pipe ? SSL_get_servername(pipe->ssl, TLSEXT_NAMETYPE_host_name) : NULL);
+}
+
+static bool tcp_info_peer_cert(const struct conn_info *info, struct arena *arena,
+			       struct tls_peer *ret_peer)
+{
+	*ret_peer = (struct tls_peer){ .subject = SPAN_NONE };
+	return info->is_tls && tls_peer_read(conn_of_info(info)->pipe->ssl, arena, ret_peer);
+}
+
+static const void *tcp_info_member(const struct conn_info *info)
+{
+	return tls_vouched(conn_of_info(info)->pipe->ssl);
+}
+
+static bool tcp_info_covers_host(const struct conn_info *info, struct span host)
+{
+	struct tls_pipe *pipe = conn_of_info(info)->pipe;
+
+	if (tls_ssl_asked(pipe->ssl, host))
 		return true;
 	if (pipe->covered && span_eq(span_str(pipe->covered), host))
 		return true;
@@ -146,6 +139,16 @@ bool conn_covers(struct conn *conn, struct span host)
 	pipe->covered = strndup((const char *)host.at, host.len);
 	return true;
 }
+
+const struct conn_info_ops conn_tcp_info_ops = {
+	.local_addr = tcp_info_local_addr,
+	.tls_version = tcp_info_tls_version,
+	.tls_cipher = tcp_info_tls_cipher,
+	.server_name = tcp_info_server_name,
+	.peer_cert = tcp_info_peer_cert,
+	.member = tcp_info_member,
+	.covers_host = tcp_info_covers_host,
+};
 
 const char *conn_reason(const struct conn *conn)
 {
@@ -185,17 +188,6 @@ bool conn_nudge(struct conn *conn)
 {
 	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
 	return conn->events->on_nudge && conn->events->on_nudge(conn, conn->arg);
-}
-
-void conn_attach(struct conn *conn, struct conn_attachment *attachment)
-{
-	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING && !conn->attachment);
-	conn->attachment = attachment;
-}
-
-struct conn_attachment *conn_attached(const struct conn *conn)
-{
-	return conn->attachment;
 }
 
 /* ---- in a crowd --------------------------------------------------------------------------------

@@ -206,8 +206,8 @@ static int serve(struct listener *listener, struct conn *conn)
 	if (listener->conf.tcp)
 		return tcp_relay_begin(&listener->tcp, listener->conf.world, listener->conf.tcp,
 				       conn);
-	bool http2 = conn_is_tls(conn) ? span_eq(conn_alpn(conn), SPAN_LIT("h2"))
-				       : listener->conf.http == LISTENER_HTTP2;
+	bool http2 = conn_has_tls(conn) ? span_eq(conn_alpn(conn), SPAN_LIT("h2"))
+					: listener->conf.http == LISTENER_HTTP2;
 	return http2 ? h2_server_begin(&listener->http2, conn, SPAN_NONE)
 		     : h1_server_begin(&listener->http1, conn);
 }
@@ -218,10 +218,10 @@ static void on_open(struct conn *conn, void *arg)
 	struct listener *listener = arrival->listener;
 
 	MUST(listener->kind == LISTENER_KIND && arrival->conn == conn);
-	if (conn_is_tls(conn))
+	if (conn_has_tls(conn))
 		metric_add(listener->maker->metrics, EDGE_METRIC_TLS_HANDSHAKES, 1);
 	if (listener->sampler && listener->conf.measured && !arrival->is_proxied &&
-	    !client_is_proxy(listener->conf.measured, conn_from(conn)))
+	    !client_is_proxy(listener->conf.measured, conn_remote_addr(conn)))
 		sampler_meet(listener->sampler, conn, loop_now(listener->maker->loop));
 	if (serve(listener, arrival_end(arrival)) < 0) {
 		metric_add(listener->maker->metrics, EDGE_METRIC_CONNECTIONS_REFUSED, 1);
@@ -236,11 +236,11 @@ static void on_failed(struct conn *conn, void *arg)
 	struct listener *listener = arrival->listener;
 
 	MUST(listener->kind == LISTENER_KIND && arrival->conn == conn);
-	if (conn_is_tls(conn)) {
+	if (conn_has_tls(conn)) {
 		metric_add(listener->maker->metrics, EDGE_METRIC_TLS_FAILURES, 1);
 		edge_metrics_ended(listener->maker->metrics, REASON_CLIENT_TLS);
 		LOG_DEBUG("listener.handshake-failed", kv_str("listener", listener->name),
-			  kv_client("client", conn_from(conn)),
+			  kv_client("client", conn_remote_addr(conn)),
 			  kv_str("reason", conn_reason(conn)));
 	}
 	conn_close_lingering(arrival_end(arrival), listener->conf.http1.linger_ms);

@@ -87,7 +87,7 @@ uint32_t sampler_path_us(const struct conn_rtt *rtt)
 
 static void note(struct sampler *sampler, const struct conn *conn, const struct conn_rtt *rtt)
 {
-	const struct rtt_sample sample = { net_of_ip(addr_ip(conn_from(conn))),
+	const struct rtt_sample sample = { net_of_ip(addr_ip(conn_remote_addr(conn))),
 					   sampler_path_us(rtt) };
 
 	metric_observe_us(sampler->setup.metrics, EDGE_METRIC_CLIENT_RTT, sample.rtt_us);
@@ -128,7 +128,7 @@ static bool take_token_for(struct sampler *sampler, struct span ip, mono_t now)
 
 void sampler_meet(struct sampler *sampler, struct conn *conn, mono_t now)
 {
-	struct span ip = addr_ip(conn_from(conn));
+	struct span ip = addr_ip(conn_remote_addr(conn));
 	struct conn_rtt rtt;
 
 	if (ip.len == 0)

@@ -223,12 +223,13 @@ static void plain_conns_move_bytes_both_ways(void **state)
 	struct conn_rtt rtt;
 
 	exchange_words(bench, false);
-	assert_false(conn_is_tls(bench->server.conn));
-	assert_string_equal(conn_tls_version(bench->server.conn), "");
+	assert_false(conn_has_tls(bench->server.conn));
+	assert_string_equal(conn_tls_version(conn_get_info(bench->server.conn)), "");
 	assert_int_equal(conn_alpn(bench->server.conn).len, 0);
-	assert_true(addr_eq(conn_from(bench->client.conn), &bench->addr));
-	assert_true(addr_eq(conn_local(bench->server.conn), &bench->addr));
-	assert_true(addr_eq(conn_local(bench->client.conn), conn_from(bench->server.conn)));
+	assert_true(addr_eq(conn_remote_addr(bench->client.conn), &bench->addr));
+	assert_true(addr_eq(conn_local_addr(bench->server.conn), &bench->addr));
+	assert_true(
+		addr_eq(conn_local_addr(bench->client.conn), conn_remote_addr(bench->server.conn)));
 	assert_int_equal(conn_rtt(bench->server.conn, &rtt), 0);
 	assert_true(rtt.least_us > 0 && rtt.n_segments > 0);
 }
@@ -238,10 +239,12 @@ static void tls_conns_move_bytes_both_ways(void **state)
 	struct bench *bench = *state;
 
 	exchange_words(bench, true);
-	assert_true(conn_is_tls(bench->server.conn));
-	assert_string_equal(conn_tls_version(bench->server.conn), "TLSv1.3");
-	assert_true(span_eq(conn_server_name(bench->server.conn), SPAN_LIT("a.test")));
-	assert_string_equal(conn_tls_cipher(bench->client.conn), "TLS_AES_128_GCM_SHA256");
+	assert_true(conn_has_tls(bench->server.conn));
+	assert_string_equal(conn_tls_version(conn_get_info(bench->server.conn)), "TLSv1.3");
+	assert_true(
+		span_eq(conn_server_name(conn_get_info(bench->server.conn)), SPAN_LIT("a.test")));
+	assert_string_equal(conn_tls_cipher(conn_get_info(bench->client.conn)),
+			    "TLS_AES_128_GCM_SHA256");
 }
 
 static void refused_connection_fails_with_a_reason(void **state)

@@ -6,6 +6,7 @@
 
 #include <sys/socket.h>
 
+#include "core/net/conn.h"
 #include "edge/http/proxy_headers.h"
 
 static const struct forward_conf usual = { .x_forwarded_for = FORWARD_FOR_APPEND,
@@ -62,8 +63,8 @@ static void stage_close(struct stage *stage)
 
 static void forward(struct stage *stage, const struct forward_conf *conf)
 {
-	assert_int_equal(forward_request(conf, &stage->request, &stage->client, stage->conn,
-					 &stage->arena, &stage->out),
+	assert_int_equal(forward_request(conf, &stage->request, &stage->client,
+					 conn_get_info(stage->conn), &stage->arena, &stage->out),
 			 0);
 }
 
@@ -298,8 +299,8 @@ static void full_arena_is_said(void **state)
 	(void)state;
 	stage_open(&stage);
 	arena_init(&none, 0);
-	assert_true(forward_request(&usual, &stage.request, &stage.client, stage.conn, &none,
-				    &stage.out) < 0);
+	assert_true(forward_request(&usual, &stage.request, &stage.client,
+				    conn_get_info(stage.conn), &none, &stage.out) < 0);
 	arena_fini(&none);
 	stage_close(&stage);
 }

@@ -267,7 +267,7 @@ static void conn_is_lent(void **state)
 	struct play *play = *state;
 
 	begin_with(play, GET);
-	struct conn *conn = play->responder->ops->conn(play->responder);
+	struct conn_info *conn = play->responder->ops->conn(play->responder);
 	assert_false(conn_is_tls(conn));
 	assert_int_equal(addr_port(conn_from(conn)), 1);
 	assert_true(span_eq(play->head->scheme, SPAN_LIT("http")));

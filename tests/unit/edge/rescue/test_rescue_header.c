@@ -15,7 +15,7 @@
 
 static bool crosses(struct marker said, struct arena *arena, struct marker *ret_read)
 {
-	said.client.addr = &said.conn.from;
+	said.client.addr = &said.conn.info.remote;
 	return marker_read(marker_write(&said, arena), arena, ret_read);
 }
 
@@ -31,13 +31,13 @@ static void what_is_said_is_read(void **state)
 
 	(void)state;
 	arena_init(&arena, 1 << 20);
-	assert_true(addr_parse(SPAN_LIT("[2001:db8::7]:4711"), &said.conn.from));
+	assert_true(addr_parse(SPAN_LIT("[2001:db8::7]:4711"), &said.conn.info.remote));
 	assert_true(addr_parse(SPAN_LIT("unix:/run/edge"), &said.conn.local));
 	assert_true(crosses(said, &arena, &read));
 	assert_true(read.client.trusted && !read.client.secure && read.version_minor == 0);
 	assert_true(span_eq(read.identity.claims, said.identity.claims));
-	struct conn *conn = conn_stand_in(&read.conn, &arena);
-	assert_true(addr_eq(conn_from(conn), &said.conn.from));
+	const struct conn_info *conn = &read.conn.info;
+	assert_true(addr_eq(conn_from(conn), &said.conn.info.remote));
 	assert_int_equal(conn_local(conn)->any.sa_family, AF_UNIX);
 	assert_true(conn_is_tls(conn) && conn_peer(conn, &arena, &peer));
 	arena_fini(&arena);

@@ -6,10 +6,12 @@
 
 #include "tests/unit/edge/edge_test.h"
 
+#include "core/net/conn.h"
 #include "edge/log/request_info.h"
 
 struct facts_sample {
 	struct loop *loop;
+	struct conn *conn;
 	int peer;
 	struct http_field fields[3];
 	struct http_head request;
@@ -39,6 +41,7 @@ static inline void facts_sample_make(struct facts_sample *sample)
 	assert_int_equal(
 		conn_accept(sample->loop, fds[0], &from, NULL, &facts_sample_events, NULL, &conn),
 		0);
+	sample->conn = conn;
 	sample->fields[0] = (struct http_field){ SPAN_LIT("User-Agent"), SPAN_LIT("a \"b\""),
 						 HTTP_NAME_USER_AGENT };
 	sample->fields[1] =
@@ -62,8 +65,8 @@ static inline void facts_sample_make(struct facts_sample *sample)
 	};
 	sample->facts = (struct facts){
 		.request = &sample->request,
-		.conn = conn,
-		.client = conn_from(conn),
+		.conn = conn_get_info(conn),
+		.client = conn_remote_addr(conn),
 		.node = "eu-1",
 		.region = "eu",
 		.service = "web",
@@ -82,7 +85,7 @@ static inline void facts_sample_make(struct facts_sample *sample)
 
 static inline void facts_sample_drop(struct facts_sample *sample)
 {
-	conn_close(sample->facts.conn);
+	conn_close(sample->conn);
 	close(sample->peer);
 	loop_free(sample->loop);
 }
