@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * country_map: the code itself is what the tree has at its leaves.
+ * country_map: builds the IPv4 and IPv6 prefix trees, whose leaves are the country codes.
  */
 #include "core/geo/country_map.h"
 
@@ -14,7 +14,7 @@
 
 struct country_map {
 	struct snapshot snapshot;
-	uint64_t stamp;              /* of what it was made of */
+	uint64_t stamp;              /* identifies the source file and country path */
 	struct prefix_tree *v4, *v6; /* owned */
 	bool has_countries;
 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * country_map: the country of an address, out of an MMDB that was folded once: a look-up is one
- * match in a tree. Only read then: any thread.
+ * country_map: GeoIP lookup of the country of an address. An MMDB file is converted once into a
+ * prefix tree, which is immutable and can be read from any thread.
  */
 #pragma once
 
@@ -10,14 +10,14 @@
 
 struct country_map;
 
-/* One reference. That `before` (NULL: there is none) is shared while the file and the place of the
- * country in it are the same; else it takes about a tenth of a second. Errors: -ENOENT, -EINVAL,
- * -ENOMEM; *ret_why then says it for people (static). */
+/* Returns one reference. It reuses `previous` (may be NULL) if the file and the country path are
+ * unchanged; a conversion takes about 0.1 s. Errors: -ENOENT, -EINVAL, -ENOMEM; *ret_why is then a
+ * static message. */
 int country_map_new(const struct geography_conf *conf, struct country_map *before,
 		    struct country_map **ret_map, const char **ret_why);
 void country_map_unref(struct country_map *map); /* NULL is fine */
 
-/* Two capitals of ISO 3166-1 as one number, "IE" as 'I' << 8 | 'E'. */
+/* An ISO 3166-1 alpha-2 code as one number: "IE" is 'I' << 8 | 'E'. */
 typedef uint16_t country_code;
 enum { COUNTRY_UNKNOWN = 0 };
 static inline country_code country_code_of(const char *two)
@@ -38,6 +38,6 @@ const char *country_code_problem(const char *code);
 /* False if no record has a country: the database has another layout, or another purpose. */
 bool country_map_has_countries(const struct country_map *map);
 country_code country_map_find(const struct country_map *map, const struct addr *addr);
-/* `ip`: 4 or 16 bytes. `ret_depth`: the shortest prefix around it in which all have one country.
- * Unlike country_map_find(), it may return a country_code_of_continent(). */
+/* `ip` has 4 or 16 bytes. *ret_depth is the length of the shortest prefix around it that has a
+ * single country. Unlike country_map_find(), it may return a country_code_of_continent(). */
 country_code country_map_match(const struct country_map *map, struct span ip, uint8_t *ret_depth);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * geo_db: see the header. libmaxminddb has no iterator, so the search tree is walked here node by
- * node, with a stack of our own (a file from outside must not choose our recursion), and joined
- * into a prefix tree on the way back up. Records are shared by many networks: each is read once, by
- * its offset.
+ * geo_db: parses MMDB records and converts the search tree into a prefix tree.
+ *
+ * libmaxminddb has no iterator, so the tree is walked node by node and joined in post-order. The
+ * stack is explicit, because an untrusted file must not control the recursion depth. Many networks
+ * share a record, so each record is read once and cached by its offset.
  */
 #include "core/geo/geo_db.h"
 
@@ -30,8 +31,8 @@ struct geo_db {
 
 #define DB_KIND OBJ_KIND('m', 'm', 'd', 'b')
 
-/* The library maps the file, so whoever writes over it would change what we read, and whoever makes
- * it shorter would end us with SIGBUS. Memory of our own takes the mapping's place. */
+/* Replaces the library's file mapping with a private copy. Otherwise overwriting the file would
+ * change the data in use, and truncating it would raise SIGBUS. */
 static bool part_from_file(const MMDB_s *mmdb, const char *path)
 {
 	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -196,9 +197,9 @@ static void read_record(const struct geo_db *db, MMDB_entry_s entry, struct geo_
 		record->located = read_coordinates(&entry, coordinate_paths[i], record);
 }
 
-/* ---- folding ------------------------------------------------------------------------------- */
+/* ---- conversion to a prefix tree ---- */
 
-struct seen { /* a record that has its value */
+struct seen { /* the cached value of a record */
 	UT_hash_handle hh;
 	uint32_t offset;
 	uint32_t value;
@@ -207,7 +208,7 @@ struct seen { /* a record that has its value */
 struct frame {
 	uint32_t node;
 	prefix_part zero;
-	uint8_t n_done; /* 0: nothing, 1: zero is there, 2: both under way */
+	uint8_t n_done; /* children started: 0, 1 or 2 */
 };
 
 struct fold {
@@ -259,7 +260,7 @@ static int value_of(struct fold *fold, MMDB_entry_s entry, uint32_t *ret_value)
 	return err_pass(remember(fold, entry.offset, value));
 }
 
-/* A finished part goes to the frame that waits for it; full frames are joined and go on up. */
+/* Passes a finished subtree to its parent frame, and joins and pops every complete frame. */
 static int deliver(struct fold *fold, prefix_part part)
 {
 	while (fold->depth > 0) {
@@ -367,7 +368,7 @@ int geo_db_fold(const struct geo_db *db, bool v4, geo_value_fn value, void *arg,
 
 bool geo_db_find(const struct geo_db *db, const struct addr *addr, struct geo_record *ret_record)
 {
-	const struct addr plain = addr_from_ip(addr_ip(addr), 0); /* IPv4 as such, not in IPv6 */
+	const struct addr plain = addr_from_ip(addr_ip(addr), 0); /* unmaps IPv4-mapped IPv6 */
 	int error = MMDB_SUCCESS;
 
 	if (!plain.len)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * geo_db: a MaxMind database, by country or by city: every network once, folded into a prefix tree,
- * and the record of one address. The only file that knows libmaxminddb. Control thread or pool.
+ * geo_db: reads a MaxMind (MMDB) country or city database. It looks up one address, or converts all
+ * networks into a prefix tree. Only this module uses libmaxminddb. Control thread or thread pool.
  */
 #pragma once
 
@@ -10,29 +10,28 @@
 
 struct geo_db;
 
-/* `country_path`: where a record keeps its country's code: NULL-terminated, as libmaxminddb takes
- * it, borrowed for the database's life. NULL: the common layouts. Errors: -ENOENT,
- * -EINVAL, -ENOMEM; *ret_why then says it for people (static). */
+/* `country_path` locates the country code in a record. It is NULL-terminated, as in libmaxminddb,
+ * and borrowed while the database is open; NULL selects the common layouts. Errors: -ENOENT,
+ * -EINVAL, -ENOMEM; *ret_why is then a static message. */
 int geo_db_open(const char *path, const char *const *country_path, struct geo_db **ret_db,
 		const char **ret_why);
 void geo_db_close(struct geo_db *db); /* NULL is fine */
-/* When it was made, as it says: seconds since 1970. */
+/* The build time from the metadata, in Unix seconds. */
 int64_t geo_db_made_s(const struct geo_db *db);
 
 struct geo_record {
 	char country[3];            /* ISO 3166-1, in capitals; "": none */
 	char continent[3];          /* "EU"; "": none */
-	bool located;               /* these two are known: */
+	bool located;               /* the coordinates are valid */
 	double latitude, longitude; /* degrees */
 };
 
-/* Gives each distinct record its value, once; then the tree has that value wherever the record
- * stands. */
+/* Maps a record to the value that the tree stores for it. It runs once per distinct record. */
 typedef int (*geo_value_fn)(const struct geo_record *record, void *arg, uint32_t *ret_value);
 
-/* Folds the IPv4 (or IPv6) networks into a new, finished tree. Errors: those of value(), -EINVAL
+/* Converts the IPv4 or IPv6 networks into a new, finished tree. Errors: those of value(), -EINVAL
  * (the database is damaged), -ENOMEM. */
 int geo_db_fold(const struct geo_db *db, bool v4, geo_value_fn value, void *arg,
 		struct prefix_tree **ret_tree);
-/* The record of one address. False: none. */
+/* Returns false if the address has no record. */
 bool geo_db_find(const struct geo_db *db, const struct addr *addr, struct geo_record *ret_record);
