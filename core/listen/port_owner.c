@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * port_owner: "address already in use" is half a message; this finds the other half. The kernel's
- * socket tables name the inode that has the port, and /proc/PID/fd names who has the inode. Only
- * for an error that is about to be logged: it reads much, but a bounded much.
+ * port_owner: finds the process that holds a port, to explain "address already in use".
+ *
+ * The kernel's socket tables give the port's inode, and /proc/PID/fd gives the inode's process. The
+ * search is slow but bounded, and runs only for an error that is about to be logged.
  */
 #include "core/listen/sock_priv.h"
 
@@ -27,8 +28,8 @@ static void dir_drop(DIR **dir)
 		closedir(*dir);
 }
 
-/* A line: `sl local:port remote:port state tx:rx tr:when retrans uid timeout inode …`, hex but for
- * uid, timeout and inode. False when it is another port, or not listening. */
+/* A line is `sl local:port remote:port state tx:rx tr:when retrans uid timeout inode …`, in hex
+ * except for uid, timeout and inode. Returns false for another port or a non-listening socket. */
 static bool line_matches(char *line, unsigned port, bool is_stream, unsigned long *ret_inode)
 {
 	char *words[10], *rest = line, *word;
@@ -111,7 +112,7 @@ static bool inode_find(unsigned long inode, struct sock_holder *ret_holder)
 	return false;
 }
 
-/* Whoever listens on a unix socket tells us itself. */
+/* For a Unix socket, SO_PEERCRED names the listening process. */
 static bool unix_find(const struct addr *addr, struct sock_holder *ret_holder)
 {
 	struct ucred peer;

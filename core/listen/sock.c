@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sock: the registry: finding, binding and dropping listening sockets. The take-over is in
- * sock_upgrade.c.
+ * sock: binds, finds and closes the listening sockets. The binary upgrade is in sock_upgrade.c.
  */
 #include "core/listen/sock.h"
 
@@ -72,7 +71,7 @@ void sock_registry_free(struct sock_registry *registry)
 	OBJ_FREE(registry);
 }
 
-/* Equal but for the slot. */
+/* Compares everything except the slot. */
 static bool same_group(const struct sock_fact *a, const struct sock_fact *b)
 {
 	return a->type == b->type && strcmp(a->purpose, b->purpose) == 0 &&
@@ -112,7 +111,7 @@ static int socket_new(const struct sock_fact *fact, int *ret_fd)
 	if (family == AF_INET6 &&
 	    setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &v6_only, sizeof(v6_only)) < 0)
 		r = err_new(-errno);
-	/* For what was closed a moment ago (TIME_WAIT); on UDP it would let strangers in. */
+	/* Allows binding despite TIME_WAIT. On UDP it would let other processes share the port. */
 	if (r == 0 && family != AF_UNIX && fact->type == SOCK_TYPE_STREAM)
 		r = option_on(fd, SOL_SOCKET, SO_REUSEADDR);
 	if (r < 0)
@@ -139,7 +138,7 @@ static bool has_port(const struct sock_entries *entries, enum sock_type type,
 	return false;
 }
 
-/* SO_REUSEPORT would deal the clients of a listener to the admin port, too. */
+/* SO_REUSEPORT would otherwise send some of a listener's clients to the admin port. */
 static bool serves_another_purpose(const struct sock_entry *entry, const struct sock_fact *fact)
 {
 	return entry->claimed && entry->fact.type == fact->type && addr_port(&fact->asked) &&
@@ -147,9 +146,9 @@ static bool serves_another_purpose(const struct sock_entry *entry, const struct 
 	       strcmp(entry->fact.purpose, fact->purpose) != 0;
 }
 
-/* SO_REUSEPORT would let us share a port with a second instance that somebody started by mistake.
- * So the first slot tries without it. Sockets of our own on that port, perhaps at another address,
- * are no stranger's. */
+/* SO_REUSEPORT would share the port with a second instance that was started by mistake, so the
+ * first slot tries a bind without it. The test is skipped if this process already has a socket on
+ * the port, at any address. */
 static int stranger_check(const struct sock_registry *registry, const struct sock_fact *fact,
 			  const struct addr *addr)
 {
@@ -164,7 +163,7 @@ static int stranger_check(const struct sock_registry *registry, const struct soc
 	return err_pass(bind_to(fd, *addr));
 }
 
-/* Removes the file of a socket that nobody serves any more. */
+/* Removes a Unix socket file on which no process listens. */
 static int stale_file_remove(const struct addr *addr)
 {
 	struct stat st;
@@ -190,7 +189,7 @@ static int socket_tune(int fd, const struct sock_wish *wish)
 
 	if (r < 0)
 		return err_pass(r);
-	/* Cut to net.core.rmem_max where we may not force it: no reason not to start. */
+	/* Without privileges the size is capped at net.core.rmem_max, which is not fatal. */
 	if (wish->receive_bytes && setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &wish->receive_bytes,
 					      sizeof(wish->receive_bytes)) != 0)
 		setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &wish->receive_bytes,
@@ -225,7 +224,7 @@ int sock_bound_read(int fd, struct addr *ret_addr)
 	return 0;
 }
 
-/* Where this slot is to be bound: where its group already is, if a slot of it stands. */
+/* A slot binds to the address of its group, if another slot is already bound. */
 static struct addr group_addr(const struct sock_registry *registry, const struct sock_fact *fact)
 {
 	struct sock_entry *entry;
@@ -270,7 +269,7 @@ static int socket_bind(const struct sock_registry *registry, const struct sock_w
 	return 0;
 }
 
-/* Another descriptor of the supervisor's socket, else one of our own. */
+/* Duplicates the supervisor's socket if there is one, and otherwise binds a new one. */
 static int socket_open(const struct sock_registry *registry, const struct sock_wish *wish,
 		       struct sock_fact *fact, int *ret_fd)
 {
@@ -317,11 +316,11 @@ int sock_get(struct sock_registry *registry, const struct sock_wish *wish, int *
 		registry->n_entries++;
 		registry->n_changes++;
 	}
-	/* Also for one that was taken over; accepted connections have it from there. */
+	/* This applies to inherited sockets too. Accepted connections inherit the option. */
 	if (wish->unsent_bytes)
 		setsockopt(entry->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &wish->unsent_bytes,
 			   sizeof(wish->unsent_bytes));
-	/* Who had it before us may have played dead. */
+	/* The previous process may have left an injected fault on the socket. */
 	int woken = !is_inherited || entry->claimed || entry->was_claimed ? 0 : sock_unpark(entry);
 	if (woken < 0)
 		return err_pass(woken);
@@ -342,7 +341,7 @@ size_t sock_n_slots(const struct sock_registry *registry, const char *purpose)
 	return n;
 }
 
-/* ---- what is not wanted any more ---- */
+/* ---- removing sockets ---- */
 
 static struct sock_entry *entry_of(const struct sock_entries *entries, int fd)
 {
@@ -422,8 +421,8 @@ void sock_review_end(struct sock_registry *registry, bool is_taken)
 
 void sock_take_no_more(int fd)
 {
-	/* Of a TCP segment: SYN without ACK is dropped, all else passes (the socket sees it from
-	 * the TCP header on). */
+	/* Drops SYN without ACK and passes all else. The filter sees a segment from its TCP header
+	 * on. */
 	enum { FLAGS_AT = 13, FLAG_SYN = 0x02, FLAG_ACK = 0x10 };
 	struct sock_filter code[] = {
 		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, FLAGS_AT),
@@ -467,8 +466,7 @@ void sock_give_back(struct sock_registry *registry, struct mailbox *mailbox, int
 	mailbox_post(mailbox, &giving->mail);
 }
 
-/* ---- the error, told --------------------------------------------------------------------------
- */
+/* ---- logging bind errors ---- */
 
 static const char *advice(int r)
 {

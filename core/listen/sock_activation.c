@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sock_activation: sockets that the supervisor has bound (sd_listen_fds(3)). Each is an entry of
- * its own purpose, which nobody claims and nobody drops: so it is there for a later reload, and a
- * successor learns of it with all the others.
+ * sock_activation: systemd socket activation (sd_listen_fds(3)). Each of the supervisor's sockets
+ * is an entry with a special purpose, which is never claimed or dropped. It therefore remains
+ * available to a later reload, and an upgrade hands it over with the other sockets.
  */
 #include <fcntl.h>
 
@@ -61,7 +61,7 @@ static int option_of(int fd, int level, int name)
 	return getsockopt(fd, level, name, &value, &len) == 0 ? value : 0;
 }
 
-/* NULL, or why we cannot use it. */
+/* Returns NULL, or advice if the socket is unusable. */
 static const char *fact_read(int fd, struct sock_fact *fact)
 {
 	int type = option_of(fd, SOL_SOCKET, SO_TYPE);
@@ -87,7 +87,7 @@ static int borrow(struct sock_registry *registry, int fd)
 		LOG_ERROR("listen.lent", kv_int("descriptor", fd), kv_str("advice", advice));
 		return err_new(-EINVAL);
 	}
-	if (sock_find(&registry->entries, &fact)) { /* from the process before us */
+	if (sock_find(&registry->entries, &fact)) { /* already inherited in an upgrade */
 		close(fd);
 		return 0;
 	}

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sock_fault: shutdown() makes a listening socket refuse and leaves it its port; a filter makes any
- * socket deaf. A UDP socket could be made to refuse by connecting it, but that takes it out of its
- * SO_REUSEPORT group for good.
+ * sock_fault: shutdown() makes a listening socket refuse connections while it keeps its port, and a
+ * BPF filter makes any socket drop packets. connect() would make a UDP socket refuse too, but
+ * removes it from its SO_REUSEPORT group permanently.
  */
 #include "core/listen/sock_fault.h"
 
@@ -39,16 +39,16 @@ static int option_of(int fd, int name)
 	return getsockopt(fd, SOL_SOCKET, name, &value, &len) == 0 ? value : 0;
 }
 
-/* ---- those that listen ---- */
+/* ---- listening sockets ---- */
 
-/* What is lent is parked by the copies that are in use, which have their purpose. */
+/* A supervisor's socket gets its fault through its duplicates, which have the real purpose. */
 static bool is_spared(const struct sock_fact *fact)
 {
 	return fact->bound.any.sa_family == AF_UNIX || strcmp(fact->purpose, "admin") == 0 ||
 	       strcmp(fact->purpose, SOCK_LENT) == 0;
 }
 
-/* What `parking` means for one socket and its connections. */
+/* Returns the fault that applies to one socket and its connections. */
 static enum sock_parking parking_for(const struct sock_fact *fact, enum sock_parking parking,
 				     const struct addr *spared)
 {
@@ -71,8 +71,8 @@ int sock_unpark(const struct sock_entry *entry)
 static int park_entry(const struct sock_registry *registry, const struct sock_entry *entry,
 		      enum sock_parking parking)
 {
-	/* A port that the kernel has chosen it would take back; a supervisor would find his socket
-	 * broken, should we die meanwhile. */
+	/* shutdown() would release a port that the kernel chose. It would also leave a supervisor's
+	 * socket broken if this process died during the fault. */
 	bool can_refuse = entry->fact.type == SOCK_TYPE_STREAM && addr_port(&entry->fact.asked) &&
 			  !sock_is_lent(registry, entry->fd);
 
@@ -80,13 +80,13 @@ static int park_entry(const struct sock_registry *registry, const struct sock_en
 		return err_pass(sock_unpark(entry));
 	if (parking == SOCK_IS_DEAF || !can_refuse)
 		return err_pass(lose(entry->fd, 100));
-	/* Never twice: the second would stick, and all that is accepted later would read an end. */
+	/* A second shutdown() would persist, and connections accepted later would read EOF. */
 	if (!option_of(entry->fd, SO_ACCEPTCONN))
 		return 0;
 	return shutdown(entry->fd, SHUT_RD) == 0 ? 0 : err_new(-errno);
 }
 
-/* ---- those that were accepted ---- */
+/* ---- accepted connections ---- */
 
 static bool accepts_at(const struct sock_fact *fact, const struct addr *local)
 {
@@ -115,8 +115,8 @@ static const struct sock_fact *listener_of(const struct sock_registry *registry,
 	return NULL;
 }
 
-/* Its thread may close the number at any time and get it again for something else: what counts is
- * a copy. One that cannot be parked, or brought back, ends. */
+/* The owning thread may close and reuse the descriptor at any time, so this works on a duplicate. A
+ * connection whose filter cannot be set or removed is shut down. */
 static void park_connection(const struct sock_registry *registry, int number,
 			    enum sock_parking parking, const struct addr *spared)
 {
@@ -146,8 +146,6 @@ static int park_connections(const struct sock_registry *registry, enum sock_park
 	closedir(dir);
 	return 0;
 }
-
-/* ---- all ---- */
 
 int sock_park(struct sock_registry *registry, enum sock_parking parking, const struct addr *spared)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sock_fault: the registry's sockets play dead, for a drill. They stay bound and ours, so they come
- * back without any privilege. Those of the admin port and unix sockets are never touched. The main
- * thread; the threads that use the sockets need not be told.
+ * sock_fault: fault injection for drills: listening sockets refuse connections or drop packets.
+ * They stay bound, so recovery needs no privileges. Admin and Unix sockets are never affected. Main
+ * thread; the threads that use the sockets need no notification.
  */
 #pragma once
 
@@ -10,18 +10,18 @@
 
 enum sock_parking {
 	SOCK_SERVES,
-	SOCK_REFUSES,            /* new connections; datagrams are lost */
-	SOCK_IS_DEAD,            /* and clients' connections end */
-	SOCK_IS_DEAF,            /* all that comes is lost, on clients' connections too */
-	SOCK_BLACKHOLES_CLIENTS, /* as SOCK_IS_DEAF, but gossip and `spared` keep working */
+	SOCK_REFUSES,            /* refuses new connections; drops datagrams */
+	SOCK_IS_DEAD,            /* also closes client connections */
+	SOCK_IS_DEAF,            /* drops all packets, on client connections too */
+	SOCK_BLACKHOLES_CLIENTS, /* the same, except for gossip and `exempt` */
 };
 
-/* On a socket that refuses accept() fails with EINVAL, and it is always readable: who accepts there
- * rests for so long. */
+/* A refusing socket is always readable, and accept() fails with EINVAL. The accepting thread then
+ * pauses for this long. */
 enum { SOCK_PARKED_REST_MS = 100 };
 
-/* Does all it can, and may be repeated. Errors: the last of the kernel's; -EADDRINUSE: a stranger
- * listens in our place. `spared` is a listen address that is left alone; its length may be 0. */
+/* Continues after errors, and may be repeated. `exempt` is a listen address; its length may be 0.
+ * Returns the kernel's last error; -EADDRINUSE means that another process has taken the port. */
 int sock_park(struct sock_registry *registry, enum sock_parking parking, const struct addr *spared);
-/* So many of the datagrams for that purpose are lost, by chance; 0: none. Errors: the kernel's. */
+/* Drops `pct` percent of the purpose's datagrams at random. Errors: the kernel's. */
 int sock_lose(struct sock_registry *registry, const char *purpose, uint32_t pct);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sock_priv: what the files of sock share: the entries of the registry, the messages of a
- * take-over, and who holds a port.
+ * sock_priv: the registry entries and upgrade messages that the files of sock share.
  */
 #pragma once
 
@@ -18,7 +17,7 @@ enum {
 	SOCK_BACKLOG = 65535, /* the kernel cuts it to net.core.somaxconn */
 };
 
-/* What is known of a socket, beside its descriptor: what travels in a take-over. */
+/* Describes a socket. An upgrade sends this with each descriptor. */
 struct sock_fact {
 	char purpose[SOCK_PURPOSE_MAX + 1];
 	enum sock_type type;
@@ -32,19 +31,19 @@ struct sock_entry {
 	struct sock_fact fact;
 	int fd; /* owned */
 	bool claimed;
-	bool was_claimed; /* before the review that is under way */
+	bool was_claimed; /* before the reload in progress */
 };
 TAILQ_HEAD(sock_entries, sock_entry);
 
 struct sock_registry {
 	uint32_t kind;
-	uid_t owner; /* of the files of unix sockets; who may take over, beside root */
+	uid_t owner; /* owns the Unix socket files; may upgrade, as may root */
 	struct sock_entries entries;
-	struct sock_entries leaving; /* left out by a review, and not given back yet */
+	struct sock_entries leaving; /* removed by a reload, not released yet */
 	size_t n_entries;
-	uint64_t n_changes;    /* so that an offer sees that its place in the list is void */
-	bool has_deaf_clients; /* by sock_park() */
-	bool given;            /* another process has it all: socket files are its own now */
+	uint64_t n_changes;    /* lets an offer detect that its list position is stale */
+	bool has_deaf_clients; /* set by sock_fault_set() */
+	bool given;            /* the Unix socket files belong to another process */
 };
 
 struct sock_registry *sock_registry_check(struct sock_registry *registry);
@@ -55,7 +54,7 @@ void sock_entries_close(struct sock_entries *entries);
 
 #define SOCK_LENT "lent" /* the purpose of the supervisor's own entries */
 
-/* The supervisor's socket of this type and bound address, itself; NULL: he has lent none. */
+/* Returns the supervisor's original socket with this type and bound address, or NULL. */
 struct sock_entry *sock_lent_find(const struct sock_registry *registry, enum sock_type type,
 				  const struct addr *addr);
 void sock_lent_warn_of_unused(const struct sock_registry *registry);
@@ -63,26 +62,26 @@ void sock_lent_warn_of_unused(const struct sock_registry *registry);
 /* ---- sock_upgrade_codec.c: a message is one packet of a SOCK_SEQPACKET socket ---- */
 
 enum sock_message {
-	SOCK_MESSAGE_ASK = 1,   /* the heir: the next batch, please */
-	SOCK_MESSAGE_BATCH = 2, /* the old process: facts, and as many descriptors beside them */
-	SOCK_MESSAGE_READY = 3, /* the heir: we serve */
+	SOCK_MESSAGE_ASK = 1,   /* new process: requests the next batch */
+	SOCK_MESSAGE_BATCH = 2, /* old process: descriptions and their descriptors */
+	SOCK_MESSAGE_READY = 3, /* new process: it is serving */
 };
-/* False when the bytes are no message of this protocol and version. The cursor stands behind it. */
+/* Reads the message header. Returns false for another protocol or version. */
 bool sock_message_read(struct cursor *c, enum sock_message *ret_type);
 void sock_message_write(struct buf *out, enum sock_message type);
 
 struct sock_batch {
 	unsigned n; /* <= SOCK_BATCH_MAX */
-	bool more;  /* ask again */
+	bool more;  /* another batch follows */
 };
 void sock_batch_write(struct buf *out, struct sock_batch batch);
 void sock_fact_write(struct buf *out, const struct sock_fact *fact);
-/* `message` whole, into room for SOCK_BATCH_MAX facts. False when anything in it is off. */
+/* Parses a whole message; `descs` holds SOCK_BATCH_MAX entries. Returns false if it is invalid. */
 bool sock_batch_read(struct span message, struct sock_batch *ret_batch, struct sock_fact *facts);
 
 /* ---- sock_fault.c ---- */
 
-/* Errors: as sock_park(). */
+/* Errors: as sock_fault_set(). */
 int sock_unpark(const struct sock_entry *entry);
 
 /* ---- port_owner.c ---- */
@@ -91,5 +90,5 @@ struct sock_holder {
 	int pid;
 	char name[32];
 };
-/* Which process has a socket bound to the port (or path) of addr, as far as /proc lets us see. */
+/* Finds the process that is bound to the port or path of `addr`, if /proc shows it. */
 bool sock_holder_find(const struct addr *addr, enum sock_type type, struct sock_holder *ret_holder);

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sock_upgrade: a registry goes from an old process to a new one.
+ * sock_upgrade: hands the listening sockets from the old process to the new one in a binary
+ * upgrade.
  *
- * One heir at a time. It asks, the old process answers with a batch of at most 200 descriptors,
- * until a batch says that it was the last; when the heir serves, it says READY. Both hold all
- * sockets until then, so whichever dies on the way leaves the other serving. As no message is sent
- * that was not asked for, none ever waits in a socket's buffer.
+ * One successor is served at a time. It requests batches of at most 200 descriptors until the last
+ * one, and sends READY when it is serving. Until then both processes hold all sockets, so either
+ * can die while the other serves. Every batch answers a request, so none waits in a socket buffer.
  *
- * The new path is made beside the old one and renamed over it: at no moment is there none.
+ * The new upgrade socket is renamed over the old one, so the path always exists.
  */
 #include "core/listen/sock.h"
 
@@ -24,7 +24,7 @@
 #define OFFER_KIND OBJ_KIND('s', 'o', 'f', 'r')
 #define HEIR_KIND  OBJ_KIND('h', 'e', 'i', 'r')
 
-/* From the last batch to READY the heir reads its configuration and zones. */
+/* Between the last batch and READY, the successor loads its configuration and zones. */
 enum { READY_MS = 60 * 1000, SMALL_MESSAGE_MAX = 64 };
 
 struct sock_offer {
@@ -34,16 +34,16 @@ struct sock_offer {
 	void (*on_taken)(void *arg), (*on_heir)(void *arg);
 	void *arg;
 	struct sockaddr_un path;
-	ino_t inode; /* of the path when we made it */
+	ino_t inode; /* of the socket file that this process created */
 	int fd;
 	struct loop_io io;
 	struct loop_timer retry; /* while the disk of the path is full or read-only */
-	/* The heir, if one is here. */
+	/* The connected successor. */
 	int heir_fd; /* -1: none */
 	struct loop_io heir_io;
 	struct loop_timer heir_deadline;
 	size_t n_sent;
-	uint64_t n_changes; /* of the registry, when the heir began to ask */
+	uint64_t n_changes; /* of the registry, when the successor connected */
 	bool all_sent;
 };
 
@@ -52,7 +52,7 @@ struct sock_heir {
 	int fd;
 };
 
-/* Room for the descriptors beside a message. */
+/* Space for the descriptors of one message. */
 union control {
 	struct cmsghdr header;
 	char room[CMSG_SPACE(SOCK_BATCH_MAX * sizeof(int))];
@@ -214,12 +214,12 @@ static void on_offer_readable(void *arg)
 	offer->all_sent = false;
 	offer->n_changes = offer->registry->n_changes;
 	loop_timer_set(&offer->heir_deadline, mono_add_ms(loop_now(offer->loop), SOCK_TALK_MS));
-	loop_io_want(&offer->io, false, false); /* the next one waits */
+	loop_io_want(&offer->io, false, false); /* other successors wait */
 	if (offer->on_heir)
 		offer->on_heir(offer->arg);
 }
 
-/* What is no socket is somebody's file. */
+/* A file that is not a socket must not be replaced. */
 static bool is_free_for_a_socket(const char *path)
 {
 	struct stat st;
@@ -227,7 +227,7 @@ static bool is_free_for_a_socket(const char *path)
 	return lstat(path, &st) != 0 || S_ISSOCK(st.st_mode);
 }
 
-/* A listening socket at `path`, whatever was there before. */
+/* Listens at `path`, replacing any socket there. */
 static int path_listen(const struct sockaddr_un *path, int *ret_fd, ino_t *ret_inode)
 {
 	struct sockaddr_un fresh = { .sun_family = AF_UNIX };
@@ -246,7 +246,7 @@ static int path_listen(const struct sockaddr_un *path, int *ret_fd, ino_t *ret_i
 		return err_new(-errno);
 	if (bind(fd, (const struct sockaddr *)&fresh, sizeof(fresh)) != 0)
 		return err_new(-errno);
-	/* Nobody can connect before listen(): so the mode is right from the start. */
+	/* No client can connect before listen(), so the mode is set in time. */
 	if (chmod(fresh.sun_path, S_IRUSR | S_IWUSR) != 0 || listen(fd, 4) != 0 ||
 	    stat(fresh.sun_path, &st) != 0 || rename(fresh.sun_path, path->sun_path) != 0) {
 		int e = errno;
@@ -327,7 +327,7 @@ void sock_offer_close(struct sock_offer *offer)
 	if (!offer)
 		return;
 	MUST(offer->kind == OFFER_KIND);
-	offer->registry->given |= sock_offer_has_heir(offer); /* he goes on without us */
+	offer->registry->given |= sock_offer_has_heir(offer); /* it continues alone */
 	heir_drop(offer, NULL);
 	loop_io_stop(&offer->io);
 	loop_timer_stop(&offer->heir_deadline);
@@ -395,7 +395,7 @@ int sock_receive_fds(int fd, struct iovec room, int *fds, unsigned *n_fds)
 	ssize_t n = recvmsg(fd, &message, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
 	if (n < 0)
 		return err_new(-errno);
-	/* We ask for no other kind, and the kernel makes one list of all that were sent. */
+	/* No other control message is enabled, and the kernel merges all descriptors into one. */
 	if (control.header.cmsg_level == SOL_SOCKET && control.header.cmsg_type == SCM_RIGHTS)
 		*n_fds = (unsigned)((control.header.cmsg_len - CMSG_LEN(0)) / sizeof(int));
 	memcpy(fds, control.room + CMSG_LEN(0), *n_fds * sizeof(int));
@@ -421,7 +421,7 @@ static int batch_receive(int fd, mono_t until, struct batch_in *in)
 	return 0;
 }
 
-/* Is this descriptor what it is said to be? The kernel knows. */
+/* Checks a description against what the kernel reports for the descriptor. */
 static bool fact_holds(int fd, const struct sock_fact *fact)
 {
 	struct addr bound;
@@ -455,7 +455,7 @@ static int batch_keep(struct batch_in *in, const struct sock_registry *registry,
 	return 0;
 }
 
-/* One question and its answer. 1: there is more to ask for. */
+/* Requests and receives one batch. Returns 1 if another follows. */
 static int batch_take(int fd, mono_t until, const struct sock_registry *registry,
 		      struct sock_entries *kept, size_t *n_kept)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sock_upgrade_codec: the messages of a take-over, written and read. The two processes may be of
- * different versions: each message begins with a magic number and a version, and nothing that comes
- * is trusted.
+ * sock_upgrade_codec: encodes and decodes the messages of a binary upgrade. The two processes may
+ * be different releases, so each message starts with a magic number and a version. All input is
+ * validated.
  */
 #include "core/listen/sock_priv.h"
 
@@ -122,7 +122,7 @@ static bool addr_read(struct cursor *c, struct addr *ret_addr)
 	uint16_t port = cursor_u16(c);
 	addr_set_port(&addr, port);
 	*ret_addr = addr;
-	return !c->failed && addr_port(&addr) == port; /* a path has none */
+	return !c->failed && addr_port(&addr) == port; /* a path has no port */
 }
 
 void sock_fact_write(struct buf *out, const struct sock_fact *fact)
@@ -162,7 +162,7 @@ bool sock_batch_read(struct span message, struct sock_batch *ret_batch, struct s
 		return false;
 	uint16_t n = cursor_u16(&c);
 	uint8_t more = cursor_u8(&c);
-	/* An empty batch that promises more would keep us asking. */
+	/* An empty batch with `more` set would cause an endless loop of requests. */
 	if (c.failed || n > SOCK_BATCH_MAX || more > 1 || (n == 0 && more))
 		return false;
 	for (unsigned i = 0; i < n; i++)
