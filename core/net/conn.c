@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conn: the life of one connection: connect or accept, shake hands, move bytes, close.
+ * conn: the state machine of a TCP connection: connect or accept, TLS handshake, I/O and close.
  *
- * A plain conn is a thin coat over the socket: one system call for a read or a write, none for
- * asking for what was asked before. Bytes of a TLS conn go through a tls_pipe, which lies behind
- * the conn in the same piece of memory. Nothing is touched after a callback of the owner: it may
- * have closed the conn.
+ * Without TLS, a read or write is one system call, and an unchanged conn_want() makes none. With
+ * TLS, data passes through a conn_tls in the same allocation. No code touches the conn after
+ * calling the owner back, because the owner may have closed it.
  */
 #include "core/net/conn_priv.h"
 
@@ -19,13 +18,13 @@
 #include "core/tls/tls_priv.h"
 
 enum {
-	/* For sealed bytes that still wait when the owner closes at once. */
+	/* Time to deliver the TLS backlog after conn_close(). */
 	CLOSE_DELIVERY_MS = 5000,
-	/* What a lingering conn drops a wake-up. */
+	/* Input that a lingering conn discards per wake-up. */
 	DROP_BYTES = 256 * 1024,
 };
 
-/* Conns whose owners have gone. A list a thread, as a thread has one loop. */
+/* Conns that their owners have closed. Each thread has one loop, and so one list. */
 static _Thread_local LIST_HEAD(, conn) lingering = LIST_HEAD_INITIALIZER(lingering);
 
 static void on_io_readable(void *arg);
@@ -48,10 +47,8 @@ static const char *reason_of(int e)
 	}
 }
 
-/* ---- birth and death --------------------------------------------------------------------------
- */
+/* ---- creating and closing ---- */
 
-/* The owner has done with it. */
 static void owner_leave(struct conn *conn)
 {
 	_Atomic uint32_t *count = TAKE(conn->count);
@@ -91,7 +88,7 @@ static bool preamble_keep(struct conn *conn, struct span text)
 	return true;
 }
 
-/* fd is moved, also on failure. NULL: out of memory. */
+/* Takes ownership of fd, even on failure. NULL: out of memory. */
 static struct conn *conn_new(struct loop *loop, int fd, const struct conn_target *target,
 			     const struct conn_events *events, void *arg)
 {
@@ -134,7 +131,7 @@ static bool has_left(const struct conn *conn)
 	return conn->pipe && tls_pipe_has_left(conn->pipe);
 }
 
-/* Tells the loop what this state and the owner's wishes need. */
+/* Registers the events that the state and the owner need. */
 static int interest_update(struct conn *conn)
 {
 	bool read = false, write = has_left(conn);
@@ -159,7 +156,7 @@ static int interest_update(struct conn *conn)
 	return loop_io_want(&conn->io, read, write);
 }
 
-/* Where a conn begins. False: no memory for the loop's event; conn is gone. */
+/* Enters the first state. If the loop has no memory for the event, frees conn and returns false. */
 static bool start(struct conn *conn, enum conn_state state)
 {
 	conn->state = state;
@@ -215,7 +212,7 @@ static void linger(struct conn *conn, int64_t linger_ms)
 {
 	owner_leave(conn);
 	if (conn->pipe)
-		tls_pipe_end(conn->pipe); /* its 14 KB need not linger */
+		tls_pipe_end(conn->pipe); /* frees OpenSSL's 14 KB early */
 	if (!has_left(conn))
 		shutdown(conn->fd, SHUT_WR);
 	conn->finish_asked = true;
@@ -256,7 +253,7 @@ void conn_reset(struct conn *conn)
 void conn_close_lingering(struct conn *conn, int64_t linger_ms)
 {
 	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
-	/* The other side is to read why the handshake failed: an alert has left. */
+	/* Lingering lets the peer read the alert of a failed handshake. */
 	bool is_refused = conn->state == STATE_FAILED && conn->pipe;
 	if (is_refused || (conn->state == STATE_OPEN && !conn_reason(conn)[0]))
 		linger(conn, linger_ms);
@@ -278,7 +275,7 @@ void conn_end_lingering(struct loop *loop)
 			conn_free(conn);
 }
 
-/* What comes now is of no interest. MSG_TRUNC: the kernel drops it without a copy. */
+/* MSG_TRUNC makes the kernel discard the input without a copy. */
 static void linger_drop(struct conn *conn)
 {
 	ssize_t n = recv(conn->fd, NULL, DROP_BYTES, MSG_TRUNC);
@@ -286,15 +283,14 @@ static void linger_drop(struct conn *conn)
 	if (n > 0 || (n < 0 && (errno == EAGAIN || errno == EINTR)))
 		return;
 	if (n == 0 && has_left(conn)) {
-		/* It has finished but may still read: only writing is of interest now. */
+		/* The peer has half-closed but may still read the backlog. */
 		if (loop_io_want(&conn->io, false, true) == 0)
 			return;
 	}
 	conn_free(conn);
 }
 
-/* ---- the way to OPEN --------------------------------------------------------------------------
- */
+/* ---- connecting and the handshake ---- */
 
 static void fail(struct conn *conn, const char *reason)
 {
@@ -304,7 +300,7 @@ static void fail(struct conn *conn, const char *reason)
 	conn->events->on_failed(conn, conn->arg);
 }
 
-/* What the loop watches for stays until the owner has said what it wants: mostly the same. */
+/* The registered events stay until the owner calls conn_want(), usually for the same ones. */
 static void open_now(struct conn *conn)
 {
 	conn->state = STATE_OPEN;
@@ -333,7 +329,7 @@ static void shake_hands(struct conn *conn)
 	UNREACHABLE();
 }
 
-/* Nothing was sent before, so the kernel has room for it. */
+/* Nothing has been sent yet, so the socket buffer has space. */
 static bool preamble_send(struct conn *conn)
 {
 	struct preamble *preamble = TAKE(conn->preamble);
@@ -372,10 +368,9 @@ static void connect_done(struct conn *conn)
 		tcp_stands(conn);
 }
 
-/* ---- the loop calls ---------------------------------------------------------------------------
- */
+/* ---- event loop callbacks ---- */
 
-/* It woke us for what its owner does not want: left over from how it was opened. */
+/* Unregisters an event that is left over from the handshake and that the owner does not want. */
 static void unwanted(struct conn *conn)
 {
 	if (interest_update(conn) < 0)
@@ -409,7 +404,7 @@ static void on_io_readable(void *arg)
 	UNREACHABLE();
 }
 
-/* Sends what is left of sealed bytes. False when conn is gone or nothing more is to be done. */
+/* Sends the TLS backlog. Returns false if the conn was freed or the caller has nothing to do. */
 static bool push_out(struct conn *conn)
 {
 	int r = conn->pipe ? tls_pipe_flush(conn->pipe) : CONN_OK;
@@ -441,7 +436,7 @@ static void on_io_writable(void *arg)
 		return;
 	if (conn->state != STATE_OPEN)
 		return;
-	/* A break is found by whoever tries next: wake the one who waits. */
+	/* The next read or write reports a failure, so wake the side that is waiting. */
 	if (conn->want_write)
 		conn->events->on_writable(conn, conn->arg);
 	else if (conn->want_read && conn_reason(conn)[0])
@@ -470,8 +465,7 @@ static void on_timer(void *arg)
 		conn->events->on_deadline(conn, conn->arg);
 }
 
-/* ---- bytes ------------------------------------------------------------------------------------
- */
+/* ---- reading and writing ---- */
 
 static int broken(struct conn *conn, int e)
 {
@@ -492,7 +486,7 @@ static int read_outcome(struct conn *conn, ssize_t n, size_t *ret_n)
 	return broken(conn, errno);
 }
 
-/* OpenSSL may hold bytes for which the socket will not wake us. */
+/* OpenSSL may have buffered data, for which the socket raises no event. */
 static void pending_defer(struct conn *conn)
 {
 	if (conn->want_read && tls_pipe_pending(conn->pipe))
@@ -527,7 +521,7 @@ static int readv_tls(struct conn *conn, const struct iovec *iov, int n_iov, size
 		if (r != CONN_OK && n == 0)
 			return r;
 		if (r == CONN_EOF || r == CONN_BROKEN)
-			conn->pipe->ended_is_told = false; /* this call tells of bytes */
+			conn->pipe->ended_is_told = false; /* this call returns data */
 		n += got;
 		if (got < iov[i].iov_len)
 			break;
@@ -582,7 +576,7 @@ static int writev_plain(struct conn *conn, const struct iovec *iov, int n_iov, b
 	} pieces = { .in = iov };
 	struct msghdr message = { .msg_iov = pieces.out, .msg_iovlen = (size_t)n_iov };
 	int flags = MSG_NOSIGNAL | (last ? MSG_MORE : 0);
-	/* One piece is sent without a header that the kernel has to copy and check. */
+	/* send() saves the kernel from copying and checking a msghdr. */
 	ssize_t n = n_iov == 1 ? send(conn->fd, iov->iov_base, iov->iov_len, flags)
 			       : sendmsg(conn->fd, &message, flags);
 
@@ -623,7 +617,7 @@ int conn_splice_in(struct conn *conn, struct splice_pipe *pipe, size_t max, size
 	return r;
 }
 
-/* The process ignores SIGPIPE, which splice() knows no flag against. */
+/* splice() has no MSG_NOSIGNAL; the process ignores SIGPIPE. */
 int conn_splice_out(struct conn *conn, struct splice_pipe *pipe, size_t *ret_n)
 {
 	MUST(conn->kind == CONN_KIND && conn->state == STATE_OPEN && !conn->pipe);
@@ -650,7 +644,7 @@ void conn_keep_alive(struct conn *conn, int64_t after_ms)
 {
 	int on = 1, after_s = (int)MAX(after_ms / MS_PER_S, 1);
 
-	/* Unix sockets have none, and need none. */
+	/* This has no effect on Unix sockets, which need no probes. */
 	setsockopt(conn->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
 	setsockopt(conn->fd, IPPROTO_TCP, TCP_KEEPIDLE, &after_s, sizeof(after_s));
 }
@@ -676,8 +670,7 @@ void conn_finish(struct conn *conn)
 		shutdown(conn->fd, SHUT_WR);
 }
 
-/* ---- wishes -----------------------------------------------------------------------------------
- */
+/* ---- events and deadline ---- */
 
 void conn_set_events(struct conn *conn, const struct conn_events *events, void *arg)
 {
@@ -693,8 +686,8 @@ void conn_want(struct conn *conn, bool read, bool write)
 	conn->want_write = write;
 	if (conn->state != STATE_OPEN)
 		return;
-	/* Without memory for the loop's event nobody would wake us: found by the deadline, or by
-	 * the next read or write. */
+	/* Without memory for the event there is no wake-up. The deadline or the next read or write
+	 * reports the failure. */
 	if (interest_update(conn) < 0)
 		conn->reason = "out of memory";
 	if (conn->pipe)

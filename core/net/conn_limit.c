@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conn_limit: conns in a plain array, so that chance can point at any; who leaves gives its place
- * to the last.
+ * conn_limit: a set is an array, which allows random sampling. Removal moves the last conn into the
+ * gap.
  */
 #include "core/net/conn_limit.h"
 
@@ -15,8 +15,8 @@
 enum {
 	N_COUNTS = 1 << 20,
 	FIRST_ROOM = 64,
-	/* So many are asked at most, until so many were found that would go: with a quarter of all
-	 * idle one is found but for one time in a hundred million. */
+	/* Sampling stops after MAX_SAMPLES conns, or MAX_FOUND evictable ones. If a quarter of the
+	 * conns are idle, it finds none once in 100 million times. */
 	MAX_ASKED = 64,
 	MAX_FOUND = 16,
 };

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conn_limit: connections that strangers hold open, so that there is room for the next one.
+ * conn_limit: counts each client's connections, and evicts idle ones at the connection limit.
  *
- * How many a client has is counted for all threads together, in a table of fixed size: a client's
- * place is a keyed hash of its address, and two that meet in one place are counted together. Among
- * 50,000 clients one in twenty shares its place, mostly with a client that has a connection or two.
+ * All threads share a fixed table of counters, indexed by a keyed hash of the client's address.
+ * Clients that collide are counted together. Among 50,000 clients, one in twenty collides, mostly
+ * with a client that has one or two connections.
  *
- * The crowd itself is a thread's own: when a place is wanted, some of its conns are taken by
- * chance, and of these the one closes that loses nothing by it and whose client has the most.
- * Conns that work are not touched, and none pays for being in a crowd while there is room.
+ * Each thread keeps its conns in a conn_set. Eviction samples the set at random, and closes the
+ * evictable conn whose client has the most connections. Busy conns are never evicted, and the set
+ * costs nothing while there is spare capacity.
  */
 #pragma once
 
@@ -19,23 +19,23 @@
 
 struct conn;
 
-/* ---- how many a client has: any thread ---- */
+/* ---- connections per client: any thread ---- */
 
 struct crowd_counts;
 
-/* 4 MiB, of which only those pages are used that clients fall into. Errors: -ENOMEM. */
+/* Reserves 4 MiB; only the pages that clients hash to become resident. Errors: -ENOMEM. */
 int crowd_counts_new(struct crowd_counts **ret_counts);
 void crowd_counts_free(struct crowd_counts *counts); /* NULL is fine */
-/* Where the clients of this prefix are counted; NULL: it is none (a unix socket's). */
+/* Returns the counter of a client prefix, or NULL for an empty prefix (a Unix socket). */
 _Atomic uint32_t *crowd_count_of(struct crowd_counts *counts, const struct prefix *client);
 
-/* ---- who is there: the thread's own ---- */
+/* ---- the conns of one thread ---- */
 
-/* What a conn's part in a crowd is; lies in the conn. */
+/* Embedded in the conn. */
 struct crowd_member {
-	struct crowd *crowd; /* NULL: in none */
+	struct crowd *crowd; /* NULL: not in a set */
 	uint32_t at;
-	/* Of whoever times the crowd's round trips. */
+	/* State of the RTT sampler. */
 	uint32_t time_at_s : 31; /* 0: never */
 	uint32_t is_nudged : 1;
 };
@@ -47,10 +47,10 @@ struct crowd {
 };
 
 void crowd_init(struct crowd *crowd);
-void crowd_fini(struct crowd *crowd); /* all have left */
+void crowd_fini(struct crowd *crowd); /* the set must be empty */
 /* Errors: -ENOMEM. */
 int crowd_join(struct crowd *crowd, struct conn *conn);
-void crowd_leave(struct crowd_member *member); /* in none: nothing happens */
-/* Closes one for a client that has so many itself: never one of a client that has fewer. False:
- * nobody was found who would lose nothing. */
+void crowd_leave(struct crowd_member *member); /* does nothing if it is in no set */
+/* Evicts one conn whose client has at least `min_client_conns` connections. Returns false if the
+ * sample has no such conn that is evictable. */
 bool crowd_make_room(struct crowd *crowd, uint32_t n_own);

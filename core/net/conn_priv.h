@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conn_priv: what conn.c (the life of a conn) and conn_tcp_info.c (what it can tell) share.
+ * conn_priv: struct conn, for the files that implement conn.h.
  */
 #pragma once
 
@@ -28,7 +28,7 @@ enum conn_state {
 #undef X
 };
 
-/* What goes before all else. */
+/* Bytes to send first: a PROXY header. */
 struct preamble {
 	size_t len;
 	uint8_t bytes[CONN_PREAMBLE_BYTES];
@@ -39,22 +39,22 @@ struct conn {
 	enum conn_state state;
 	int fd; /* owned */
 	bool want_read, want_write;
-	bool write_failed; /* of a plain conn: what has come can still be read */
-	bool finish_asked; /* FIN when all that is left has gone */
+	bool write_failed; /* without TLS: received data can still be read */
+	bool finish_asked; /* send FIN once the backlog is flushed */
 	bool established;
 	struct loop *loop;
-	struct tls_pipe *pipe; /* behind us in memory; NULL: plain */
+	struct tls_pipe *pipe; /* follows the conn in memory; NULL: no TLS */
 	const struct conn_events *events;
 	void *arg;
 	const char *reason;        /* static text */
-	struct addr *local;        /* owned; NULL: not asked yet */
-	struct preamble *preamble; /* owned; NULL: none, or it was sent */
-	_Atomic uint32_t *count;   /* borrowed; NULL: we are not counted */
+	struct addr *local;        /* owned; NULL: not looked up yet */
+	struct preamble *preamble; /* owned; NULL: none, or already sent */
+	_Atomic uint32_t *count;   /* borrowed; NULL: not counted */
 	struct crowd_member member;
 	LIST_ENTRY(conn) lingerers;
 	struct loop_io io;
 	struct loop_timer deadline;
-	struct loop_task task; /* on_open of an accepted conn; pending bytes of TLS */
+	struct loop_task task; /* on_open of an accepted conn; buffered TLS data */
 	struct conn_info info;
 };
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conn_tcp_info: the conn_info operations of a TCP conn, and its RTT and send queue from the
- * kernel.
+ * conn_tcp_info: queries on a TCP conn: its conn_info operations, RTT and send queue.
  */
 #include <linux/sockios.h>
 #include <linux/tcp.h>
@@ -134,7 +133,7 @@ static bool tcp_info_covers_host(const struct conn_info *info, struct span host)
 		return true;
 	if (!tls_ssl_covers(pipe->ssl, host))
 		return false;
-	/* Whoever coalesces goes on to do so; without memory it is looked up again. */
+	/* A client that coalesces connections repeats the host. Failing to cache it is harmless. */
 	free(pipe->covered);
 	pipe->covered = strndup((const char *)host.at, host.len);
 	return true;
@@ -161,7 +160,7 @@ size_t conn_unconfirmed(const struct conn *conn)
 {
 	int n = 0;
 
-	/* Unix sockets have it, too; without an answer there is nothing to wait for. */
+	/* This works on Unix sockets too. If it fails, nothing is assumed to be pending. */
 	if (ioctl(conn->fd, SIOCOUTQ, &n) != 0 || n < 0)
 		n = 0;
 	return (size_t)n + (conn->pipe && tls_pipe_has_left(conn->pipe) ? 1 : 0);

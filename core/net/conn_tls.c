@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conn_tls: OpenSSL between two buffers of ours.
+ * conn_tls: TLS handshake, record I/O and dynamic record sizing, through a custom OpenSSL BIO.
  *
- * OpenSSL reads and writes through a BIO of our own. Writing never blocks there: records gather in
- * a buffer of the thread and one send() takes all that one call made (four records of a body; a
- * server's last flight with its ticket); what the socket refuses is copied into the pipe. Reading
- * remembers when recv() gave less than asked and saves the call that could only say EAGAIN.
+ * BIO writes never block. Records collect in a per-thread buffer, and one send() takes all that a
+ * call produced: four body records, or a server's last flight and ticket. Bytes that the socket
+ * refuses go to the backlog. After a short recv(), the call that would return EAGAIN is skipped.
  */
 #include "core/net/conn_tls.h"
 
@@ -24,20 +23,20 @@
 
 enum {
 	RECORD_BYTES = 16384,
-	/* Header, explicit nonce, padding, tag: what any cipher adds to a full record. */
+	/* The most that any cipher adds to a record: header, explicit nonce, padding and tag. */
 	RECORD_SEALED_BYTES = RECORD_BYTES + 512,
 	GATHERED_RECORDS = 4,
-	/* A record is read when all of it has come. While the congestion window opens (10 segments,
-	 * then twice as many with each round trip), a full one would take several round trips;
-	 * these fit in three segments. After START_BYTES the window holds a full record. */
+	/* The peer can decrypt only whole records. During slow start (10 segments, doubling per
+	 * round trip) a full record would take several round trips; a small one fits in three
+	 * segments. After START_BYTES the congestion window holds a full record. */
 	START_RECORD_BYTES = 4096,
 	START_BYTES = 64 * 1024,
-	START_AGAIN_MS = 1000, /* the kernel, too, begins anew after a pause */
-	/* Past the records of one call only alerts and handshakes are added. */
+	START_AGAIN_MS = 1000, /* the kernel also restarts slow start after a pause */
+	/* Beyond one call's records, only alerts and handshake messages are added. */
 	MAX_LEFT_BYTES = 256 * 1024,
 };
 
-/* The thread's scratch: in use within one call alone, so that idle conns hold nothing. */
+/* Per-thread buffers, used only within one call, so that idle conns hold no memory for them. */
 static _Thread_local struct {
 	size_t sealed_len;
 	uint8_t plain[RECORD_BYTES];
@@ -52,7 +51,7 @@ static int broken(struct tls_pipe *pipe, const char *reason)
 	return CONN_BROKEN;
 }
 
-/* Keeps bytes for later; false when out of memory or past the limit. */
+/* Returns false if memory is short or the backlog would exceed its limit. */
 static bool left_keep(struct tls_pipe *pipe, const uint8_t *at, size_t len)
 {
 	size_t held = pipe->left_len - pipe->left_at;
@@ -84,7 +83,7 @@ static void left_forget(struct tls_pipe *pipe)
 	pipe->left_at = pipe->left_len = pipe->left_cap = 0;
 }
 
-/* CONN_OK, CONN_BLOCKED or CONN_BROKEN; *ret_n of it went. */
+/* Returns CONN_OK, CONN_BLOCKED or CONN_BROKEN; *ret_n bytes were sent. */
 static int socket_send(struct tls_pipe *pipe, const uint8_t *at, size_t len, size_t *ret_n)
 {
 	*ret_n = 0;
@@ -116,7 +115,7 @@ int tls_pipe_flush(struct tls_pipe *pipe)
 	return r;
 }
 
-/* Sends what this call has gathered, behind what was left or held before. */
+/* Sends the backlog, then the records of this call. */
 static int scratch_send(struct tls_pipe *pipe)
 {
 	size_t n = 0, len = scratch.sealed_len;
@@ -133,7 +132,7 @@ static int scratch_send(struct tls_pipe *pipe)
 	return r;
 }
 
-/* What this call has gathered waits for the next one. */
+/* Delays the records of this call until the next write. */
 static int scratch_hold(struct tls_pipe *pipe)
 {
 	size_t len = scratch.sealed_len;
@@ -147,7 +146,7 @@ static int scratch_hold(struct tls_pipe *pipe)
 	return CONN_OK;
 }
 
-/* What was held goes before what this call gathers. */
+/* Puts the delayed records in front of those of this call. */
 static void held_take(struct tls_pipe *pipe)
 {
 	if (!pipe->held)
@@ -160,8 +159,7 @@ static void held_take(struct tls_pipe *pipe)
 	left_forget(pipe);
 }
 
-/* ---- our BIO ----------------------------------------------------------------------------------
- */
+/* ---- the BIO ---- */
 
 static int pipe_bio_write(BIO *bio, const char *at, int len)
 {
@@ -238,8 +236,7 @@ static BIO *pipe_bio_new(struct tls_pipe *pipe)
 	return bio;
 }
 
-/* ---- what conn calls --------------------------------------------------------------------------
- */
+/* ---- the interface for conn ---- */
 
 int tls_pipe_init(struct tls_pipe *pipe, struct loop *loop, int fd, struct tls_context *tls,
 		  const char *server_name)
@@ -276,14 +273,14 @@ void tls_pipe_resume(struct tls_pipe *pipe, struct tls_resume *resume)
 	tls_resume_use(resume, pipe->ssl);
 }
 
-/* SSL_get_error() looks at the thread's queue: what others left there would be taken for ours. */
+/* SSL_get_error() reads the thread's error queue, so errors left by other code would mislead it. */
 static void errors_forget(void)
 {
 	if (ERR_peek_error())
 		ERR_clear_error();
 }
 
-/* Gives the outcome of an operation that did not succeed. */
+/* Returns the outcome of a failed operation. */
 static int outcome_of(struct tls_pipe *pipe, int result)
 {
 	switch (SSL_get_error(pipe->ssl, result)) {
@@ -293,20 +290,20 @@ static int outcome_of(struct tls_pipe *pipe, int result)
 	case SSL_ERROR_ZERO_RETURN:
 		pipe->ended = CONN_EOF;
 		return CONN_EOF;
-	default: /* SSL_ERROR_SSL, SSL_ERROR_SYSCALL: OpenSSL's list is open */
+	default: /* SSL_ERROR_SSL, SSL_ERROR_SYSCALL or a future code */
 		if (pipe->reason)
-			ERR_clear_error(); /* the socket's reason says more than "unexpected eof" */
+			ERR_clear_error(); /* the socket's error is clearer than "unexpected eof" */
 		return broken(pipe, tls_failure_text(pipe->ssl));
 	}
 }
 
-/* The client's last flight is acknowledged now, and not with the first response. A client without
- * TCP_NODELAY would keep its request back until then (40 ms and more). */
+/* Acknowledges the client's last flight now, not with the first response. A client without
+ * TCP_NODELAY would otherwise delay its request by 40 ms or more. */
 static void acknowledge(const struct tls_pipe *pipe)
 {
 	int on = 1;
 
-	setsockopt(pipe->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on)); /* else: it waits */
+	setsockopt(pipe->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on)); /* best effort */
 }
 
 int tls_pipe_handshake(struct tls_pipe *pipe)
@@ -316,7 +313,7 @@ int tls_pipe_handshake(struct tls_pipe *pipe)
 	errors_forget();
 	int result = SSL_do_handshake(pipe->ssl);
 	int r = result == 1 ? CONN_OK : outcome_of(pipe, result);
-	/* A server of TLS 1.3 ends its handshake with tickets, for which nobody waits. */
+	/* A TLS 1.3 server's handshake ends with tickets, which the client does not wait for. */
 	bool tickets = r == CONN_OK && SSL_is_server(pipe->ssl) &&
 		       SSL_version(pipe->ssl) == TLS1_3_VERSION;
 	if ((tickets ? scratch_hold(pipe) : scratch_send(pipe)) == CONN_BROKEN)
@@ -354,11 +351,10 @@ int tls_pipe_read(struct tls_pipe *pipe, uint8_t *at, size_t len, size_t *ret_n)
 	return CONN_OK;
 }
 
-/* A place in an array of pieces. */
 struct pieces {
 	const struct iovec *iov;
 	int n_iov;
-	size_t at; /* in the first */
+	size_t at; /* offset in the first element */
 };
 
 static void pieces_drop(struct pieces *pieces, size_t n)
@@ -371,7 +367,7 @@ static void pieces_drop(struct pieces *pieces, size_t n)
 	}
 }
 
-/* The next record's worth of bytes: in place where one piece has it all, else put together. */
+/* Returns the next record's plaintext: in place if one element holds it all, otherwise copied. */
 static struct span pieces_next(const struct pieces *from, size_t max_bytes)
 {
 	struct pieces pieces = *from;
@@ -390,7 +386,6 @@ static struct span pieces_next(const struct pieces *from, size_t max_bytes)
 	return span_of(scratch.plain, n);
 }
 
-/* How large the next record may be. */
 static size_t record_size(const struct tls_pipe *pipe)
 {
 	return pipe->started_bytes < START_BYTES ? START_RECORD_BYTES : RECORD_BYTES;
@@ -405,7 +400,7 @@ static void start_again_after_a_pause(struct tls_pipe *pipe)
 	pipe->wrote_at = now;
 }
 
-/* No resumed write is ever outstanding: our BIO takes everything. */
+/* SSL_write_ex() never has to be retried, because the BIO accepts everything. */
 int tls_pipe_writev(struct tls_pipe *pipe, const struct iovec *iov, int n_iov, bool last,
 		    size_t *ret_n)
 {

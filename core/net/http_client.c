@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * http_client: libcurl's multi interface, driven by our loop: it says which sockets and which time
- * it waits for, we say when they come. Nothing is followed, no proxy of the environment is used,
- * and what a server sends is bounded. Finished requests are told one a task, so that whoever is
- * told may cancel others or free the fetcher.
+ * http_client: connects libcurl's sockets and timer to the event loop. It follows no redirects,
+ * ignores proxy environment variables, and bounds the response size. Each deferred task completes
+ * one request, so that a callback may cancel other requests or free the client.
  */
 #include "core/net/http_client.h"
 
@@ -32,19 +31,18 @@ struct http_fetch {
 	struct curl_slist *headers;
 	struct curl_slist *connect_to;
 	struct buf body;
-	char fields[FETCH_MAX_FIELDS][FIELD_NAME_TEXT]; /* names; "": none is wanted */
-	fetch_piece_fn on_piece;                        /* NULL: the body is gathered */
+	char fields[FETCH_MAX_FIELDS][FIELD_NAME_TEXT]; /* names; "": unused */
+	fetch_piece_fn on_piece;                        /* NULL: the body is buffered */
 	fetch_fn fn;
 	void *arg;
 	CURLcode code; /* when finished */
 	bool is_finished;
 	bool cut_body;
-	bool is_cut; /* there is more, and nobody wants it */
+	bool is_cut; /* the rest of the body is not wanted */
 	char error[CURL_ERROR_SIZE];
 };
 TAILQ_HEAD(fetch_list, http_fetch);
 
-/* A socket of libcurl. */
 struct fetch_socket {
 	LIST_ENTRY(fetch_socket) link;
 	struct fetcher *fetcher;
@@ -56,7 +54,7 @@ struct fetcher {
 	struct loop *loop;
 	CURLM *multi;
 	struct loop_timer timer;
-	struct loop_task task; /* tells of the first in finished */
+	struct loop_task task; /* completes the first finished request */
 	struct fetch_list running, finished;
 	LIST_HEAD(, fetch_socket) sockets;
 };
@@ -125,7 +123,7 @@ static void socket_forget(struct fetch_socket *sock)
 	free(sock);
 }
 
-/* libcurl says what it waits for; `sock` is what we gave it for this socket. */
+/* libcurl reports the events that it needs. `sock_arg` comes from curl_multi_assign(). */
 static int on_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *sock_arg)
 {
 	struct fetcher *fetcher = OBJ_CAST(struct fetcher, arg, FETCHER_KIND);
@@ -161,8 +159,7 @@ static int on_timeout(CURLM *multi, long wait_ms, void *arg)
 	return 0;
 }
 
-/* ---- telling ----------------------------------------------------------------------------------
- */
+/* ---- completion ---- */
 
 static void fetch_free(struct http_fetch *fetch)
 {
@@ -211,7 +208,7 @@ static int error_of(const struct http_fetch *fetch)
 
 static bool is_our_fault(const struct http_fetch *fetch)
 {
-	long error = 0; /* stays so where there was no socket to connect with */
+	long error = 0; /* stays 0 if no socket could be created */
 
 	if (fetch->code != CURLE_COULDNT_CONNECT)
 		return fetch->code == CURLE_OUT_OF_MEMORY ||
@@ -222,7 +219,7 @@ static bool is_our_fault(const struct http_fetch *fetch)
 	       error == ENOBUFS || error == ENOMEM;
 }
 
-/* The leaf's "Expire date", as libcurl writes it out. */
+/* Parses the leaf certificate's "Expire date" from libcurl's text form. */
 static int64_t certificate_until_s(const struct http_fetch *fetch)
 {
 	static const char key[] = "Expire date:";
@@ -238,7 +235,7 @@ static int64_t certificate_until_s(const struct http_fetch *fetch)
 	return 0;
 }
 
-/* False: it did not come. */
+/* Returns false if the header is absent. */
 static bool field_copy(const struct http_fetch *fetch, size_t i, char *value)
 {
 	struct curl_header *header;
@@ -273,7 +270,7 @@ static void on_task(void *arg)
 	for (size_t i = 0; i < FETCH_MAX_FIELDS; i++)
 		response.fields[i] = field_copy(fetch, i, values[i]) ? values[i] : NULL;
 
-	/* Out of all lists before it is told: what the callback frees is not this one. */
+	/* The request is freed before the callback, so that the callback cannot free it again. */
 	fetch_fn fn = fetch->fn;
 	void *fn_arg = fetch->arg;
 	struct buf body = fetch->body;
@@ -290,8 +287,7 @@ static void on_task(void *arg)
 	buf_fini(&body);
 }
 
-/* ---- the fetcher ------------------------------------------------------------------------------
- */
+/* ---- the client ---- */
 
 int fetcher_new(struct loop *loop, struct fetcher **ret_fetcher)
 {
@@ -439,7 +435,7 @@ static bool trust_set(CURL *easy, const struct fetch_request *request)
 	if (request->ca_file &&
 	    curl_easy_setopt(easy, CURLOPT_CAINFO, request->ca_file) != CURLE_OK)
 		return false;
-	/* Beside a folder of authorities libcurl keeps no bundle. */
+	/* libcurl does not cache the CA bundle while a CA directory is set. */
 	if (request->keep_authorities || pem.len > 0)
 		curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
 	if (pem.len > 0 && curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &pem) != CURLE_OK)
@@ -451,7 +447,7 @@ static bool trust_set(CURL *easy, const struct fetch_request *request)
 	       curl_easy_setopt(easy, CURLOPT_SSLKEY, key) == CURLE_OK;
 }
 
-/* What streams has no time to be done in, only one to be silent. */
+/* A streamed response has an idle timeout instead of a total one. */
 static void times_set(CURL *easy, const struct fetch_request *request)
 {
 	/* For every request, because a stream may reuse the connection that it opens. */

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * resolver: c-ares, told by our loop when its sockets and its clock have something.
+ * resolver: connects the sockets and timer of c-ares to the event loop.
  *
- * c-ares may answer from inside a question (a name in /etc/hosts) and from inside its own
- * processing; either way the answer is laid into the question and told by a deferred task, so that
- * an owner is never called from a call of its own, and may free the resolver when it is called.
+ * c-ares may answer inside the query call (a name in /etc/hosts) or inside its own processing. The
+ * result is stored in the query and delivered by a deferred task. A callback therefore never runs
+ * inside a call by the owner, and may free the resolver.
  */
 #include "core/net/resolver.h"
 
@@ -27,7 +27,7 @@ struct question {
 	uint32_t kind;
 	LIST_ENTRY(question) link;
 	struct resolver *resolver;
-	resolver_fn fn; /* one of them; all NULL: nobody wants to know any more */
+	resolver_fn fn; /* one of the three is set; none after resolver_cancel() */
 	resolver_srv_fn srv_fn;
 	resolver_message_fn message_fn;
 	void *arg;
@@ -39,7 +39,6 @@ struct question {
 	struct buf message;
 };
 
-/* A socket of c-ares. */
 struct resolver_socket {
 	LIST_ENTRY(resolver_socket) link;
 	struct resolver *resolver;
@@ -50,7 +49,7 @@ struct resolver {
 	uint32_t kind;
 	struct loop *loop;
 	ares_channel channel;
-	char *servers; /* owned; as configured, like: */
+	char *servers; /* owned; this and timeout_ms are as configured */
 	int64_t timeout_ms;
 	struct resolver *tcp; /* owned; NULL until resolver_over_tcp() */
 	struct loop_timer timer;
@@ -63,7 +62,7 @@ static void library_start(void)
 	ares_library_init(ARES_LIB_INIT_ALL);
 }
 
-/* c-ares gives no absolute time; asked after everything that it did. */
+/* c-ares gives only a relative timeout, so this runs after every call into it. */
 static void timer_update(struct resolver *resolver)
 {
 	struct timeval room, *wait = ares_timeout(resolver->channel, NULL, &room);
@@ -113,14 +112,14 @@ static struct resolver_socket *socket_new(struct resolver *resolver, int fd)
 	struct resolver_socket *sock = calloc(1, sizeof(*sock));
 
 	if (!sock)
-		return NULL; /* the question then ends in a timeout */
+		return NULL; /* the query then times out */
 	sock->resolver = resolver;
 	loop_io_init(&sock->io, resolver->loop, fd, on_readable, on_writable, sock);
 	LIST_INSERT_HEAD(&resolver->sockets, sock, link);
 	return sock;
 }
 
-/* c-ares says what it waits for. */
+/* c-ares reports the events that it needs. */
 static void on_socket_state(void *arg, ares_socket_t fd, int readable, int writable)
 {
 	struct resolver *resolver = OBJ_CAST(struct resolver, arg, RESOLVER_KIND);
@@ -227,7 +226,7 @@ static void resolver_close(struct resolver *resolver)
 	struct question *question, *next;
 
 	MUST(resolver->kind == RESOLVER_KIND);
-	ares_destroy(resolver->channel); /* calls back for what is under way, which defers it */
+	ares_destroy(resolver->channel); /* completes the queries in flight, which defers them */
 	LIST_FOREACH_SAFE (question, &resolver->questions, link, next)
 		question_free(question);
 	loop_timer_stop(&resolver->timer);
@@ -405,8 +404,8 @@ static void on_answer_for(void *arg, int status, int n_timeouts, unsigned char *
 	loop_defer(question->resolver->loop, &question->task);
 }
 
-/* c-ares knows no options. Its query ends with an empty OPT record, whose length is written anew.
- */
+/* c-ares has no API for EDNS options. Its query ends with an empty OPT record, whose length is
+ * rewritten here. */
 static int query_for(struct buf *query, const char *name, int family, const struct prefix *subnet)
 {
 	const struct span ip = span_of(subnet->ip, (subnet->bits + 7U) / 8);
@@ -428,7 +427,7 @@ static int query_for(struct buf *query, const char *name, int family, const stru
 		buf_add_u16(query, 4 + ip.len);
 		buf_add_u16(query, subnet->len == 4 ? 1 : 2);
 		buf_add_byte(query, subnet->bits);
-		buf_add_byte(query, 0); /* the scope is the server's to say */
+		buf_add_byte(query, 0); /* scope prefix length: 0 in a query */
 		buf_add(query, ip);
 	}
 	return query->failed ? err_new(-ENOMEM) : 0;
@@ -521,7 +520,7 @@ void resolver_forget(struct resolver *resolver, const void *arg)
 		LIST_FOREACH (question, &resolver->questions, link) {
 			if (question->arg != arg)
 				continue;
-			question->fn = NULL; /* c-ares knows it until it has ended */
+			question->fn = NULL; /* c-ares holds the query until it ends */
 			question->srv_fn = NULL;
 			question->message_fn = NULL;
 		}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * resolver: c-ares on a loop. One per thread that resolves.
+ * resolver: asynchronous DNS lookups with c-ares on an event loop. Each thread needs its own.
  */
 #pragma once
 
@@ -17,16 +17,16 @@ struct resolver_conf {
 };
 int resolver_new(struct loop *loop, const struct resolver_conf *conf,
 		 struct resolver **ret_resolver);
-/* Questions under way are forgotten: their fn does not run. NULL is fine. */
+/* Drops queries in flight without running their callbacks. NULL is fine. */
 void resolver_free(struct resolver *resolver);
 /* A resolver that queries the same servers over TCP, once each. `resolver` owns it, and
- * resolver_forget() covers both. NULL: out of memory. */
+ * resolver_cancel() covers both. NULL: out of memory. */
 struct resolver *resolver_over_tcp(struct resolver *resolver);
 
 enum { RESOLVER_MAX_ADDRS = 1024 };
 struct resolved {
 	int r;          /* 0, -ENOENT (no such name or no addresses), -ETIMEDOUT, -EIO */
-	uint32_t ttl_s; /* least of the answers' */
+	uint32_t ttl_s; /* the lowest TTL in the answer */
 	/* Without ports; A before AAAA, each in the order of the answer. If the name has more than
 	 * RESOLVER_MAX_ADDRS, these are the lowest. Borrowed during the call. */
 	const struct addr *addrs;
@@ -37,13 +37,12 @@ typedef void (*resolver_fn)(const struct resolved *resolved, void *arg);
 /* For qsort() of struct addr: IPv4 first, then by value. Ports are ignored. */
 int resolver_compare_addrs(const void *a, const void *b);
 
-/* A and AAAA of a name; an IP literal is answered as itself with a TTL of UINT32_MAX; /etc/hosts is
- * looked at. fn runs once, in a later turn. */
+/* Looks up A and AAAA, in /etc/hosts and then DNS. An IP literal resolves to itself with a TTL of
+ * UINT32_MAX. fn runs once, in a later loop iteration. */
 int resolver_ask(struct resolver *resolver, const char *name, resolver_fn fn, void *arg);
 
-/* The addresses of one family (AF_INET, AF_INET6) that a client in `subnet` is given (RFC 7871; len
- * 0: nobody is named). The name is asked as it stands; files are not looked at. Errors: -ENOMEM,
- * -EINVAL (no name). */
+/* Looks up one family (AF_INET, AF_INET6) with `subnet` as the EDNS Client Subnet (RFC 7871; len 0:
+ * no option). Uses no search list or hosts file. Errors: -ENOMEM, -EINVAL (invalid name). */
 int resolver_ask_for(struct resolver *resolver, const char *name, int family,
 		     const struct prefix *subnet, resolver_fn fn, void *arg);
 
@@ -51,23 +50,23 @@ struct resolved_srv {
 	int r; /* as above; -EPROTO: the answer is malformed */
 	uint32_t ttl_s;
 	struct srv_record
-		*records; /* in the answer's order; the callee's to sort, and gone after it */
+		*records; /* in answer order; the callback may sort them; freed after it */
 	size_t n_records;
 };
 typedef void (*resolver_srv_fn)(const struct resolved_srv *resolved, void *arg);
-/* The SRV records of a name, likewise; files are not looked at. */
+/* Looks up SRV records, in DNS only. fn runs once, in a later loop iteration. */
 int resolver_ask_srv(struct resolver *resolver, const char *name, resolver_srv_fn fn, void *arg);
 
 struct resolved_message {
 	int r;               /* as for addresses */
-	struct span message; /* as it came, with r = 0; gone after fn */
+	struct span message; /* the raw response if r is 0; valid during the callback */
 };
 typedef void (*resolver_message_fn)(const struct resolved_message *resolved, void *arg);
-/* Records of any type, for who can read them; files are not looked at. */
+/* Looks up any record type, in DNS only. The caller parses the response. */
 int resolver_ask_message(struct resolver *resolver, const char *name, uint16_t type,
 			 resolver_message_fn fn, void *arg);
 
-/* Whoever asked with this arg has gone: no fn runs for it any more. */
+/* Cancels the callbacks of all queries that were made with `arg`. */
 void resolver_forget(struct resolver *resolver, const void *arg);
-/* How long an answer holds: its TTL, at least a second, at most max_ttl_ms. */
+/* How long to cache an answer: its TTL, capped at max_ttl_ms, but at least 1 s. */
 int64_t resolver_ttl_ms(uint32_t ttl_s, int64_t max_ttl_ms);

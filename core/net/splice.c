@@ -2,11 +2,10 @@
  *
  * splice: the pool of pipes.
  *
- * A pipe of the usual 64 KiB gains nothing over copying, so its size is asked for, and what is
- * smaller than SPLICE_LEAST_BYTES is not used. The kernel refuses sizes beyond fs.pipe-max-size,
- * and all growth once a user without privileges has fs.pipe-user-pages-soft pages of pipes. Then
- * no more are tried until one is closed: asking costs system calls, and the answer would be the
- * same.
+ * A default pipe of 64 KiB is no faster than copying, so each pipe is enlarged, and one below
+ * SPLICE_MIN_BYTES is not used. The kernel refuses sizes above fs.pipe-max-size, and any growth
+ * once an unprivileged user has fs.pipe-user-pages-soft pages. After a refusal no pipe is opened
+ * until one closes, because the system calls would fail again.
  */
 #include "core/net/splice.h"
 
@@ -75,7 +74,7 @@ size_t splice_pool_n_out(const struct splice_pool *pool)
 	return pool->n_out;
 }
 
-/* 0: the kernel gives less than is of use. */
+/* Returns the new size, or 0 if the kernel grants too little. */
 static size_t pipe_grow(int fd)
 {
 	for (int bytes = SPLICE_PIPE_BYTES; bytes >= SPLICE_LEAST_BYTES; bytes /= 2) {

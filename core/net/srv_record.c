@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * srv_record: c-ares has a parser of its own, which forgets the times to live. So the records are
- * read here, and c-ares expands the names in them.
+ * srv_record: the SRV parser of c-ares drops the TTLs, so this file reads the records itself and
+ * uses c-ares only to expand compressed names.
  */
 #include "core/net/srv_record.h"
 
@@ -12,7 +12,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-enum { MIN_RECORD_BYTES = 11 }; /* the root, and ten bytes of head */
+enum { MIN_RECORD_BYTES = 11 }; /* the root name and 10 bytes of header */
 
 struct record_head {
 	uint16_t type, class;
@@ -20,7 +20,7 @@ struct record_head {
 	uint16_t len;
 };
 
-/* `ret_name` may be NULL: it is passed over. */
+/* Skips the name if `ret_name` is NULL. */
 static void name_read(struct cursor *c, struct span message, char *ret_name)
 {
 	char *name = NULL;
@@ -51,7 +51,7 @@ static struct record_head record_head_read(struct cursor *c, struct span message
 	return head;
 }
 
-/* It becomes part of what we write: an escape or a colon would mean something else there. */
+/* The target is later embedded in text, where an escape or a colon would change the meaning. */
 static bool is_host_name(const char *target)
 {
 	for (; *target; target++) {
