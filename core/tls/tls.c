@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls: contexts made from files, with settings that need no second thought.
+ * tls: loads certificates and keys, creates client contexts, and sets the common OpenSSL options.
  *
- * A tls_context lives and dies with its SSL_CTX: it hangs on it as extra data and OpenSSL's count
- * is the only count. So a connection whose context was replaced by a reload still finds its ALPN
- * list and SNI function in the middle of a handshake.
+ * A tls_context is ex_data of its SSL_CTX, and uses OpenSSL's reference count. A connection whose
+ * context a reload replaces during the handshake therefore keeps its ALPN list and SNI callback.
  */
 #include "core/tls/tls.h"
 
@@ -109,12 +108,12 @@ int tls_file_need(const char *file, char *reterr)
 		int e = errno;
 		return tls_refuse(reterr, file, err_text(-e), -e);
 	}
-	if (!S_ISREG(st.st_mode)) /* to open a FIFO may take for ever */
+	if (!S_ISREG(st.st_mode)) /* opening a FIFO could block forever */
 		return tls_refuse(reterr, file, "not a regular file", -EINVAL);
 	return 0;
 }
 
-/* A server must not stop and ask a terminal for the password of its key. */
+/* A daemon must not prompt on the terminal for a key's passphrase. */
 /* NOLINTNEXTLINE(readability-non-const-parameter): OpenSSL's type */
 static int no_password(char *at, int size, int for_writing, void *arg)
 {
@@ -125,7 +124,7 @@ static int no_password(char *at, int size, int for_writing, void *arg)
 /* ---- the key log --------------------------------------------------------------------------------
  */
 
-/* Once open it stays: a thread may be about to write. */
+/* Never closed, because a thread may be about to write. */
 static _Atomic int key_log_fd = -1;
 
 int tls_key_log(const char *file)
@@ -148,7 +147,7 @@ static void on_key(const SSL *ssl, const char *line)
 	(void)ssl;
 	if (len < 0)
 		return;
-	/* A log for debugging must not stop what it looks at. */
+	/* A failure of the debug log must not affect the connection. */
 	ssize_t n = write(key_log_fd, text, (size_t)len);
 	(void)n;
 	crypto_wipe(text, (size_t)len);
@@ -206,7 +205,7 @@ int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char 
 	if (SSL_CTX_use_certificate_chain_file(ctx, certificate_file) != 1)
 		return tls_refuse_ssl(reterr, certificate_file, "no certificate in PEM form");
 	const X509 *leaf = SSL_CTX_get0_certificate(ctx);
-	/* This compares the key with the certificate, too: with that of the same type. */
+	/* This also checks the key against the certificate of the same key type. */
 	if (SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) != 1 ||
 	    SSL_CTX_check_private_key(ctx) != 1 || SSL_CTX_get0_certificate(ctx) != leaf)
 		return key_refuse(reterr, certificate_file, key);
@@ -271,7 +270,7 @@ static bool ssl_expect(SSL *ssl, const char *server_name)
 		struct span bytes = addr_ip(&ip);
 		return X509_VERIFY_PARAM_set1_ip(SSL_get0_param(ssl), bytes.at, bytes.len) == 1;
 	}
-	char *sni = strdup(server_name); /* OpenSSL's macro wants it writable, and copies it */
+	char *sni = strdup(server_name); /* OpenSSL's macro needs it writable, and copies it */
 	bool done = sni && SSL_set1_host(ssl, server_name) == 1 &&
 		    SSL_set_tlsext_host_name(ssl, sni) == 1;
 	free(sni);

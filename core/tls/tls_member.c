@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_member: the voucher travels in a certificate that the key has signed itself, as its Subject
- * Key Identifier, which may be any bytes (RFC 5280 4.2.1.2). Nothing else in it is looked at.
+ * tls_member: the member certificate travels in a self-signed X.509 certificate as the Subject Key
+ * Identifier, which may hold any bytes (RFC 5280 4.2.1.2). Only that and the public key are read.
  */
 #include "core/tls/tls_member.h"
 
@@ -11,7 +11,7 @@
 #include "core/base/error.h"
 #include "core/tls/tls_priv.h"
 
-/* ---- what is known of the other side ---- */
+/* ---- verifying the peer ---- */
 
 static _Atomic int vouched_index = -1;
 
@@ -65,7 +65,7 @@ static int on_verify(X509_STORE_CTX *store, void *arg)
 	return 0;
 }
 
-/* ---- what we show ---- */
+/* ---- the local certificate ---- */
 
 static bool voucher_add(X509 *certificate, struct span voucher)
 {

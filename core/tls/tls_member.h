@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_member: TLS 1.3 with HTTP/2 between two who have no authority of X.509, but an Ed25519 key
- * each and a voucher: bytes by which somebody says whose key that is. TLS proves that the other
- * side has its key; what its voucher is worth, a function of the caller's says. No session is
- * resumed.
+ * tls_member: mutual TLS 1.3 with HTTP/2 between cluster members, without an X.509 CA. Each side
+ * has an Ed25519 key and a member certificate that names the key's owner. TLS proves possession of
+ * the key, and a callback verifies the member certificate. Sessions are never resumed.
  */
 #pragma once
 
@@ -11,19 +10,19 @@
 #include "core/tls/tls.h"
 
 struct tls_shown {
-	const uint8_t *authority; /* of tls_vouch_conf */
+	const uint8_t *authority; /* from tls_member_conf */
 	uint8_t key[CRYPTO_KEY_BYTES];
 	struct span voucher;
-	const char *expected; /* conn_target.server_name; NULL: we are the server */
+	const char *expected; /* conn_target.server_name; NULL on the server side */
 };
-/* On the connection's thread. What conn_vouched() is to say, from malloc(); NULL: refused. */
+/* Runs on the connection's thread. Returns malloc()ed data for conn_info_member(); NULL rejects. */
 typedef void *(*tls_vouch_fn)(const struct tls_shown *shown);
 
 struct tls_vouch_conf {
 	bool is_server;
 	const struct sign_key *key;
 	struct span voucher;
-	const uint8_t *authority; /* CRYPTO_KEY_BYTES, for `judge` */
+	const uint8_t *authority; /* CRYPTO_KEY_BYTES, for `verify` */
 	tls_vouch_fn judge;
 };
 /* Nothing is borrowed. Errors: -ENOMEM, -EIO. */

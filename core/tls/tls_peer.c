@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_peer: reading a certificate is dear and done for those alone who ask.
+ * tls_peer: reads the peer's certificate, which is expensive and done only on demand, and checks a
+ * request's host against SNI and the server certificate.
  */
 #include "core/tls/tls_peer.h"
 
@@ -84,7 +85,7 @@ int64_t tls_peer_until_s(const SSL *ssl)
 	return MAX(timegm(&tm), 1);
 }
 
-/* A connection that asked for no name got the first certificate for want of a better one. */
+/* A client without SNI got the default certificate, and may request any host. */
 bool tls_ssl_asked(const SSL *ssl, struct span host)
 {
 	const char *asked = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
@@ -92,8 +93,8 @@ bool tls_ssl_asked(const SSL *ssl, struct span host)
 	return !asked || host.len == 0 || span_ieq(span_str(asked), host);
 }
 
-/* Nor does it say anything that a certificate does not hold the host, which was given to one who
- * asked for a name that no certificate has. */
+/* A client whose SNI name no certificate covers also got the default certificate, and may request
+ * any host. */
 bool tls_ssl_covers(const SSL *ssl, struct span host)
 {
 	const struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
@@ -102,7 +103,7 @@ bool tls_ssl_covers(const SSL *ssl, struct span host)
 
 	if (!asked || !tls_server_covers(tls, asked))
 		return true;
-	if (host.len > 2 && host.at[0] == '[') /* an address of IPv6 */
+	if (host.len > 2 && host.at[0] == '[') /* an IPv6 literal */
 		host = span_of(host.at + 1, host.len - 2);
 	if (host.len > TLS_NAME_MAX || span_find(host, 0) < host.len)
 		return false;

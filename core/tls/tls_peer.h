@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_peer: the certificate that the other side has shown.
+ * tls_peer: the fields of the certificate that the peer presented.
  */
 #pragma once
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_resume: the newest session of a server. It serves many connections: that an onlooker can tell
- * them for one client's (RFC 8446 C.4) hides nothing between two servers.
+ * tls_resume: keeps a server's newest session and reuses it for many connections. An observer can
+ * link these connections (RFC 8446 C.4), which reveals nothing between two servers.
  */
 #include "core/tls/tls_resume.h"
 
@@ -50,7 +50,7 @@ bool tls_resume_has(const struct tls_resume *resume)
 	return resume->session && SSL_SESSION_is_resumable(resume->session);
 }
 
-/* A ticket (TLS 1.3: some time after the handshake), or the session itself. 1: it is ours now. */
+/* Receives a new session (in TLS 1.3, after the handshake). Returning 1 takes ownership. */
 static int on_session(SSL *ssl, SSL_SESSION *session)
 {
 	struct tls_resume *resume = SSL_get_app_data(ssl);
@@ -73,7 +73,7 @@ void tls_resume_use(struct tls_resume *resume, SSL *ssl)
 {
 	MUST(resume->kind == RESUME_KIND);
 	SSL_set_app_data(ssl, resume);
-	/* If it cannot be used, the handshake is a full one. */
+	/* If the session is unusable, a full handshake follows. */
 	if (tls_resume_has(resume))
 		SSL_set_session(ssl, resume->session);
 }

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_resume: what a client keeps of one server, so that its next connection needs no full
- * handshake. Who has it has verified that server: it is for one name, one context, one address.
- * One thread.
+ * tls_resume: a client's cached TLS session for one server, which saves the next full handshake.
+ * Resumption skips verification, so use one per name, context and address. One thread.
  */
 #pragma once
 
@@ -10,9 +9,9 @@
 
 struct tls_resume;
 
-/* One reference, the caller's. Errors: -ENOMEM. */
+/* The caller gets one reference. Errors: -ENOMEM. */
 int tls_resume_new(struct tls_resume **ret_resume);
 struct tls_resume *tls_resume_ref(struct tls_resume *resume);
 void tls_resume_unref(struct tls_resume *resume); /* NULL is fine */
-/* Something is kept, and was not used up or ended by an error. */
+/* True if a session is cached and still resumable. */
 bool tls_resume_has(const struct tls_resume *resume);

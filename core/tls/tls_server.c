@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_server: what a server's context is made of: certificates, ciphers, tickets, demands on
- * clients, and the choice of another context by SNI.
+ * tls_server: server TLS contexts: certificates, ciphers, session tickets, client certificates,
+ * OCSP stapling, and selection by SNI.
  */
 #include <openssl/core_names.h>
 #include <openssl/err.h>
@@ -21,18 +21,18 @@ enum {
 	TLS_CACHED_SESSIONS = 20000,
 	TLS_SESSION_TIMEOUT_S = 7200,
 	READ_BYTES = 4096,
-	MAX_POLICY_BYTES = 64 << 20, /* lists of revoked certificates can be long */
+	MAX_POLICY_BYTES = 64 << 20, /* CRLs can be large */
 };
 
-/* Mozilla's intermediate list, version 5.7: forward secrecy and AEAD alone. */
+/* Mozilla's intermediate list, version 5.7: only forward secrecy and AEAD. */
 static const char intermediate_ciphers[] =
 	"ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256:"
 	"ECDHE-ECDSA-AES256-GCM-SHA384:ECDHE-RSA-AES256-GCM-SHA384:"
 	"ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305:"
 	"DHE-RSA-AES128-GCM-SHA256:DHE-RSA-AES256-GCM-SHA384:DHE-RSA-CHACHA20-POLY1305";
 
-/* AES-128 is the cheapest where there is hardware for it. A client without puts ChaCha20 first, and
- * gets it: that is what the others leave the order to the client for. */
+/* AES-128 is the cheapest with hardware support. A client without it lists ChaCha20 first and gets
+ * that (SSL_OP_PRIORITIZE_CHACHA), so the server can keep its own order. */
 static const char usual_suites[] =
 	"TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
@@ -74,7 +74,8 @@ static int cipher_begin(EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac, const struct t
 	       EVP_MAC_CTX_set_params(mac, params) == 1;
 }
 
-/* OpenSSL's contract: 0: no such key, -1: it failed, 1: go on, 2: go on, and give a new ticket. */
+/* Returns, as OpenSSL requires: 0 unknown key, -1 error, 1 success, 2 success and renew the ticket.
+ */
 static int on_ticket(SSL *ssl, uint8_t *name, uint8_t *iv, EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac,
 		     int seal)
 {
@@ -93,7 +94,7 @@ static int on_ticket(SSL *ssl, uint8_t *name, uint8_t *iv, EVP_CIPHER_CTX *ciphe
 	crypto_wipe(&key, sizeof(key));
 	if (!done)
 		return -1;
-	/* Clients of TLS 1.3 use a ticket once: each resumption brings the next. */
+	/* TLS 1.3 clients use a ticket only once, so each resumption issues a new one. */
 	return old || SSL_version(ssl) == TLS1_3_VERSION ? 2 : 1;
 }
 
@@ -118,8 +119,8 @@ static void policy_add_name(struct span name, void *arg)
 	buf_add(text, name);
 }
 
-/* Resumption never crosses a boundary: OpenSSL compares this of the session and the context. A
- * session is not verified again, so what it was verified by belongs to it. */
+/* Sets the session ID context, which must match for OpenSSL to resume a session. A resumed session
+ * is not verified again, so the digest covers everything that verified it. */
 static int policy_set(const struct tls_context *tls, const struct tls_server_conf *conf)
 {
 	uint8_t digest[CRYPTO_HASH_BYTES];
@@ -144,11 +145,11 @@ static void sessions_set(SSL_CTX *ctx, const struct tls_server_conf *conf)
 	int64_t timeout_s =
 		conf->session_timeout_s ? conf->session_timeout_s : TLS_SESSION_TIMEOUT_S;
 
-	/* The cache is for clients of TLS 1.2 that take no tickets. */
+	/* The cache is for TLS 1.2 clients without ticket support. */
 	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_SERVER | SSL_SESS_CACHE_NO_AUTO_CLEAR);
 	SSL_CTX_sess_set_cache_size(ctx, TLS_CACHED_SESSIONS);
 	SSL_CTX_set_timeout(ctx, timeout_s);
-	/* One a full handshake; OpenSSL's two cost us the second's sealing. */
+	/* One ticket per full handshake. OpenSSL's default of two costs a second encryption. */
 	SSL_CTX_set_num_tickets(ctx, 1);
 	if (!conf->tickets)
 		return;
@@ -156,8 +157,7 @@ static void sessions_set(SSL_CTX *ctx, const struct tls_server_conf *conf)
 	SSL_CTX_set_tlsext_ticket_key_evp_cb(ctx, on_ticket);
 }
 
-/* ---- what is asked of clients ------------------------------------------------------------------
- */
+/* ---- client certificates ---- */
 
 static int crl_load(SSL_CTX *ctx, const char *file, char *reterr)
 {
@@ -194,10 +194,9 @@ static int client_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *re
 	return conf->client_crl_file ? err_pass(crl_load(ctx, conf->client_crl_file, reterr)) : 0;
 }
 
-/* ---- stapling ----------------------------------------------------------------------------------
- */
+/* ---- OCSP stapling ---- */
 
-/* A copy for OpenSSL to free; NULL: there is none that still holds. */
+/* Returns a copy for OpenSSL to free, or NULL if there is no unexpired response. */
 static uint8_t *staple_copy(struct tls_context *tls, struct tls_certificate *certificate,
 			    size_t *ret_len)
 {
@@ -212,7 +211,7 @@ static uint8_t *staple_copy(struct tls_context *tls, struct tls_certificate *cer
 	return copy;
 }
 
-/* The client asked. By now it is decided which certificate it gets. */
+/* The client requested OCSP status. The certificate has been selected by now. */
 static int on_status(SSL *ssl, void *arg)
 {
 	struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
@@ -235,8 +234,8 @@ static int on_status(SSL *ssl, void *arg)
 /* ---- contexts ----------------------------------------------------------------------------------
  */
 
-/* OpenSSL takes "NULL" and "aNULL" for an answer, and what its level forbids drops out later, in
- * each handshake. */
+/* OpenSSL accepts "NULL" and "aNULL" in a list, and applies its security level only later, in each
+ * handshake. */
 static bool has_weak_cipher(const SSL_CTX *ctx)
 {
 	const STACK_OF(SSL_CIPHER) *ciphers = SSL_CTX_get_ciphers(ctx);
@@ -291,8 +290,8 @@ static int ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *r
 	return 0;
 }
 
-/* That we know the name is said in the session (of TLS 1.2), too, so that who resumes it is known
- * to have asked for it. */
+/* Acknowledging SNI also stores the name in a TLS 1.2 session, so that a resumed connection still
+ * has it. */
 /* NOLINTNEXTLINE(readability-non-const-parameter): OpenSSL's type */
 static int on_server_name(SSL *ssl, int *ret_alert, void *arg)
 {
@@ -309,7 +308,7 @@ static int server_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *re
 		return err_pass(r);
 	sessions_set(ctx, conf);
 	SSL_CTX_set_options(ctx, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
-	/* DHE with a group of the key's strength; ECDHE comes before it. */
+	/* DHE uses a group that matches the key's strength. ECDHE is preferred. */
 	SSL_CTX_set_dh_auto(ctx, 1);
 	SSL_CTX_set_max_early_data(ctx, 0);
 	SSL_CTX_set_tlsext_servername_callback(ctx, on_server_name);
@@ -319,7 +318,7 @@ static int server_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *re
 	return err_pass(client_set(ctx, conf, reterr));
 }
 
-/* In the chain that came with it. */
+/* Searches the chain from the certificate file. */
 static X509 *issuer_find(SSL_CTX *ctx, X509 *leaf)
 {
 	STACK_OF(X509) *chain = NULL;
@@ -440,8 +439,8 @@ bool tls_server_covers(const struct tls_context *tls, const char *host)
 /* ---- SNI ---------------------------------------------------------------------------------------
  */
 
-/* Into `name`, lower case, from a ClientHello's server_name extension (RFC 6066 3). False when it
- * is malformed. An absent one is an empty name. */
+/* Reads the ClientHello's server_name extension (RFC 6066 3) in lower case. The name is empty if
+ * the extension is absent. Returns false if it is malformed. */
 static bool sni_read(SSL *ssl, uint8_t name[TLS_NAME_MAX], size_t *ret_len)
 {
 	const uint8_t *at;
@@ -474,7 +473,7 @@ static bool context_change(SSL *ssl, const struct tls_context *to)
 	       SSL_set_max_proto_version(ssl, (int)SSL_CTX_get_max_proto_version(to->ctx)) == 1;
 }
 
-/* Before OpenSSL chooses version and session, so that the other context rules both. */
+/* Runs before OpenSSL selects the version and session, so that the new context governs both. */
 static int on_client_hello(SSL *ssl, int *ret_alert, void *arg)
 {
 	struct tls_context *tls = OBJ_CAST(struct tls_context, arg, TLS_KIND);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_tickets: a few keys behind a lock that is held for a copy: once a full handshake or a
- * resumption, never for a request.
+ * tls_tickets: the key ring. Its lock is held only to copy a key, once per full handshake or
+ * resumption, and never for a request.
  */
 #include "core/tls/tls_tickets.h"
 
@@ -18,7 +18,7 @@ struct tls_tickets {
 	uint32_t kind;
 	_Atomic uint32_t n_refs;
 	pthread_rwlock_t lock;
-	struct tls_ticket_key keys[TLS_TICKET_KEYS]; /* the first seals */
+	struct tls_ticket_key keys[TLS_TICKET_KEYS]; /* the first one encrypts */
 	size_t n_keys;
 };
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_tickets: the keys that session tickets are sealed with (RFC 5077, RFC 8446 4.6.1). All
- * contexts of a process share one ring, so a ticket outlives a reload; whoever gives several
- * processes the same keys makes their tickets good everywhere. Any thread.
+ * tls_tickets: the keys that encrypt session tickets (RFC 5077, RFC 8446 4.6.1). All contexts of a
+ * process share one key ring, so tickets survive a reload. Processes with the same keys accept each
+ * other's tickets. Any thread.
  */
 #pragma once
 
@@ -20,17 +20,17 @@ struct tls_ticket_key {
 
 struct tls_tickets;
 
-/* With one key, made here. One reference, the caller's. Errors: -ENOMEM, -EIO (no randomness). */
+/* Starts with one random key. The caller gets one reference. Errors: -ENOMEM, -EIO (no entropy). */
 int tls_tickets_new(struct tls_tickets **ret_tickets);
 struct tls_tickets *tls_tickets_ref(struct tls_tickets *tickets);
 void tls_tickets_unref(struct tls_tickets *tickets); /* NULL is fine; the keys are wiped */
-/* A new key seals from now on; those before it open, until TLS_TICKET_KEYS newer ones have come.
- * Errors: -EIO. */
+/* Encrypts with a new key from now on. An older key still decrypts until there are TLS_TICKET_KEYS
+ * newer ones. Errors: -EIO. */
 int tls_tickets_rotate(struct tls_tickets *tickets);
-/* These keys from now on, the first seals; 1 to TLS_TICKET_KEYS. Copied. */
+/* Replaces the ring with a copy of 1 to TLS_TICKET_KEYS keys. The first one encrypts. */
 void tls_tickets_set(struct tls_tickets *tickets, const struct tls_ticket_key *keys, size_t n_keys);
 
-/* For contexts. False: there is no such key. `*ret_old`: another seals now, so the ticket is due to
- * be replaced. `name` NULL: the key that seals. */
+/* Finds a key by name, or the encrypting key if `name` is NULL. Returns false if there is none.
+ * *ret_old is true if a newer key encrypts now, so that the ticket should be renewed. */
 bool tls_tickets_find(struct tls_tickets *tickets, const uint8_t *name,
 		      struct tls_ticket_key *ret_key, bool *ret_old);
