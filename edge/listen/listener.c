@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * listener: accepting. A connection is ours until its handshake is done, then a protocol's.
+ * listener: accepts connections, applies the connection limits, and reads the PROXY header.
  *
- * The set of certificates that a handshake began with is held until it is over: its SNI function
- * looks into it. Without descriptors or memory we stop accepting for a moment, for the kernel would
- * go on waking us for what we cannot take.
+ * The listener owns a connection until its handshake is complete. It holds the certificate set for
+ * that long, because the SNI callback reads it. Without descriptors or memory it pauses accepting,
+ * because the kernel would keep reporting connections that it cannot take.
  */
 #include "edge/listen/listener.h"
 
@@ -19,31 +19,30 @@
 #include "edge/http/proxy_protocol.h"
 
 enum {
-	/* Of one wake-up: what is served already must not wait for all who come. */
+	/* Per wake-up, so that a flood of new connections cannot delay established ones. */
 	MAX_ACCEPTS = 64,
-	/* How long we do without new connections when there are no descriptors. */
+	/* The pause in accepting when descriptors or memory run out. */
 	SHORTAGE_MS = 100,
 };
 
 #define LISTENER_KIND OBJ_KIND('l', 's', 't', 'n')
 
-/* One listening socket. */
 struct door {
 	struct listener *listener;
 	struct loop_io io;
 };
 
-/* A connection that is not open yet. */
+/* A connection whose PROXY header or TLS handshake is not complete. */
 struct arrival {
 	LIST_ENTRY(arrival) link;
 	struct listener *listener;
-	struct conn *conn;        /* owned; NULL: its PROXY header is awaited */
-	struct cert_set *certs;   /* a reference; NULL: plain, or an edge */
-	struct announced *header; /* owned; NULL: none is awaited */
-	bool is_proxied;          /* it had one */
+	struct conn *conn;        /* owned; NULL while waiting for the PROXY header */
+	struct cert_set *certs;   /* a reference; NULL without TLS or for an edge */
+	struct announced *header; /* owned; NULL unless waiting for it */
+	bool is_proxied;          /* the peer is a PROXY protocol sender */
 };
 
-/* Whose PROXY header is awaited. */
+/* The state of reading a PROXY header. */
 struct announced {
 	struct arrival *arrival;
 	struct loop_io io;
@@ -68,7 +67,7 @@ struct listener {
 	struct loop_timer shortage;
 	struct loop_task empty;
 	bool paused, draining;
-	_Atomic int64_t *n_open; /* shared, or our own: */
+	_Atomic int64_t *n_open; /* shared, or points to the next field */
 	_Atomic int64_t n_own;
 	struct crowd *crowd;
 	struct crowd_counts *counts;
@@ -90,7 +89,6 @@ static void count_move(struct listener *listener, int64_t by)
 	atomic_fetch_add_explicit(listener->n_open, by, memory_order_relaxed);
 }
 
-/* A connection less. */
 static void count_down(struct listener *listener)
 {
 	count_move(listener, -1);
@@ -111,7 +109,7 @@ static void on_empty(void *arg)
 		listener->on_empty(listener->on_empty_arg);
 }
 
-/* ---- how many there may be ---- */
+/* ---- connection limits ---- */
 
 static void client_leave(_Atomic uint32_t *count)
 {
@@ -119,7 +117,7 @@ static void client_leave(_Atomic uint32_t *count)
 		atomic_fetch_sub_explicit(count, 1, memory_order_relaxed);
 }
 
-/* One more of this client's, until client_leave(*ret_count). False: it has as many as it may. */
+/* Counts a connection until client_count_release(). Returns false if the client is at its limit. */
 static bool client_enter(struct listener *listener, const struct addr *from,
 			 _Atomic uint32_t **ret_count)
 {
@@ -143,8 +141,8 @@ static bool client_enter(struct listener *listener, const struct addr *from,
 	return true;
 }
 
-/* The lowest that is free, which is one that was left just now: only so does the number of a
- * descriptor say how many there are. False: it is not for clients, either. */
+/* Moves the connection to the lowest free descriptor, which an eviction has just released. Only
+ * then does a descriptor's number show how many are open. Returns false if it is still too high. */
 static bool fd_lower(const struct listener *listener, int *fd)
 {
 	int lower = fcntl(*fd, F_DUPFD_CLOEXEC, 0);
@@ -156,7 +154,8 @@ static bool fd_lower(const struct listener *listener, int *fd)
 	return lower <= listener->max_fd;
 }
 
-/* Is there a place for one more, if need be another's? The descriptor may become another. */
+/* Returns true if there is capacity for the connection, evicting another if needed. May change *fd.
+ */
 static bool place_find(struct listener *listener, int *fd, const _Atomic uint32_t *count)
 {
 	bool full = atomic_load_explicit(listener->n_open, memory_order_relaxed) >=
@@ -177,7 +176,7 @@ static bool place_find(struct listener *listener, int *fd, const _Atomic uint32_
 	return false;
 }
 
-/* ---- arrivals ---- */
+/* ---- pending connections ---- */
 
 static void announced_free(struct announced *header)
 {
@@ -200,7 +199,7 @@ static struct conn *arrival_end(struct arrival *arrival)
 	return conn;
 }
 
-/* The conn is moved. */
+/* Takes ownership of the conn. */
 static int serve(struct listener *listener, struct conn *conn)
 {
 	if (listener->conf.tcp)
@@ -229,7 +228,7 @@ static void on_open(struct conn *conn, void *arg)
 	}
 }
 
-/* The handshake failed, or took too long. */
+/* The handshake failed or timed out. */
 static void on_failed(struct conn *conn, void *arg)
 {
 	struct arrival *arrival = arg;
@@ -247,7 +246,7 @@ static void on_failed(struct conn *conn, void *arg)
 	count_down(listener);
 }
 
-/* A client without TLS knows that we speak HTTP/2. */
+/* A client without TLS has sent the HTTP/2 preface (prior knowledge). */
 static bool on_http2(void *arg, struct conn *conn, struct span first)
 {
 	struct listener *listener = OBJ_CAST(struct listener, arg, LISTENER_KIND);
@@ -259,7 +258,7 @@ static bool on_http2(void *arg, struct conn *conn, struct span first)
 	return true;
 }
 
-/* It has not said who it is, or what it wants. */
+/* A connection that is still in its handshake can always be evicted. */
 static enum conn_ease on_crowded(struct conn *conn, void *arg, bool leave)
 {
 	struct arrival *arrival = arg;
@@ -276,15 +275,15 @@ static enum conn_ease on_crowded(struct conn *conn, void *arg, bool leave)
 
 static const struct conn_events arrival_events = {
 	.on_open = on_open,
-	.on_readable = on_failed, /* not before on_open: never */
+	.on_readable = on_failed, /* never runs before on_open */
 	.on_writable = on_failed,
 	.on_deadline = on_failed,
 	.on_failed = on_failed,
 	.on_crowded = on_crowded,
 };
 
-/* From here on the conn has the fd, and the count (NULL: none). Errors: -ENOMEM; the arrival is as
- * it was, the fd closed, the count gone down. */
+/* Passes fd and count (may be NULL) to a new conn. On -ENOMEM, `pending` is unchanged, fd is closed
+ * and the count is decremented. */
 static int arrival_open(struct arrival *arrival, int fd, const struct addr *from,
 			_Atomic uint32_t *count)
 {
@@ -313,7 +312,6 @@ static int arrival_open(struct arrival *arrival, int fd, const struct addr *from
 
 /* ---- the PROXY header ---- */
 
-/* The header does not come, or is none. */
 static void announced_refuse(struct announced *header, const char *why)
 {
 	struct listener *listener = header->arrival->listener;
@@ -332,7 +330,7 @@ static void on_header_timeout(void *arg)
 	announced_refuse(arg, "the header did not arrive in time");
 }
 
-/* The header is whole. The connection begins with what follows it. */
+/* The header is complete. The connection starts with the bytes after it. */
 static void announced_take(struct announced *header, const struct proxy_header *said)
 {
 	struct arrival *arrival = header->arrival;
@@ -360,7 +358,7 @@ static void announced_take(struct announced *header, const struct proxy_header *
 	}
 }
 
-/* Takes what is the header's out of the socket, and nothing of what follows: that may be TLS. */
+/* Reads only the header's bytes, because what follows may be TLS. */
 static bool header_consume(struct announced *header, size_t n)
 {
 	ssize_t got = recv(header->io.fd, header->bytes + header->len, n, 0);
@@ -419,7 +417,7 @@ static int header_await(struct arrival *arrival, int fd, const struct addr *from
 	return 0;
 }
 
-/* fd and count are moved. Errors: -ENOMEM. */
+/* Takes ownership of fd and count. Errors: -ENOMEM. */
 static int arrival_begin(struct listener *listener, int fd, const struct addr *from,
 			 _Atomic uint32_t *count)
 {
@@ -476,7 +474,7 @@ static void on_shortage_over(void *arg)
 		shortage_begin(listener, -ENOMEM);
 }
 
-/* Idle connections give back what we lack. False: none did, and there is no more to accept now. */
+/* Evicts a connection to free resources. If that fails, pauses accepting and returns false. */
 static bool shortage_ease(struct listener *listener, int r)
 {
 	if (listener->crowd && crowd_make_room(listener->crowd, 0))
@@ -485,7 +483,7 @@ static bool shortage_ease(struct listener *listener, int r)
 	return false;
 }
 
-/* False: there is no more to accept now. */
+/* Returns false if there is nothing more to accept now. */
 static bool accept_one(struct listener *listener, int listen_fd)
 {
 	union {
@@ -496,7 +494,7 @@ static bool accept_one(struct listener *listener, int listen_fd)
 	int fd = accept4(listen_fd, &sa.any, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
 	if (fd < 0) {
-		/* A client that gave up while it waited is no reason to stop (accept(2)). */
+		/* A client that aborted while queued is no reason to stop (accept(2)). */
 		if (errno == ECONNABORTED || errno == EINTR || errno == EPROTO)
 			return true;
 		if (errno == EINVAL) {
@@ -507,7 +505,7 @@ static bool accept_one(struct listener *listener, int listen_fd)
 	}
 	const struct addr from = addr_from_sockaddr(&sa.any, len);
 	_Atomic uint32_t *count = NULL;
-	/* Behind a proxy there is somebody else: it is asked who when its header has come. */
+	/* A client behind a proxy is checked once the PROXY header has named it. */
 	if (!is_proxy(listener, &from) && (!guard_lets_in(listener->conf.guards, &from) ||
 					   !client_enter(listener, &from, &count))) {
 		close(fd);
@@ -534,7 +532,7 @@ static void on_acceptable(void *arg)
 	}
 }
 
-/* ---- life ---- */
+/* ---- life cycle ---- */
 
 static void conf_set(struct listener *listener, const struct listener_conf *conf)
 {
@@ -572,7 +570,7 @@ static void door_init(struct listener *listener, size_t i, int fd)
 
 	door->listener = listener;
 	loop_io_init(&door->io, listener->maker->loop, fd, on_acceptable, NULL, door);
-	/* What is accepted inherits it: a system call less for each. Unix sockets have none. */
+	/* Accepted sockets inherit it, which saves a system call each. Unix sockets ignore it. */
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 }
 
@@ -654,7 +652,7 @@ void listener_drain(struct listener *listener)
 	MUST(listener->kind == LISTENER_KIND);
 	if (listener->draining)
 		return;
-	/* They stand in the kernel's queue and believe that they are connected. */
+	/* The clients in the accept queue already consider themselves connected. */
 	for (size_t i = 0; i < listener->n_doors; i++)
 		on_acceptable(&listener->doors[i]);
 	listener->draining = true;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_sampler: system calls come out of a bucket of tokens. Its lower half is kept for new
- * connections from networks that have had no sample lately, so the busy ones cannot starve the
- * others. Lasting connections are found by a slow walk through the crowd: none has a timer or a
- * link for it.
+ * rtt_sampler: a token bucket limits the system calls. Its lower half is reserved for new
+ * connections from networks without a recent sample, so that busy networks cannot starve the
+ * others. A slow scan of the conn_set finds long-lived connections, which therefore need no timer
+ * or list link.
  */
 #include "edge/listen/rtt_sampler.h"
 
@@ -20,8 +20,8 @@ enum {
 	STEPS_A_TICK = 32,
 	MAX_WAITING = 64,
 	LATELY_MS = 4000,
-	LATELY_BITS = 8192, /* under load, an eighth of them is set in that time */
-	QUIET_MS = (SAMPLER_AGAIN_S - 5) * 1000, /* the kernel knows nothing new of it */
+	LATELY_BITS = 8192, /* under load, an eighth of them are set per period */
+	QUIET_MS = (SAMPLER_AGAIN_S - 5) * 1000, /* after this, the kernel's RTT is stale */
 	NUDGED_S = 2,
 	ENOUGH_SEGMENTS = 16,
 	DELAYED_ACK_US = 40000,
@@ -36,7 +36,7 @@ struct sampler {
 	struct loop_timer tick; /* while there are connections */
 	int64_t full_at_ns;     /* of limit_rate_take() */
 	uint32_t walked;
-	uint64_t seed; /* of `lately`: who shares a bit now does not the next time */
+	uint64_t seed; /* hashes into `recent`; changes, so that collisions do not persist */
 	mono_t lately_until;
 	uint64_t lately[LATELY_BITS / 64];
 	size_t n_waiting;
@@ -75,8 +75,8 @@ static void post(struct sampler *sampler)
 	mailbox_post(sampler->setup.mailbox, &batch->mail);
 }
 
-/* The smoothed time has the client's own delays in it. It counts where it is longer than they
- * explain: then the least is that of a path that is no more. */
+/* The smoothed RTT includes the client's own delays. It is used only if it exceeds the minimum by
+ * more than those explain, which means that the minimum belongs to an earlier path. */
 uint32_t sampler_path_us(const struct conn_rtt *rtt)
 {
 	int64_t sure_us = (int64_t)rtt->smooth_us - 4 * (int64_t)rtt->deviation_us - DELAYED_ACK_US;
@@ -110,7 +110,7 @@ static bool take_token(struct sampler *sampler, bool is_needed, mono_t now)
 static bool take_token_for(struct sampler *sampler, struct span ip, mono_t now)
 {
 	if (sampler->full_at_ns - now.ns > rate.interval_ns * rate.burst)
-		return false; /* under load this is all that most cost */
+		return false; /* under load, most connections return here */
 	if (!mono_before(now, sampler->lately_until)) {
 		memset(sampler->lately, 0, sizeof(sampler->lately));
 		sampler->lately_until = mono_add_ms(now, LATELY_MS);

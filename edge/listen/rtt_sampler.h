@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_sampler: asks the kernel how far one worker's clients are: when a connection opens, and now
- * and then while it lasts. Requests pay nothing for it. docs/internals/steering.md. The worker's
- * thread.
+ * rtt_sampler: reads the round-trip time of one worker's clients from the kernel, when a connection
+ * opens and periodically afterwards. It adds no work to requests. See docs/internals/steering.md.
+ * Only the worker's thread uses it.
  */
 #pragma once
 
@@ -12,8 +12,8 @@
 #include "core/net/conn.h"
 
 enum {
-	SAMPLER_PER_S = 250,  /* times that the kernel is asked, and at once after a pause */
-	SAMPLER_AGAIN_S = 30, /* for one connection, at the soonest */
+	SAMPLER_PER_S = 250,  /* rate and burst of TCP_INFO calls */
+	SAMPLER_AGAIN_S = 30, /* the minimum interval for one connection */
 };
 
 typedef void (*sampler_fn)(const struct rtt_sample *samples, size_t n, void *arg);
@@ -22,7 +22,7 @@ struct sampler_setup { /* all borrowed */
 	struct loop *loop;
 	struct crowd *crowd;
 	struct metric_block *metrics; /* of edge/http/edge_metrics.h */
-	struct mailbox *mailbox;      /* in whose thread `fn` gets samples, within a second */
+	struct mailbox *mailbox;      /* `fn` gets the samples on its thread, within a second */
 	sampler_fn fn;
 	void *arg;
 };
@@ -33,7 +33,7 @@ struct sampler;
 int sampler_new(const struct sampler_setup *setup, struct sampler **ret_sampler);
 void sampler_free(struct sampler *sampler); /* NULL is fine */
 
-/* A conn of the crowd has opened, and the other end of its TCP is the client himself. */
+/* Starts sampling a newly opened conn of the set. Its TCP peer must be the client, not a proxy. */
 void sampler_meet(struct sampler *sampler, struct conn *conn, mono_t now);
-/* What counts as the length of the path. */
+/* Estimates the network path's RTT. */
 uint32_t sampler_path_us(const struct conn_rtt *rtt);
