@@ -15,7 +15,6 @@
 #include "core/net/conn_limit.h"
 #include "core/net/splice.h"
 #include "core/tls/tls.h"
-#include "core/tls/tls_resume.h"
 
 struct conn;
 

@@ -10,7 +10,7 @@
 #pragma once
 
 #include "core/base/addr.h"
-#include "core/tls/tls_peer.h"
+#include "core/tls/tls.h"
 
 /* State that lives as long as the connection, whichever protocol runs on it. */
 struct conn_attachment {

@@ -9,7 +9,6 @@
 
 #include "core/event/loop.h"
 #include "core/tls/tls.h"
-#include "core/tls/tls_resume.h"
 
 struct tls_pipe {
 	struct ssl_st *ssl; /* owned; NULL after conn_tls_end() */

@@ -21,7 +21,6 @@
 #include "core/base/cursor.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/tls/tls_diagnose.h"
 #include "core/tls/tls_priv.h"
 
 static void context_on_free(void *parent, void *pointer, CRYPTO_EX_DATA *ad, int index, long argl,

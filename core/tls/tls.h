@@ -79,3 +79,22 @@ int tls_key_log(const char *file);
 /* Calls fn with each name of the certificate (DNS SANs, or else the CN), in lower case. */
 void tls_server_names(const struct tls_context *tls, void (*fn)(struct span name, void *arg),
 		      void *arg);
+
+/* The fields of the certificate that the peer presented. */
+struct tls_peer {
+	struct span subject, issuer; /* RFC 4514: "CN=alice,O=Example" */
+	struct span serial;          /* hex */
+	struct span fingerprint;     /* SHA-256, hex */
+	struct span der_base64;
+};
+
+/* A client's cached TLS session for one server, which saves the next full handshake. Resumption
+ * skips verification, so use one per name, context and address. One thread. */
+struct tls_resume;
+
+/* The caller gets one reference. Errors: -ENOMEM. */
+int tls_resume_new(struct tls_resume **ret_resume);
+struct tls_resume *tls_resume_ref(struct tls_resume *resume);
+void tls_resume_unref(struct tls_resume *resume); /* NULL is fine */
+/* True if a session is cached and still resumable. */
+bool tls_resume_has(const struct tls_resume *resume);

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_diagnose: tries the other encodings and the other certificates of the file.
+ * tls_diagnose: finds out why OpenSSL rejected a certificate or key file, by trying the other
+ * encodings and the other certificates of the file. OpenSSL's own texts ("no start line",
+ * "interrupted or cancelled") name neither the cause nor the remedy.
  */
-#include "core/tls/tls_diagnose.h"
+#include "core/tls/tls_priv.h"
 
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>

@@ -3,13 +3,12 @@
  * tls_peer: reads the peer's certificate, which is expensive and done only on demand, and checks a
  * request's host against SNI and the server certificate.
  */
-#include "core/tls/tls_peer.h"
+#include "core/tls/tls_priv.h"
 
 #include <openssl/bio.h>
 #include <openssl/x509.h>
 
 #include "core/base/crypto.h"
-#include "core/tls/tls_priv.h"
 
 static struct span name_text(const X509_NAME *name, struct arena *arena)
 {

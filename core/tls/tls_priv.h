@@ -10,8 +10,6 @@
 #include "core/base/obj.h"
 #include "core/tls/tls.h"
 #include "core/tls/tls_member.h"
-#include "core/tls/tls_peer.h"
-#include "core/tls/tls_resume.h"
 
 #define TLS_KIND OBJ_KIND('t', 'l', 's', 'c')
 
@@ -78,3 +76,15 @@ void tls_resume_allow(SSL_CTX *ctx);
 void tls_resume_use(struct tls_resume *resume, SSL *ssl);
 /* Returns the cause of the last failure as static text, and clears OpenSSL's error queue. */
 const char *tls_failure_text(const SSL *ssl);
+
+/* tls_diagnose.c: why OpenSSL rejected a file. Any thread; the functions read the files again.
+ * Texts are static. */
+
+/* For a file that holds no PEM certificate, key or CRL. NULL: the cause is unknown. */
+const char *tls_diagnose_encoding(const char *file);
+/* For a key that did not load with its certificate. NULL: the cause is unknown. *ret_is_chain is
+ * set to true if the fault is the order in the certificate file. */
+const char *tls_diagnose_key(const char *certificate_file, const char *key_file,
+			     bool *ret_is_chain);
+/* Logs a warning if the certificate has expired or is not valid yet. */
+void tls_diagnose_dates(const X509 *certificate, const char *file);

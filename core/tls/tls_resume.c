@@ -3,10 +3,9 @@
  * tls_resume: keeps a server's newest session and reuses it for many connections. An observer can
  * link these connections (RFC 8446 C.4), which reveals nothing between two servers.
  */
-#include "core/tls/tls_resume.h"
+#include "core/tls/tls_priv.h"
 
 #include "core/base/error.h"
-#include "core/tls/tls_priv.h"
 
 #define RESUME_KIND OBJ_KIND('r', 'e', 's', 'u')
 
