@@ -57,10 +57,8 @@ int conn_accept(struct loop *loop, int fd, const struct addr *from, struct tls_c
 /* Adds the conn to `set` (may be NULL) until the owner closes it. `count` (may be NULL) already
  * includes the conn, and is decremented then. Errors: -ENOMEM (`count` is unchanged). */
 int conn_join(struct conn *conn, struct crowd *crowd, _Atomic uint32_t *count);
-/* For core/net/conn_limit.c and code that iterates over a conn_set. */
+/* For code that iterates over a conn_set. */
 struct crowd_member *conn_crowd_member(struct conn *conn);
-enum conn_ease conn_ask_to_leave(struct conn *conn, bool leave);
-uint32_t conn_n_alike(const struct conn *conn); /* the client's open connections */
 
 enum { CONN_PREAMBLE_BYTES = 107 };
 

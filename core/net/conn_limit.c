@@ -10,7 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "core/net/conn.h"
+#include "core/net/conn_priv.h"
 
 enum {
 	N_COUNTS = 1 << 20,
@@ -86,6 +86,32 @@ void crowd_leave(struct crowd_member *member)
 		return;
 	crowd->conns[member->at] = last;
 	conn_crowd_member(last)->at = member->at;
+}
+
+int conn_join(struct conn *conn, struct crowd *crowd, _Atomic uint32_t *count)
+{
+	int r = crowd ? crowd_join(crowd, conn) : 0;
+
+	if (r == 0)
+		conn->count = count;
+	return err_pass(r);
+}
+
+struct crowd_member *conn_crowd_member(struct conn *conn)
+{
+	return &conn->member;
+}
+
+static enum conn_ease conn_ask_to_leave(struct conn *conn, bool leave)
+{
+	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
+	return conn->events->on_crowded ? conn->events->on_crowded(conn, conn->arg, leave)
+					: CONN_STAYS;
+}
+
+static uint32_t conn_n_alike(const struct conn *conn)
+{
+	return conn->count ? atomic_load_explicit(conn->count, memory_order_relaxed) : 1;
 }
 
 bool crowd_make_room(struct crowd *crowd, uint32_t n_own)

@@ -188,32 +188,3 @@ bool conn_nudge(struct conn *conn)
 	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
 	return conn->events->on_nudge && conn->events->on_nudge(conn, conn->arg);
 }
-
-/* ---- in a crowd --------------------------------------------------------------------------------
- */
-
-int conn_join(struct conn *conn, struct crowd *crowd, _Atomic uint32_t *count)
-{
-	int r = crowd ? crowd_join(crowd, conn) : 0;
-
-	if (r == 0)
-		conn->count = count;
-	return err_pass(r);
-}
-
-struct crowd_member *conn_crowd_member(struct conn *conn)
-{
-	return &conn->member;
-}
-
-enum conn_ease conn_ask_to_leave(struct conn *conn, bool leave)
-{
-	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
-	return conn->events->on_crowded ? conn->events->on_crowded(conn, conn->arg, leave)
-					: CONN_STAYS;
-}
-
-uint32_t conn_n_alike(const struct conn *conn)
-{
-	return conn->count ? atomic_load_explicit(conn->count, memory_order_relaxed) : 1;
-}
