@@ -106,9 +106,9 @@ static const char *tcp_info_tls_cipher(const struct conn_info *info)
 
 static struct span tcp_info_server_name(const struct conn_info *info)
 {
-	const struct tls_pipe *pipe = conn_of_info(info)->pipe;
+	const struct tls_pipe *tls = conn_of_info(info)->pipe;
 
-	return span_str(pipe ? SSL_get_servername(pipe->ssl, TLSEXT_NAMETYPE_host_name) : NULL);
+	return span_str(tls ? SSL_get_servername(tls->ssl, TLSEXT_NAMETYPE_host_name) : NULL);
 }
 
 static bool tcp_info_peer_cert(const struct conn_info *info, struct arena *arena,
@@ -125,17 +125,17 @@ static const void *tcp_info_member(const struct conn_info *info)
 
 static bool tcp_info_covers_host(const struct conn_info *info, struct span host)
 {
-	struct tls_pipe *pipe = conn_of_info(info)->pipe;
+	struct tls_pipe *tls = conn_of_info(info)->pipe;
 
-	if (tls_ssl_asked(pipe->ssl, host))
+	if (tls_ssl_asked(tls->ssl, host))
 		return true;
-	if (pipe->covered && span_eq(span_str(pipe->covered), host))
+	if (tls->covered && span_eq(span_str(tls->covered), host))
 		return true;
-	if (!tls_ssl_covers(pipe->ssl, host))
+	if (!tls_ssl_covers(tls->ssl, host))
 		return false;
 	/* A client that coalesces connections repeats the host. Failing to cache it is harmless. */
-	free(pipe->covered);
-	pipe->covered = strndup((const char *)host.at, host.len);
+	free(tls->covered);
+	tls->covered = strndup((const char *)host.at, host.len);
 	return true;
 }
 
