@@ -27,7 +27,7 @@ struct exchange {
 	struct span authority;         /* what Host says there; empty: what the client said */
 	struct url_target to;          /* what it is asked for; .at NULL: likewise */
 	struct arena *arena;           /* the responder's */
-	struct conn *conn;             /* the client's, as long as the responder */
+	const struct conn_info *conn;  /* the client's, as long as the responder */
 	struct client client;
 	const struct edge_peer *guest; /* the edge that has brought it, likewise; NULL: none has */
 	const struct marker

@@ -44,7 +44,7 @@ static void on_client_closed(struct conn_attachment *attachment)
 
 static struct pins *pins_of(const struct pin_client *client)
 {
-	struct conn_attachment *attachment = client->conn ? conn_attached(client->conn) : NULL;
+	struct conn_attachment *attachment = client->conn ? client->conn->attachment : NULL;
 
 	if (!attachment)
 		return NULL;
@@ -79,7 +79,7 @@ uint64_t pins_origin_id(const struct pin_client *client, const char *pool)
 	return pin ? origin_own_id(pin->origin) : 0;
 }
 
-static struct pins *pins_new(struct conn *conn)
+static struct pins *pins_new(struct conn_info *conn)
 {
 	struct pins *pins = calloc(1, sizeof(*pins));
 

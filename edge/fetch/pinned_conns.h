@@ -12,7 +12,7 @@
 #include "edge/origin/origin.h"
 
 struct pin_client {
-	struct conn *conn;       /* borrowed; NULL: the request has no client connection */
+	struct conn_info *conn;  /* borrowed; NULL: the request has no client connection */
 	const struct addr *addr; /* borrowed */
 };
 

@@ -5,7 +5,7 @@
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/net/conn.h"
+#include "core/net/conn_info.h"
 #include "edge/guard/access_priv.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/match/wildcard.h"

@@ -73,7 +73,7 @@ void http_fault_log_request(const struct conn *client, enum http_fault_kind kind
 		return;
 	const struct log_field fields[] = {
 		kv_str("msg", text.message),
-		kv_client("client", conn_from(client)),
+		kv_client("client", conn_remote_addr(client)),
 		kv_str("key", text.key),
 		kv_uint("limit", limit),
 	};
@@ -97,7 +97,7 @@ static void response_limit_log(struct log_site *site, const struct requester_set
 	const struct log_field fields[] = {
 		kv_str("msg", text.message),
 		kv_str("pool", pool_of(setup)),
-		kv_addr("origin", conn_from(origin)),
+		kv_addr("origin", conn_remote_addr(origin)),
 		kv_str("key", text.key),
 		kv_uint("limit", limit),
 	};
@@ -119,7 +119,7 @@ static void malformed_log(struct log_site *site, const struct requester_setup *s
 	struct log_field fields[6] = {
 		kv_str("msg", message),
 		kv_str("pool", pool_of(setup)),
-		kv_addr("origin", conn_from(origin)),
+		kv_addr("origin", conn_remote_addr(origin)),
 		kv_bool("accepted", tolerated),
 	};
 	size_t n = 4;

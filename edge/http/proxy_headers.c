@@ -18,7 +18,7 @@ struct draft {
 	const struct forward_conf *conf;
 	const struct http_head *request;
 	const struct client *client;
-	struct conn *conn;
+	const struct conn_info *conn;
 	struct arena *arena;
 	struct http_head *head;
 	struct span peer;                   /* the address of who speaks to us, as text */
@@ -313,7 +313,7 @@ int forward_hops(const struct http_head *request)
  */
 
 int forward_request(const struct forward_conf *conf, const struct http_head *request,
-		    const struct client *client, struct conn *conn, struct arena *arena,
+		    const struct client *client, const struct conn_info *conn, struct arena *arena,
 		    struct http_head *ret_head)
 {
 	struct draft draft = { .conf = conf,

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/net/conn.h"
+#include "core/net/conn_info.h"
 #include "edge/http/client_address.h"
 
 enum forward_for { FORWARD_FOR_APPEND, FORWARD_FOR_REPLACE, FORWARD_FOR_OFF };
@@ -22,7 +22,7 @@ struct forward_conf {
 /* The head for the origin, in the arena, from the client's, which stays as it is and must live as
  * long. Errors: -ENOBUFS, for which 431 is the answer. */
 int forward_request(const struct forward_conf *conf, const struct http_head *request,
-		    const struct client *client, struct conn *conn, struct arena *arena,
+		    const struct client *client, const struct conn_info *conn, struct arena *arena,
 		    struct http_head *ret_head);
 /* Changes the origin's head in place. Errors: -ENOBUFS. */
 int forward_response(const struct forward_conf *conf, struct http_head *response,

@@ -679,7 +679,7 @@ static void use_pipes(struct requester *requester, struct splice_pool *pool)
 {
 	struct h1_client *client = client_of(requester);
 
-	if (!conn_is_tls(client->conn) && !client->tunnel)
+	if (!conn_has_tls(client->conn) && !client->tunnel)
 		client->pipes = pool;
 }
 

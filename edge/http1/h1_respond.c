@@ -86,7 +86,7 @@ static bool takes_pipes(struct responder *responder)
 	const struct h1_request *request = request_of(responder);
 
 	MUST(request->head_sent);
-	return !conn_is_tls(request->server->conn) && request->out.framing != HTTP_BODY_NONE &&
+	return !conn_has_tls(request->server->conn) && request->out.framing != HTTP_BODY_NONE &&
 	       !request->tunnel;
 }
 
@@ -158,9 +158,9 @@ static void respond_abort(struct responder *responder, enum close_reason reason)
 	h1_server_run_later(request);
 }
 
-static struct conn *respond_conn(struct responder *responder)
+static struct conn_info *respond_conn(struct responder *responder)
 {
-	return request_of(responder)->server->conn;
+	return conn_get_info(request_of(responder)->server->conn);
 }
 
 const struct responder_ops h1_responder_ops = {

@@ -294,7 +294,7 @@ static void refuse(struct h1_server *server, enum close_reason reason)
 static void head_parse(struct h1_server *server, size_t len, const struct h1_limits *limits)
 {
 	struct h1_request *request = server->request;
-	struct span scheme = conn_is_tls(server->conn) ? SPAN_LIT("https") : SPAN_LIT("http");
+	struct span scheme = conn_has_tls(server->conn) ? SPAN_LIT("https") : SPAN_LIT("http");
 	struct span bytes = span_first(h1_in_left(&request->in), len);
 	struct h1_parsed parsed;
 
@@ -327,7 +327,7 @@ static void head_wait(struct h1_server *server)
 /* Whether a connection that has just begun speaks, as far as it has said, HTTP/2. */
 static bool may_be_http2(const struct h1_server *server, struct span left)
 {
-	return server->servers->on_http2 && !server->used && !conn_is_tls(server->conn) &&
+	return server->servers->on_http2 && !server->used && !conn_has_tls(server->conn) &&
 	       left.len && span_starts(http2_preface, span_first(left, http2_preface.len));
 }
 

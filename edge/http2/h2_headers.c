@@ -15,7 +15,7 @@ enum {
 
 static struct span scheme_of(const struct h2_session *session)
 {
-	return conn_is_tls(session->conn) ? SPAN_LIT("https") : SPAN_LIT("http");
+	return conn_has_tls(session->conn) ? SPAN_LIT("https") : SPAN_LIT("http");
 }
 
 /* The block is dropped, and the stream reset. */

@@ -402,9 +402,9 @@ static void respond_abort(struct responder *responder, enum close_reason reason)
 	h2_stream_close(&s->stream, H2_INTERNAL_ERROR);
 }
 
-static struct conn *respond_conn(struct responder *responder)
+static struct conn_info *respond_conn(struct responder *responder)
 {
-	return h2_session_conn(of(responder)->stream.session);
+	return conn_get_info(h2_session_conn(of(responder)->stream.session));
 }
 
 static const struct responder_ops responder_ops = {

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/net/conn.h"
+#include "core/net/conn_info.h"
 #include "edge/http/message.h"
 #include "edge/http/reasons.h"
 #include "edge/log/redact.h"
@@ -47,7 +47,7 @@ struct facts_maps {
 struct facts {
 	const struct http_head *request;
 	const struct http_head *response; /* NULL: none yet */
-	struct conn *conn;                /* from whom the request came */
+	const struct conn_info *conn;     /* from whom the request came */
 	const struct addr *client;        /* who asked, perhaps behind that one */
 	struct span request_id;           /* empty: none */
 	struct span trace_id, span_id;    /* in hex; likewise */

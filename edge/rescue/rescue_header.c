@@ -73,7 +73,7 @@ struct span marker_write(const struct marker *marker, struct arena *arena)
 		[PART_SERVER_NAME] = conn->server_name,
 		[PART_USER] = marker->identity.user,
 		[PART_CLAIMS] = marker->identity.claims,
-		[PART_FROM] = addr_part(&conn->from, from),
+		[PART_FROM] = addr_part(&conn->info.remote, from),
 		[PART_LOCAL] = addr_part(&conn->local, local),
 		[PART_CLIENT] = addr_part(marker->client.addr, client),
 		[PART_ID] = marker->client.id,
@@ -151,10 +151,11 @@ bool marker_read(struct span text, struct arena *arena, struct marker *ret_marke
 		.version_minor = bits & IS_MINOR_1 ? 1 : 0,
 	};
 	if (!marker.conn.tls_version || !marker.conn.tls_cipher ||
-	    !addr_read(parts[PART_FROM], &marker.conn.from) ||
+	    !addr_read(parts[PART_FROM], &marker.conn.info.remote) ||
 	    !addr_read(parts[PART_LOCAL], &marker.conn.local) ||
 	    !addr_read(parts[PART_CLIENT], client))
 		return false;
+	conn_info_fixed_init(&marker.conn);
 	*ret_marker = marker;
 	return true;
 }

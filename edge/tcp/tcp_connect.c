@@ -62,8 +62,8 @@ static int connect_begin(struct tcp_dial *dial)
 	size_t len = 0;
 
 	if (version != PROXY_OFF)
-		len = proxy_write(version, conn_from(dial->client), conn_local(dial->client),
-				  header);
+		len = proxy_write(version, conn_remote_addr(dial->client),
+				  conn_local_addr(dial->client), header);
 	if (dial->n_tries++)
 		metric_add(dial->env->metrics, EDGE_METRIC_ORIGIN_RETRIES, 1);
 	dial->begun_at = loop_now(dial->env->loop);

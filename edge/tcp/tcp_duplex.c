@@ -198,7 +198,7 @@ static const struct conn_events events = {
 static void way_begin(const struct tcp_ways *ways, struct tcp_way *way, struct conn *from,
 		      struct conn *to)
 {
-	bool plain = !conn_is_tls(from) && !conn_is_tls(to);
+	bool plain = !conn_has_tls(from) && !conn_has_tls(to);
 
 	way->moved_at = loop_now(ways->loop);
 	way->pump = (struct tcp_pump){

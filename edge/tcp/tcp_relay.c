@@ -70,14 +70,14 @@ static void story_fill(const struct tcp_relay *relay, struct story *story)
 	story->head = (struct http_head){
 		.method_text = SPAN_LIT("TCP"),
 		.scheme = SPAN_LIT("tcp"),
-		.target = span_str(addr_text(conn_local(relay->client), story->local)),
+		.target = span_str(addr_text(conn_local_addr(relay->client), story->local)),
 		.host = span_str(relay->server_name),
 	};
 	story->maps = map_view_of(relay->world->maps, relay->world->scratch, env->metrics, NULL);
 	story->facts = (struct facts){
 		.request = &story->head,
-		.conn = relay->client,
-		.client = conn_from(relay->client),
+		.conn = conn_get_info(relay->client),
+		.client = conn_remote_addr(relay->client),
 		.node = env->node,
 		.region = env->region,
 		.maps = relay->world->maps ? &story->maps.maps : NULL,
@@ -207,7 +207,7 @@ static uint64_t hash_of(const struct tcp_relay *relay)
 	struct arena arena;
 
 	if (pool->conf->balance == POOL_CLIENT_HASH)
-		return choice_client_hash(conn_from(relay->client));
+		return choice_client_hash(conn_remote_addr(relay->client));
 	if (pool->conf->balance != POOL_HASH)
 		return 0;
 	story_fill(relay, &story);
@@ -272,7 +272,7 @@ static void choose_by_tls(struct tcp_relay *relay)
 		alpn[0] = (uint8_t)agreed.len;
 		memcpy(alpn + 1, agreed.at, agreed.len);
 	}
-	choose(relay, conn_server_name(relay->client),
+	choose(relay, conn_server_name(conn_get_info(relay->client)),
 	       span_of(alpn, agreed.len ? 1 + agreed.len : 0));
 }
 
@@ -364,7 +364,7 @@ int tcp_relay_begin(struct tcp_relays *relays, struct exchange_world *world,
 	metric_add(relays->env->metrics, EDGE_METRIC_TCP, 1);
 	metric_move(relays->env->metrics, EDGE_METRIC_TCP_OPEN, 1);
 	conn_set_events(conn, &hello_events, relay);
-	if (conn_is_tls(conn)) {
+	if (conn_has_tls(conn)) {
 		choose_by_tls(relay);
 	} else if (tcp_routes_conf(routes)->n_routes == 0) {
 		choose(relay, SPAN_NONE, SPAN_NONE);

@@ -4,6 +4,7 @@
  */
 #include "edge/trace/otlp.h"
 
+#include "core/base/clock.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"

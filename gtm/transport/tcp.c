@@ -121,7 +121,8 @@ static void tell_of_transfer(const struct tcp_client *client, const struct query
 
 	metric_add(client->server->site.serving->metrics, GTM_METRIC_TRANSFERS, 1);
 	zone_name_to_text(span_of(query->name, query->name_len), name, sizeof(name));
-	LOG_INFO("zone.transfer", kv_str("zone", name), kv_addr("to", conn_from(client->conn)),
+	LOG_INFO("zone.transfer", kv_str("zone", name),
+		 kv_addr("to", conn_remote_addr(client->conn)),
 		 kv_str("type", query->type == DNS_TYPE_IXFR ? "IXFR" : "AXFR"));
 }
 
@@ -129,7 +130,7 @@ static void tell_of_transfer(const struct tcp_client *client, const struct query
 static bool answer(struct tcp_client *client, struct span packet, uint8_t *out)
 {
 	const struct serving *serving = client->server->site.serving;
-	const struct addr *from = conn_from(client->conn);
+	const struct addr *from = conn_remote_addr(client->conn);
 	struct question question;
 
 	answer_read(serving, packet, &question);

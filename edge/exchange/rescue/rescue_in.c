@@ -20,22 +20,17 @@ static const struct marker *marker_take(struct exchange *x)
 	return is_read && x->request->n_fields + 1 == n_fields ? marker : NULL;
 }
 
-static bool client_take(struct exchange *x)
+static void client_take(struct exchange *x)
 {
-	struct conn *conn = conn_stand_in(&x->marker->conn, x->arena);
-
-	if (!conn)
-		return false;
-	x->conn = conn;
+	x->conn = &x->marker->conn.info;
 	x->client = x->marker->client;
 	if (!x->world->forward->client.request_id)
 		x->client.id = SPAN_NONE;
-	x->request->scheme = conn_is_tls(conn) ? SPAN_LIT("https") : SPAN_LIT("http");
+	x->request->scheme = conn_is_tls(x->conn) ? SPAN_LIT("https") : SPAN_LIT("http");
 	if (x->request->upgrade.len) /* a tunnel is judged by the way that it has come here */
-		return true;
+		return;
 	x->request->version_major = x->marker->version_major;
 	x->request->version_minor = x->marker->version_minor;
-	return true;
 }
 
 enum close_reason guest_arrive(struct exchange *x)
@@ -49,8 +44,7 @@ enum close_reason guest_arrive(struct exchange *x)
 		x->marker = marker_take(x);
 	if (!x->marker)
 		return REASON_RESCUE_UNTRUSTED;
-	if (!client_take(x))
-		return REASON_RESCUE_DECLINED;
+	client_take(x);
 	x->service = service_find(x->world->services, x->request->host);
 	bool is_taken = x->service && x->service->conf->rescue &&
 			span_eq(span_str(x->service->conf->name), x->marker->service) &&

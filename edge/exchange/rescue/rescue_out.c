@@ -17,11 +17,6 @@ static bool marker_add(struct exchange *x, struct http_head *head)
 	struct marker marker = {
 		.service = span_str(x->service->conf->name),
 		.guards = admission_names(x),
-		.conn = { .from = *conn_from(x->conn),
-			  .local = *conn_local(x->conn),
-			  .tls_version = conn_tls_version(x->conn),
-			  .tls_cipher = conn_tls_cipher(x->conn),
-			  .server_name = conn_server_name(x->conn) },
 		.client = x->client,
 		.version_major = x->request->version_major,
 		.version_minor = x->request->version_minor,
@@ -29,7 +24,7 @@ static bool marker_add(struct exchange *x, struct http_head *head)
 
 	if (x->admission)
 		marker.identity = *admission_identity(x);
-	(void)conn_peer(x->conn, x->arena, &marker.conn.peer);
+	conn_info_copy(x->conn, x->arena, &marker.conn);
 	struct span text = marker_write(&marker, x->arena);
 	return marker.guards.at && text.len &&
 	       http_head_set(head, HTTP_NAME_MERIDIAN_RESCUE, text) == 0;

@@ -165,10 +165,10 @@ static void stage_abort(struct responder *responder, enum close_reason reason)
 	*client->exchange = NULL;
 }
 
-static struct conn *stage_client_conn(struct responder *responder)
+static struct conn_info *stage_client_conn(struct responder *responder)
 {
 	(void)responder;
-	return stage_now->client_conn;
+	return conn_get_info(stage_now->client_conn);
 }
 
 static const struct responder_ops stage_responder_ops = {
