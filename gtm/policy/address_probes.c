@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * address_probes: an update lists the targets, counts the votes on each, sums them up by address,
- * port and family, and then judges each target.
+ * port and family, and then evaluates each target.
  */
 #include "gtm/policy/address_probes.h"
 
@@ -18,7 +18,7 @@ enum {
 	CONFIRM_MS = 1500,
 	/* A removal this shortly before an edge fell silent was part of the same outage. */
 	SAME_OUTAGE_MS = 30000,
-	NO_EVIDENCE_MS = 5 * 60 * 1000, /* an address returns when nobody reports on it */
+	NO_EVIDENCE_MS = 5 * 60 * 1000, /* a removed address returns after this */
 	FORGET_MS = 24 * 3600 * 1000,
 	MAX_IDLE_ENTRIES = 65536, /* remembered, but not among the present targets */
 	SCRATCH_BYTES = 256 * 1024 * 1024,
@@ -32,7 +32,7 @@ struct votes {
 	uint16_t n_confirmed; /* of these */
 	uint16_t n_new;       /* failures from vantage points that have never reached the target */
 	bool is_new_confirmed;
-	uint64_t ok_regions, confirmed_regions; /* where the voters are: bits, by a hash */
+	uint64_t ok_regions, confirmed_regions; /* the voters' regions, as hashed bits */
 	enum reach_outcome outcome;             /* of a failure */
 };
 
@@ -45,7 +45,6 @@ struct group {
 	enum address_state state;
 };
 
-/* A target in the present update. */
 struct candidate {
 	struct candidate *next;
 	struct entry *entry;
@@ -55,7 +54,7 @@ struct candidate {
 	struct group *address, *port, *family;
 };
 
-/* What is remembered of a target. */
+/* The state of a target that lasts between updates. */
 struct entry {
 	UT_hash_handle hh;
 	uint64_t key;
@@ -64,7 +63,7 @@ struct entry {
 	bool is_out, is_warned;
 	uint16_t n_failing, n_voters; /* at its last failure */
 	enum reach_outcome outcome;
-	double penalty; /* 1 for each removal, as it was at removed_at */
+	double penalty; /* 1 for each removal, as of removed_at */
 	mono_t listed_at, failing_since, failed_at, removed_at;
 };
 
@@ -101,7 +100,6 @@ static struct entry *entry_find(const struct reachability *reachability, uint64_
 	return entry;
 }
 
-/* NULL: out of memory. */
 static struct entry *entry_for(struct reachability *reachability, uint64_t key)
 {
 	struct entry *entry = entry_find(reachability, key);
@@ -211,7 +209,6 @@ static void count_votes(struct update *update)
 
 /* ---- groups --------------------------------------------------------------------------------- */
 
-/* NULL: out of memory. */
 static struct group *group_new(struct update *update, uint64_t key)
 {
 	struct group *group = ARENA_NEW(&update->arena, struct group);
@@ -222,7 +219,6 @@ static struct group *group_new(struct update *update, uint64_t key)
 	return TABLE_ADD(update->groups, span_of(&group->key, sizeof(key)), group) ? group : NULL;
 }
 
-/* NULL: out of memory. */
 static struct group *join(struct update *update, const struct candidate *candidate, uint64_t key)
 {
 	struct group *group;
@@ -255,8 +251,8 @@ static bool fails_in_many_regions(const struct group *group)
 	return !group->any_ok && __builtin_popcountll(group->regions) > 1;
 }
 
-/* A probe that passes nowhere tells no address from another. It is more likely misconfigured, or
- * its port has been closed on purpose, or the vantage points have lost that address family. */
+/* A probe that passes nowhere cannot distinguish addresses. It is more likely misconfigured, or its
+ * port has been closed on purpose, or the vantage points have lost that address family. */
 static bool fails_everywhere(const struct candidate *candidate)
 {
 	if (fails_in_many_regions(candidate->family))
@@ -366,7 +362,7 @@ static void follow(struct update *update, const struct candidate *candidate, enu
 		return;
 	}
 	entry->failing_since = mono_min(entry->failing_since, update->now);
-	/* A suspect edge is for gossip to judge: this GTM may be the one that is cut off. */
+	/* Gossip decides the health of a suspect edge: this GTM may be the one cut off. */
 	if (entry->is_out || (edge && edge->state == MEMBER_SUSPECT))
 		return;
 	if (evidence == EVIDENCE_FAILURE ||
@@ -413,7 +409,7 @@ static void remember(struct update *update, const struct candidate *candidate)
 	const struct votes *votes = &candidate->votes;
 	struct entry *entry = candidate->entry;
 
-	/* If a firewall admits only some vantage points, a newcomer's failure proves nothing. */
+	/* If a firewall admits only some vantage points, a new one's failure proves nothing. */
 	if (votes->n_ok && !candidate->target.check && entry->has_worked != !votes->n_new) {
 		entry->has_worked = !votes->n_new;
 		update->reachability->summary.memory_revision++;
@@ -547,7 +543,7 @@ int reachability_update(struct reachability *reachability, const struct reach_re
 	return err_pass(r);
 }
 
-/* ---- life ----------------------------------------------------------------------------------- */
+/* ---- life cycle ---- */
 
 int reachability_new(struct reachability **ret_reachability)
 {

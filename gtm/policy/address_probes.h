@@ -14,7 +14,7 @@ struct reachability;
 
 /* Errors: -ENOMEM. */
 int reachability_new(struct reachability **ret_reachability);
-void reachability_free(struct reachability *reachability); /* NULL is fine */
+void reachability_free(struct reachability *reachability);
 
 /* Call for each view and each new request; all arguments are borrowed for the call. Errors:
  * -ENOMEM; the previous summary stays. */
@@ -34,12 +34,12 @@ struct reachability_summary {
 		*unreachable; /* borrowed until the next update; new only if it changed */
 	size_t n_addresses[N_ADDRESS_STATES]; /* of those that are probed now */
 	mono_t update_at;                     /* update then, even without a new view */
-	uint64_t memory_revision;             /* changes with what reachability_save() writes */
+	uint64_t memory_revision;             /* changes when the saved data does */
 };
 const struct reachability_summary *reachability_summary(const struct reachability *reachability);
 
-/* The targets that have been seen working or are out, for the next process. Saving appends to
- * `out`. */
+/* Saves and loads the targets that have been seen working or are removed. Saving appends to `out`.
+ */
 enum { REACHABILITY_MAX_SAVED_BYTES = 16 * 1024 * 1024 };
 void reachability_save(const struct reachability *reachability, struct buf *out);
 void reachability_load(struct reachability *reachability, struct span bytes, mono_t now);

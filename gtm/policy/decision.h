@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * decision: all that is decided, at one moment, with its reasons: what a steer table is made from.
- * An immutable snapshot; any thread.
+ * decision: the planner's output: the state of each service in each region, with the reasons. A
+ * steer table is built from it. An immutable snapshot; any thread.
  */
 #pragma once
 
@@ -13,24 +13,23 @@
 struct standing {
 	struct admits admits;
 	bool is_up;
-	bool is_out;       /* by an operator's word */
-	bool is_forced;    /* up without its edges' word: all are answered */
-	bool is_as_it_was; /* its edges are those of `whole` */
-	bool has_ended;    /* its edges have, for certain */
-	bool is_roomy;     /* enough so for trials */
+	bool is_out;       /* by an operator override */
+	bool is_forced;    /* up regardless of edge health: all edges are answered */
+	bool is_as_it_was; /* use the edges of `intact` */
+	bool has_ended;    /* its edges are known to have stopped */
+	bool is_roomy;     /* enough for latency exploration */
 	enum finding finding;
-	const char *why;                     /* it is up or down; static text */
-	const char *why_fewer;               /* it admits fewer than all; NULL: it does not */
-	uint16_t n_live, n_works, share_pct; /* as in struct inside */
+	const char *why;       /* why it is up or down; static text */
+	const char *why_fewer; /* why it admits only some clients; NULL: it admits all */
+	uint16_t n_live, n_works, share_pct; /* as in struct edge_health */
 	uint16_t n_eyes, n_failing;
 	struct error_status errors;
-	bool is_error_limited; /* `why_fewer`, or `why` if it is down, is about `errors` */
+	bool is_error_limited; /* `why_limited`, or `why` if it is down, refers to `errors` */
 	bool has_capacity;
-	uint32_t full_pct,
-		expected_pct; /* of its own capacity or the region's, whichever is more */
+	uint32_t full_pct, expected_pct; /* of the service or the region, whichever is higher */
 };
 
-/* `why` or `why_fewer`, with the numbers if the reason is failed requests. */
+/* `why` or `why_limited`, with the numbers if the reason is failed requests. */
 static inline const char *standing_why(const struct standing *standing, char text[ERROR_TEXT_MAX])
 {
 	return standing->is_error_limited && !standing->is_up
@@ -50,11 +49,11 @@ struct course {
 	const struct steer_conf *conf;
 	struct near_map *map; /* a reference */
 	struct course_crews {
-		struct crew *now, *whole; /* references, as in struct contact_with */
+		struct crew *now, *whole; /* references, as in struct region_contact */
 	} crews[STEER_MAX_REGIONS];
 	struct unreachable *unreachable; /* a reference; NULL: no address is left out */
 	bool is_cut_off;
-	struct standing standings[]; /* of each service, in each region */
+	struct standing standings[]; /* indexed by service, then by region */
 };
 
 static inline const struct standing *course_standings(const struct course *course, size_t service)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_limit: see the header. Failures cannot tell an overload from a fault, so the first cut
- * assumes an overload. If the rate does not fall with the load, the second cut takes all clients.
+ * error_limit: failures do not distinguish an overload from a fault, so the first cut assumes an
+ * overload. If the error rate does not fall with the load, the second cut takes all clients.
  */
 #include "gtm/policy/error_limit.h"
 
@@ -66,7 +66,7 @@ static void keep_at_most(struct error_limit *limit, const struct error_limit_inp
 	limit->evidence = error_evidence_of(input->rate, input->baseline);
 }
 
-/* After a failed step, long enough for its failures to stay within the budget. */
+/* After a failed step, the wait is long enough to keep its failures within the budget. */
 static void plan_step(struct error_limit *limit, const struct errors_conf *conf)
 {
 	double hold_ms = (double)conf->hold_ms;
@@ -142,7 +142,7 @@ static unsigned next_share(const struct error_limit *limit, unsigned share)
 	return MIN(share, (unsigned)ALL_PERMILLE);
 }
 
-/* A fault shows with the first new clients, an overload only when all have come. */
+/* A fault shows with the first new clients, an overload only when all have arrived. */
 static int64_t step_ms(const struct error_limit *limit, const struct errors_conf *conf,
 		       uint32_t ttl_s, unsigned share)
 {
@@ -206,8 +206,6 @@ int64_t error_limit_return_ms(const struct error_limit *limit, const struct erro
 	return ms;
 }
 
-/* ---- each update ---------------------------------------------------------------------------- */
-
 static void count_requests(struct error_limit *limit, const struct error_rate *rate,
 			   double elapsed_s)
 {
@@ -226,7 +224,7 @@ static void follow(struct error_limit *limit, const struct error_limit_input *in
 		limit->n_weak_failures = 0;
 		cut(limit, input, false);
 	} else if (fails_weakly(limit, input->rate)) {
-		/* Failures that no step has caused may be any client's, and count for more. */
+		/* Failures that no step has caused may be any client's, and weigh more. */
 		limit->n_weak_failures += limit->is_returning ? 1 : MAX_WEAK_FAILURES / 2;
 		cut(limit, input, true);
 	} else if (is_slightly_overloaded(limit, input->baseline)) {

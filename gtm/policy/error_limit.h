@@ -18,9 +18,9 @@ struct error_evidence {
 	int32_t others_permille;     /* the other regions' error rate; -1: they are idle */
 };
 
-/* One service in one region. Begins as zeros. */
+/* One service in one region. Zero-initialized. */
 struct error_limit {
-	uint16_t shed_permille; /* of its clients that are moved away; 0: it is not limited */
+	uint16_t shed_permille; /* clients that are moved away; 0: it is not limited */
 	bool is_returning;      /* the last change was a step back towards all clients */
 	bool is_on_trial;       /* all were moved, and too few requests have succeeded since */
 	struct error_evidence evidence;
@@ -37,7 +37,7 @@ struct error_limit {
 	struct error_mean raw_since_step; /* with the worst network */
 	double step_cost;                 /* the requests that the last step made fail */
 	bool step_failed;
-	unsigned n_weak_failures; /* cuts in a row on too few networks for an alarm */
+	unsigned n_weak_failures; /* consecutive cuts on too few networks for an alarm */
 };
 
 struct error_limit_input {
@@ -56,7 +56,7 @@ void error_limit_adopt(struct error_limit *limit, const struct errors_conf *conf
 		       uint16_t shed_permille, mono_t now);
 struct error_evidence error_evidence_of(const struct error_rate *rate,
 					const struct error_baseline *baseline);
-/* Until the region has all its clients again, if no more requests fail. `limit` NULL: from the
- * moment when all were moved, with the longest wait. */
+/* The time until the region has all its clients again, if no more requests fail. With `limit` NULL:
+ * from the moment when all were moved, with the longest wait. */
 int64_t error_limit_return_ms(const struct error_limit *limit, const struct errors_conf *conf,
 			      uint32_t ttl_s, mono_t now);

@@ -44,7 +44,7 @@ static double unlisted_requests(const struct error_counts *counts, double load_r
 	return counts->all.requests * fmax(0, load_rps - counts->load_rps) / fmax(listed_rps, 1e-3);
 }
 
-/* No larger share of the requests counts as failed than of the networks that had failures. */
+/* The share of failed requests is capped at the share of networks that had failures. */
 static struct error_mean without_outliers(const struct error_rate *rate)
 {
 	const struct error_counts *counts = &rate->counts;
@@ -116,7 +116,7 @@ void error_rate_update(struct error_rate *rate, const struct errors_conf *conf,
 	rate->window = without_outliers(rate);
 	rate->window.requests += unlisted;
 	add_to(&rate->recent, rate->window, elapsed_s, RECENT_S);
-	/* A single network cannot show that its region fails, but neither that it works. */
+	/* A single network proves neither that its region fails nor that it works. */
 	add_to(&rate->history, rate->window.requests > 0 ? rate->window : mean_of(counts->all),
 	       elapsed_s, HISTORY_S);
 	rate->score_ms += rate->score > 0 ? elapsed_ms : 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_rate: does a service fail its clients in one region, and does it work in the others? Takes
- * the edges' error reports. Pure; one thread at a time.
+ * error_rate: detects from the edges' error reports that a service's requests fail in one region
+ * and succeed in the others. Pure; one thread at a time.
  */
 #pragma once
 
@@ -24,7 +24,7 @@ static inline double error_mean_ratio(struct error_mean mean)
 	return mean.requests > 0 ? mean.failures / mean.requests : 0;
 }
 
-/* One service in one region. Begins as zeros. */
+/* One service in one region. Zero-initialized. */
 struct error_rate {
 	bool is_measured; /* its edges report failures, and this service's would be listed */
 	struct error_counts counts; /* the latest window; zeros: no failure */
@@ -37,29 +37,29 @@ struct error_rate {
 	bool is_one_path;
 
 	double score;     /* CUSUM: failures above the threshold */
-	int64_t score_ms; /* for how long it has been above 0 */
+	int64_t score_ms; /* how long it has been above 0 */
 	bool is_failing;  /* from an alarm until the score is back at 0 */
 };
 
-/* Takes `elapsed_ms` more of traffic. `counts` NULL: no request has failed. */
+/* Accounts for `elapsed_ms` more of traffic. `counts` is NULL if no request has failed. */
 void error_rate_update(struct error_rate *rate, const struct errors_conf *conf,
 		       const struct error_counts *counts, double load_rps, int64_t elapsed_ms);
-/* Enough requests have failed, for long enough, and they still do. */
+/* True if enough requests have failed for long enough, and requests still fail. */
 bool error_rate_alarms(const struct error_rate *rate, const struct errors_conf *conf);
 /* Forgets the evidence for an alarm: it belongs to another share of the clients. */
 void error_rate_restart(struct error_rate *rate);
 
-/* What the other regions show. Begins as zeros. */
+/* The error rate of the other regions. Zero-initialized. */
 struct error_baseline {
 	struct error_mean working; /* of the regions that raise no alarm */
 	unsigned n_working, n_failing;
-	bool has_same_path; /* one fails the only path that this region is asked for */
+	bool has_same_path; /* one fails the only path that is requested from this region */
 };
 /* `is_limited`: clients were moved away from `other`. */
 void error_baseline_add(struct error_baseline *baseline, const struct error_rate *rate,
 			const struct error_rate *other, bool is_limited);
-/* Is it safe to say that the other regions do much better? Idle ones count if none fails. */
+/* True if the other regions do significantly better. Idle ones count if none fails. */
 bool error_baseline_is_better(const struct error_baseline *baseline, const struct error_rate *rate);
-/* Do the other regions turn out to fail, too? `ratio`: this region's. */
+/* True if the other regions fail too. `ratio` is this region's error rate. */
 bool error_baseline_fails(const struct error_baseline *baseline, const struct errors_conf *conf,
 			  double ratio);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_status: see the header.
+ * error_status: formats the state of steering by error rate as text and as JSON.
  */
 #include "gtm/policy/error_status.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_status: what steering made of a region's failed requests, with the numbers, for the
- * operator. Pure; any thread.
+ * error_status: explains to the operator how steering responded to a region's failed requests.
+ * Pure; any thread.
  */
 #pragma once
 
@@ -30,7 +30,7 @@ struct error_status {
 };
 
 enum { ERROR_TEXT_MAX = 384 };
-/* A sentence without its full stop, in `text`, which is returned. Not for ERRORS_NONE. */
+/* Writes a sentence without a full stop into `text`, and returns it. Not for ERRORS_NONE. */
 const char *error_status_text(const struct error_status *status, char text[ERROR_TEXT_MAX]);
-/* NULL: ERRORS_NONE. */
+/* Returns NULL for ERRORS_NONE. */
 json_t *error_status_to_json(const struct error_status *status);

@@ -18,7 +18,7 @@ struct unreachable_address {
 	struct addr addr; /* with the probed port */
 	const char *region;
 	const char *edge;    /* NULL: a static address */
-	const char *service; /* whose explicit probe fails; NULL: the default probe */
+	const char *service; /* that has the failing probe; NULL: the default probe */
 	enum unreachable_state state;
 	enum reach_outcome outcome;
 	uint16_t n_failing, n_vantage_points;
@@ -34,7 +34,7 @@ struct unreachable {
 	size_t n_probed_services;
 };
 
-/* Copies all that it is given. Errors: -ENOMEM. */
+/* Copies its arguments. Errors: -ENOMEM. */
 int unreachable_new(const struct unreachable_address *all, size_t n,
 		    const struct reach_request *request, struct unreachable **ret_set);
 struct unreachable *unreachable_ref(struct unreachable *set);

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * flow_model: see the header. The model need not be right, only near: what it misses shows in the
- * loads that are measured, and the law begins from those.
+ * flow_model: an approximation is enough, because its error shows in the measured loads, and
+ * spillover starts from those.
  */
 #include "gtm/policy/flow_model.h"
 
 #include "core/base/obj.h"
 #include "gtm/policy/region_health.h"
 
-/* ---- kinds of clients ----------------------------------------------------------------------- */
+/* ---- classes of clients ---- */
 
 struct counting {
 	struct clientele *clientele;
 	size_t n_regions;
-	uint16_t places[STEER_MAX_REGIONS][STEER_MAX_REGIONS]; /* 1 + the kind's index */
+	uint16_t places[STEER_MAX_REGIONS][STEER_MAX_REGIONS]; /* 1 + the class's index */
 };
 
 static void count_network(const struct network *network, void *arg)
@@ -45,7 +45,7 @@ void clientele_count(struct clientele *clientele, const struct ground *ground,
 	survey_each(survey, count_network, &counting);
 }
 
-/* Those of `order` that are left, each once. */
+/* Appends the regions of `order` that are in `left`, and removes them from `left`. */
 static uint8_t *rank(uint8_t *next, region_set *left, struct span order)
 {
 	for (size_t i = 0; i < order.len; i++) {
@@ -66,7 +66,7 @@ static void add_kind(struct flow *flow, region_set regions, struct span first, s
 	(void)rank(rank(kind->order, &regions, first), &regions, then);
 }
 
-/* What the policy lets us expect of a region's clients, if none was measured. */
+/* Adds the rankings that the policy predicts for a region's unmeasured clients. */
 static void add_expected(struct flow *flow, const struct steer_conf *conf,
 			 const struct steer_name_conf *name, region_set regions, uint8_t home)
 {
@@ -127,7 +127,7 @@ struct span flow_order_of(const struct flow *flow, uint8_t home)
 	return most ? span_of(most->order, most->n_ranked) : SPAN_NONE;
 }
 
-/* ---- where they go -------------------------------------------------------------------------- */
+/* ---- routing ---- */
 
 static void pour(const struct flow_kind *kind, const struct admits *admits, double amount,
 		 double *into)

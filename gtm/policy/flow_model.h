@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * flow_model: where a service's clients end up, given whom each region admits: the model on which
- * the law of room plans. It walks kinds of clients as gtm/steer/region_select.c walks one. Pure.
- * One thread at a time.
+ * flow_model: predicts where a service's clients go, given the share that each region admits.
+ * Spillover plans with it. It routes classes of clients as gtm/steer/region_select.c routes one
+ * client. Pure. One thread at a time.
  *
- * A client's *home* is the first region in its ranking that has the service; elsewhere it is a
- * *guest*. Whom nobody admits goes to the first that takes the rest.
+ * A client's *home* is the first region in its ranking that has the service; elsewhere it is
+ * *spillover*. A client that no region admits goes to the first region with the highest `rest`.
  */
 #pragma once
 
@@ -14,14 +14,14 @@
 
 struct admits {
 	uint16_t own_permille, guests_permille;
-	uint16_t rest; /* the first with the highest takes the rest; 0: it is down */
+	uint16_t rest; /* priority for clients that no region admits; 0: it is down */
 };
 
-/* The measured clients, by their first two regions. */
+/* The measured clients, grouped by their first two regions. */
 struct clientele {
 	struct client_kind {
 		double weight;
-		uint32_t heaviest; /* the weight of the one that has … */
+		uint32_t heaviest; /* the weight of the network that `order` is from */
 		uint8_t order[STEER_MAX_REGIONS];
 	} kinds[STEER_MAX_REGIONS * STEER_MAX_REGIONS];
 	size_t n;
@@ -37,17 +37,17 @@ struct flow {
 	} kinds[2 * STEER_MAX_REGIONS * STEER_MAX_REGIONS]; /* expected, and measured */
 	size_t n_kinds, n_regions;
 };
-/* For a service that has a name, in those of its regions that are in `known`. */
+/* Models a service that has a steered name, in those of its regions that are in `known`. */
 void flow_init(struct flow *flow, const struct steer_conf *conf,
 	       const struct steer_service_conf *service, region_set known,
 	       const struct clientele *clientele);
-/* How most clients of a region rank theirs; empty: it is not one of the flow's. */
+/* The most common ranking among the clients of `home`; empty if the region is not in the model. */
 struct span flow_order_of(const struct flow *flow, uint8_t home);
 
-/* Adds `weight` times the share of each home's clients that comes to each region:
- * shares[home * n_regions + region]. */
+/* Adds `weight` times the share of each home's clients that reaches each region to shares[home *
+ * n_regions + region]. */
 void flow_add_shares(const struct flow *flow, const struct admits *admits, double weight,
 		     double *shares);
-/* What comes to each region, if each home has this demand. */
+/* The load that reaches each region, given the demand of each home. */
 void flow_loads(const struct flow *flow, const struct admits *admits, const double *demand_rps,
 		double *ret_loads_rps);

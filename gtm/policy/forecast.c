@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * forecast: one twin of the pilot sees things as they are, a second as they would be. What differs
- * in their flows is what moves; it is added to the loads that are measured.
+ * forecast: one clone of the planner gets the current view, and a second the hypothetical one. The
+ * difference between their flows is the traffic that moves; it is added to the measured loads.
  */
 #include "gtm/policy/forecast.h"
 
@@ -17,7 +17,7 @@ static double capacity_if_up(const struct room_site *site)
 	return site->ceiling_permille ? site->usage.capacity_rps : 0;
 }
 
-/* Where all edges are answered together, clients spread as capacity does. */
+/* With `policy: all`, clients spread in proportion to capacity. */
 static void add_even_shares(const struct room *room, double weight, double *shares)
 {
 	double all_rps = 0;
@@ -41,8 +41,8 @@ static void add_shares(struct pilot *twin, const struct pilot_service *service, 
 		flow_add_shares(&twin->flow, admits, weight, shares);
 }
 
-/* `gains`: of each region, in shares of that home's clients. What one loses goes to those that
- * gain, as they do. */
+/* `gains` is each region's change in its share of that home's clients. A region's loss is split
+ * among the gaining regions in proportion to their gains. */
 static void tell_moves(const struct forecast *forecast, struct forecast_move move,
 		       double demand_rps, const double *gains, size_t n)
 {

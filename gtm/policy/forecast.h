@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * forecast: where clients would be, once resolvers have asked again, if the cluster were otherwise.
- * The pilot is asked, and stays as he is. Pure. One thread at a time.
+ * forecast: predicts where clients would go after the TTL if the cluster's state changed (what-if).
+ * The planner is not modified. Pure. One thread at a time.
  */
 #pragma once
 
@@ -16,16 +16,16 @@ struct forecast_move {
 };
 
 struct forecast {
-	/* What the caller says. */
+	/* Set by the caller. */
 	struct view *views[N_FORECAST_TIMES]; /* with the same loads */
-	const char *service;                  /* that `is_up` speaks of; "": any */
+	const char *service;                  /* that `is_up` refers to; "": any */
 	void (*on_move)(const struct forecast_move *move, void *arg);
 	void *arg;
 
-	struct forecast_region { /* begin as zeros */
+	struct forecast_region { /* zero-initialized */
 		bool is_up;
 		struct usage usage; /* of all services */
-		double full;        /* of that, or of its fullest service: 1 is all */
+		double full;        /* of `usage` or of its fullest service; 1 is 100% */
 		bool has_limit;
 	} regions[N_FORECAST_TIMES][STEER_MAX_REGIONS];
 };

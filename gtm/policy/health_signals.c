@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * health_signals: see the header.
+ * health_signals: sums up the edges' health, load and capacity, and counts the probe results.
  */
 #include "gtm/policy/health_signals.h"
 
@@ -11,13 +11,12 @@
 #include "core/base/obj.h"
 
 enum {
-	FULL_SHARE_PCT = 72, /* of its origins, with which an edge still carries all */
-	DEGRADED_SHARE_PCT =
-		50, /* taken for that of a ward, whose speaker says no more than "degraded" */
-	TELLING_PERMILLE = 400, /* what is less busy may be so without any request */
+	FULL_SHARE_PCT = 72,     /* of its origins, with which an edge keeps its full capacity */
+	DEGRADED_SHARE_PCT = 50, /* assumed if a region summary reports only "degraded" */
+	TELLING_PERMILLE = 400,  /* an edge may be less busy than this without any request */
 };
 
-/* ---- inside --------------------------------------------------------------------------------- */
+/* ---- edge reports ---- */
 
 static bool takes_clients(const struct view_member *edge)
 {
@@ -30,13 +29,13 @@ bool signs_serves(const struct view_member *edge, const struct view_service *ser
 	       (service->health == HEALTH_UP || service->health == HEALTH_DEGRADED);
 }
 
-/* An edge may fill without requests, by connections that stay: that counts as one a second. */
+/* Long-lived connections can fill an edge without requests; that counts as 1 request a second. */
 static double unasked_rps(const struct view_member *edge)
 {
 	return edge->load_rps == 0 && edge->busy_permille >= TELLING_PERMILLE ? 1 : 0;
 }
 
-/* What it says, or less if something else runs out before. */
+/* The declared capacity, or less if another resource runs out first. */
 static double capacity_rps(const struct view_member *edge)
 {
 	double said = edge->capacity_rps ? edge->capacity_rps : NO_LIMIT_RPS;
@@ -74,8 +73,8 @@ static void add_capacity(struct capacities *sum, const struct view_member *edge,
 	}
 }
 
-/* Clients are dealt out by weight, so an edge without a limit cannot relieve those that have one:
- * it counts as they do, but never as busy. */
+/* Clients are distributed by weight, so an edge without a limit cannot relieve those that have one.
+ * It gets their capacity for its weight, but never counts as busy. */
 static double total_rps(const struct capacities *sum)
 {
 	if (sum->limited_weight <= 0)
@@ -179,7 +178,7 @@ struct usage signs_usage(const struct crew *crew, const struct steer_region_conf
 	return (struct usage){ load_rps, total_rps(&sum) };
 }
 
-/* ---- outside -------------------------------------------------------------------------------- */
+/* ---- probes ---- */
 
 struct seen { /* of one service */
 	region_set looked, failing[SIGHT_MOST_FAILED];
@@ -187,7 +186,7 @@ struct seen { /* of one service */
 
 struct eye {
 	const struct steer_conf *conf;
-	uint8_t own_region; /* an edge's word on that is no sight from outside */
+	uint8_t own_region; /* an edge's probe of its own region does not count */
 	bool is_ours;
 	region_set looked, reached; /* for any service */
 	struct seen *seen;
@@ -208,8 +207,8 @@ static void on_sight(const struct sight *sight, void *arg)
 		eye->seen[service].failing[i] |= region_bit(region);
 }
 
-/* Who does not reach half of the others says more of himself than of this one. One other is too
- * few to tell, of somebody whom we hear. */
+/* A vantage point that misses more than half of the other regions is probably at fault itself. One
+ * other region is too little evidence, unless the vantage point is this GTM. */
 static bool is_blind(const struct eye *eye, region_set region)
 {
 	int n_others = __builtin_popcountll(eye->looked & ~region);
@@ -238,8 +237,8 @@ static void count(const struct eye *eye, const struct seen *seen, uint64_t place
 	}
 }
 
-/* A probe that gets through nowhere tells no region from another, and most likely is wrong. If it
- * took all out, we would fail open: to those that really fail, too, and without rescue. */
+/* A probe that succeeds nowhere is probably misconfigured. If it took all regions out, the GTM
+ * would fail open: also to regions that really fail, and without rescue. */
 static void doubt_the_probe(struct outside *regions, size_t n_regions)
 {
 	size_t n_looked_at = 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * overrides: see the header. One that is over stays, so that an older one cannot come back from a
- * GTM that was away, until its place is needed.
+ * overrides: an expired override stays as a tombstone until its slot is needed, so that a GTM that
+ * was away cannot bring an older one back.
  */
 #include "gtm/policy/overrides.h"
 
@@ -18,9 +18,9 @@ const char *order_kind_name(enum order_kind kind)
 	return names[kind];
 }
 
-/* ---- one over time -------------------------------------------------------------------------- */
+/* ---- one override over time ---- */
 
-/* It stands still when nothing depends on it any more. */
+/* The age stops growing once nothing depends on it. */
 static uint32_t age_s(const struct order *order, mono_t now)
 {
 	int64_t age = MAX(mono_diff_ms(now, order->given_at), 0) / MS_PER_S;
@@ -71,9 +71,9 @@ struct ordered orders_for(const struct orders *orders, const char *service, cons
 	return ordered;
 }
 
-/* ---- all of them ---------------------------------------------------------------------------- */
+/* ---- the set ---- */
 
-/* That of the one for the same, a free one, or that of the oldest that is over. NULL: none. */
+/* The slot with the same region and service, a free one, or the oldest expired one; else NULL. */
 static struct order *place_for(struct orders *orders, const struct order *order, mono_t now)
 {
 	struct order *oldest = NULL;
@@ -91,7 +91,7 @@ static struct order *place_for(struct orders *orders, const struct order *order,
 	return &orders->all[orders->n++];
 }
 
-/* The clock only decides between orders of GTMs that had not heard of each other's. */
+/* The wall clock only orders concurrent overrides from different GTMs. */
 static void replace(struct order *old, struct order order, struct moment moment)
 {
 	order.number = MAX(old->number + 1, (uint64_t)MAX(moment.wall_ms, 0));
@@ -151,7 +151,7 @@ json_t *orders_to_json(const struct orders *orders, mono_t now)
 	return list;
 }
 
-/* ---- as a note ------------------------------------------------------------------------------ */
+/* ---- the gossiped record ---- */
 
 int orders_pack(const struct orders *orders, mono_t now, struct buf *out)
 {
@@ -200,7 +200,7 @@ static bool read_order(const Meridian__Order *row, mono_t packed_at, struct orde
 	       door_read_text(row->reason, ret_order->reason, sizeof(ret_order->reason));
 }
 
-/* Two with one number were given on two sides of a partition: all choose the same one. */
+/* Equal numbers can arise on two sides of a partition; all GTMs break the tie alike. */
 static bool is_newer(const struct order *a, const struct order *b)
 {
 	const uint64_t of_a[] = { a->number, a->kind, a->to_permille, a->lasts_s };
@@ -230,7 +230,7 @@ void orders_merge(struct orders *orders, struct span note, mono_t packed_at)
 			*place = order;
 			orders->revision++;
 		} else if (place &&
-			   !is_newer(place, &order)) { /* travel only makes it seem younger */
+			   !is_newer(place, &order)) { /* transit time only makes it seem younger */
 			place->given_at = mono_min(place->given_at, order.given_at);
 		}
 	}

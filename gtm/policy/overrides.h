@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * overrides: what operators have said of regions (`meridianctl override`). Each GTM says all that
- * it knows, and for one region and service the highest number holds; so an order outlives the GTM
- * that took it. Times travel as ages: no clock has to be right. Pure. One thread at a time.
+ * overrides: operator commands that set a region up, down or drained (`meridianctl override`). Each
+ * GTM gossips all that it knows, and for one region and service the highest number wins, so an
+ * override outlives the GTM that accepted it. Times are sent as ages, so clocks need not agree.
+ * Pure. One thread at a time.
  */
 #pragma once
 
@@ -13,7 +14,7 @@
 enum { MAX_ORDERS = 96, ORDER_REASON_MAX = 96, ORDER_MAX_S = 366 * 86400 };
 
 enum order_kind { ORDER_CLEAR, ORDER_UP, ORDER_DOWN, ORDER_DRAIN, N_ORDER_KINDS };
-const char *order_kind_name(enum order_kind kind); /* "clear" … */
+const char *order_kind_name(enum order_kind kind);
 
 struct order {
 	char region[VIEW_NAME_MAX];
@@ -22,23 +23,23 @@ struct order {
 	enum order_kind kind;
 	uint32_t to_permille; /* of its clients that the region keeps */
 	uint32_t lasts_s;     /* 0: until it is cleared */
-	uint32_t ramp_s;      /* to get there, but for ORDER_DOWN; and to get back */
-	/* By orders_give(): */
+	uint32_t ramp_s;      /* to reach that share (except for OVERRIDE_DOWN), and to return */
+	/* Set by overrides_add(): */
 	uint64_t number;
 	uint32_t from_permille;
 	mono_t given_at;
 };
 
-struct orders { /* begins as zeros */
+struct orders { /* zero-initialized */
 	struct order all[MAX_ORDERS];
 	size_t n;
-	uint64_t revision; /* one more with each that is new to us */
+	uint64_t revision; /* incremented for each new override */
 };
 
-/* ORDER_CLEAR for all services ends those for single ones, too. Errors: -ENOBUFS: as many are in
- * force as there may be. */
+/* OVERRIDE_CLEAR for all services also ends the overrides for single services. Errors: -ENOBUFS if
+ * MAX_OVERRIDES are in force. */
 int orders_give(struct orders *orders, const struct order *order, struct moment moment);
-/* Is there one for its region, and for its service if it has one? */
+/* True if an override exists for the region of `like`, and for its service if it names one. */
 bool orders_name(const struct orders *orders, const struct order *like);
 
 struct ordered {
@@ -48,9 +49,9 @@ struct ordered {
 struct ordered orders_for(const struct orders *orders, const char *service, const char *region,
 			  mono_t now);
 
-/* Behind what `out` holds. Errors: -ENOMEM. */
+/* Appends to `out`. Errors: -ENOMEM. */
 int orders_pack(const struct orders *orders, mono_t now, struct buf *out);
-/* Takes what is newer from a note that was packed at that time; what is none has nothing. */
+/* Merges the newer overrides from a record that was packed at `packed_at`. Ignores invalid data. */
 void orders_merge(struct orders *orders, struct span note, mono_t packed_at);
-/* Those that still do something. Owned by the caller. */
+/* Lists the overrides that still have an effect. Owned by the caller. */
 json_t *orders_to_json(const struct orders *orders, mono_t now);

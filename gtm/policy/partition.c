@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * partition: see the header. An isolated GTM declares the other members dead one by one, so losses
- * within some minutes count together, and a GTM that hears nobody does not believe even the first.
- * The loss of most regions is taken for a partition unless a witness shows that this GTM is still
- * connected.
+ * partition: an isolated GTM declares the other members dead one by one, so losses within five
+ * minutes count together, and a GTM that receives no gossip distrusts even the first. The loss of
+ * most regions counts as a partition unless a witness shows that this GTM is still connected.
  */
 #include "gtm/policy/partition.h"
 
@@ -11,7 +10,7 @@
 #include "core/base/obj.h"
 
 enum {
-	HEAL_MS = 15000, /* from hearing most again to hearing all who live */
+	HEAL_MS = 15000, /* from regaining most regions to regaining all live ones */
 };
 
 static void free_crew(struct snapshot *snapshot)
@@ -111,8 +110,8 @@ static int muster(struct contact *contact, const struct steer_conf *conf, struct
 /* ---- one region ----------------------------------------------------------------------------- */
 
 struct roll_call {
-	size_t n_heard, n_remembered; /* of those there now */
-	size_t n_silent, n_refused;   /* of those who lived when it was whole */
+	size_t n_heard, n_remembered; /* among the current edges */
+	size_t n_silent, n_refused;   /* among the live edges of `intact` */
 };
 
 static struct roll_call call_roll(const struct contact_with *region)
@@ -168,7 +167,7 @@ static bool listen_to(struct contact_with *region, bool is_deaf, mono_t now)
 	return roll.n_heard > 0;
 }
 
-/* ---- all of them ---------------------------------------------------------------------------- */
+/* ---- all regions ---- */
 
 static bool is_lost(const struct contact_with *region, mono_t now)
 {
@@ -211,9 +210,9 @@ static struct peers count_peers(const struct contact *contact, const struct stee
 	return peers;
 }
 
-/* True if this GTM hears a region and has evidence that it is not isolated with that region. Either
- * it hears another GTM, or it hears a region other than its own and has lost no GTM outside the
- * silent regions. */
+/* True if this GTM has contact with a region and is provably not isolated with it. Either it has
+ * contact with another GTM, or with a region other than its own while it has lost no GTM outside
+ * the silent regions. */
 static bool has_witness(const struct contact *contact, const struct steer_conf *conf,
 			const struct view *view, const struct peers *peers)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * planner: see the header. pilot_step(), at the end, is the whole of steering in its order.
+ * planner: one steering step. planner_step(), at the end, calls its stages in order.
  */
 #include "gtm/policy/planner_priv.h"
 
@@ -9,7 +9,7 @@
 
 enum { CLIENTELE_MS = 5 * 60 * 1000 };
 
-/* ---- life ----------------------------------------------------------------------------------- */
+/* ---- life cycle ---- */
 
 static int make_services(struct pilot *pilot)
 {
@@ -29,7 +29,7 @@ static int make_services(struct pilot *pilot)
 	return 0;
 }
 
-/* `was`: each region's index before. */
+/* `was` has each region's previous index. */
 static void inherit_service(struct pilot_service *service, const struct pilot_service *before,
 			    const uint8_t *was)
 {
@@ -75,7 +75,7 @@ static void inherit(struct pilot *pilot, const struct pilot *before)
 	}
 }
 
-/* On another ground the measurements are read anew, as after a restart. */
+/* If the baseline has changed, the measurements are saved and loaded again, as in a restart. */
 static int open_survey(struct pilot *pilot, const struct pilot *before, struct moment moment)
 {
 	CLEANUP(buf_fini) struct buf logbook;
@@ -163,7 +163,7 @@ struct span pilot_note(const struct pilot *pilot, enum note note)
 	return buf_span(&pilot->notes[note]);
 }
 
-/* ---- what others say ------------------------------------------------------------------------ */
+/* ---- input from other members ---- */
 
 size_t pilot_hear(struct pilot *pilot, const char *region, const struct member_id *from,
 		  const struct digest_row *rows, size_t n, mono_t now)
@@ -233,7 +233,7 @@ static struct pilot_site *sites_of(const struct pilot *pilot, const char *servic
 	return pilot->services[steer_conf_service(pilot->conf, service)].sites;
 }
 
-/* True: one more has lost what it needs. */
+/* Applies `depends_on`. Returns true if another site went down for it. */
 static bool pass_on_needs(struct pilot *pilot)
 {
 	const struct steer_conf *conf = pilot->conf;
@@ -255,7 +255,7 @@ static bool pass_on_needs(struct pilot *pilot)
 	return has_spread;
 }
 
-/* A name of one region fails open to it anyway, and shall not hurry it for the others. */
+/* A single-region name fails open anyway, and must not hasten failback for other names. */
 static void find_needed(struct pilot *pilot)
 {
 	const struct steer_conf *conf = pilot->conf;
@@ -291,7 +291,7 @@ static void judge(struct pilot *pilot, struct pilot_service *service, mono_t now
 
 		verdict_follow(&site->verdict, &pilot->conf->rules->health, site->finding,
 			       service->needed & region_bit(i), now);
-		if (!site->ordered.permille) /* that is what it was taken out for */
+		if (!site->ordered.permille) /* failures during maintenance are expected */
 			site->verdict.penalty = 0;
 		uint16_t permille =
 			site->ordered.is_forced_up ? ALL_PERMILLE : site->verdict.permille;
@@ -337,7 +337,7 @@ static int judge_all(struct pilot *pilot, const struct view *view, mono_t now)
 	return err_pass(pilot_limit_errors(pilot, view, now));
 }
 
-/* ---- room ----------------------------------------------------------------------------------- */
+/* ---- spillover ---- */
 
 bool pilot_model(struct pilot *pilot, const struct pilot_service *service)
 {
@@ -352,7 +352,7 @@ static bool has_gates(const struct pilot_service *service)
 	return service->conf->lead && service->conf->lead->policy != STEER_ALL;
 }
 
-/* True: some service is not answered as it was. */
+/* Returns true if the admitted shares of any service have changed. */
 static bool record(struct pilot *pilot, mono_t now)
 {
 	bool has_changed = false;
@@ -417,8 +417,9 @@ static void go_back(struct pilot *pilot)
 	}
 }
 
-/* Until we knew that we are cut off, we took regions for lost and made room for their clients.
- * Among many edges it is never calm: then gates will do that are older than such losses. */
+/* Before it detects a partition, the GTM takes regions for failed and moves load for their clients,
+ * so it then rolls admission back. A large cluster is never calm; there, a checkpoint older than
+ * the loss window is used. */
 static void mind_the_calm(struct pilot *pilot, bool was_cut_off, mono_t now)
 {
 	if (pilot->contact.is_cut_off && !was_cut_off)
@@ -433,7 +434,7 @@ static void mind_the_calm(struct pilot *pilot, bool was_cut_off, mono_t now)
 	pilot->kept_at = now;
 }
 
-/* ---- distance ------------------------------------------------------------------------------- */
+/* ---- proximity ---- */
 
 static region_set open_for_trials(const struct pilot *pilot)
 {
@@ -452,7 +453,7 @@ static region_set open_for_trials(const struct pilot *pilot)
 	return open;
 }
 
-/* A map that cannot be made keeps no region from being taken out. */
+/* A failure to build the map must not prevent failover. */
 static void review_distances(struct pilot *pilot, struct moment moment)
 {
 	int r = survey_review(pilot->survey, pilot->conf->ground, moment, open_for_trials(pilot));

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * planner: who decides. Views, measurements and operators' orders go in; a course comes out, and
- * notes for the other members. Pure: the GTM and the simulator drive it alike. One thread at a
- * time.
+ * planner: makes the steering decision from views, latency measurements and operator overrides, and
+ * writes the records that this GTM gossips. Pure: the GTM and the simulator drive it alike. One
+ * thread at a time.
  *
- *     for each view, each order, and once a second:
- *         if (pilot_step(pilot, view, moment) == PILOT_NEW_COURSE)
- *             make a table of pilot_course(pilot)
- *         say its notes
+ *     for each view, each override, and once a second:
+ *         if (planner_step(planner, view, moment) == PLANNER_CHANGED)
+ *             build a table from planner_decision(planner)
+ *         gossip its records
  */
 #pragma once
 
@@ -16,37 +16,37 @@
 
 struct pilot;
 
-/* `conf` is borrowed for its life, and that of its courses. It goes on from where `before` is,
- * which may be NULL and stays as it is; only one of the two is to be stepped. Errors: -ENOMEM. */
+/* `conf` must outlive the planner and its decisions. The planner continues from `before`, which may
+ * be NULL and is not modified; only one of the two may be stepped. Errors: -ENOMEM. */
 int pilot_new(const struct steer_conf *conf, const struct pilot *before, struct moment moment,
 	      struct pilot **ret_pilot);
-void pilot_free(struct pilot *pilot); /* NULL is fine */
+void pilot_free(struct pilot *pilot);
 
-/* Returns how many there was no room for. Of a region that is not configured nothing is heard. */
+/* Returns the number of rows dropped for lack of space. Unconfigured regions are ignored. */
 size_t pilot_hear(struct pilot *pilot, const char *region, const struct member_id *from,
 		  const struct digest_row *rows, size_t n, mono_t now);
-/* Borrowed, to be changed and read. */
+/* Borrowed; the caller may modify it. */
 struct orders *pilot_orders(struct pilot *pilot);
 /* The addresses to leave out from the next step on. Takes a reference; NULL: none. */
 void pilot_set_unreachable(struct pilot *pilot, struct unreachable *unreachable);
 const struct survey *pilot_survey(const struct pilot *pilot);
 
 enum pilot_outcome { PILOT_SAME_COURSE = 0, PILOT_NEW_COURSE = 1 };
-/* `view` is NULL until there is one. Errors: -ENOMEM; the last course stays. */
+/* `view` is NULL until there is one. Errors: -ENOMEM; the last decision stays. */
 int pilot_step(struct pilot *pilot, struct view *view, struct moment moment);
-/* Both are borrowed until the next step, and there after the first. */
+/* Both exist after the first step, and are borrowed until the next. */
 struct course *pilot_course(const struct pilot *pilot);
 struct span pilot_note(const struct pilot *pilot, enum note note);
 static const enum note pilot_notes[] = { NOTE_ORDERS, NOTE_GATES, NOTE_RESCUE };
-/* Where the course sends a service's clients, as flow_add_shares() says it. */
+/* Adds where the decision sends a service's clients, in the format of flow_add_shares(). */
 void pilot_add_shares(struct pilot *pilot, size_t service, double *shares);
 
-/* What a next life needs, in parts: the first may not be lost, the second changes often, the third
+/* The parts of the saved state: the first must not be lost, the second changes often, and the third
  * is large. */
 enum logbook_part { LOGBOOK_ORDERS, LOGBOOK_GATES, LOGBOOK_LATENCY, N_LOGBOOK_PARTS };
 enum { LOGBOOK_MAX_BYTES = 1024 * 1024 * 1024 };
-/* Behind what `out` holds. Errors: -ENOMEM. */
+/* Appends to `out`. Errors: -ENOMEM. */
 int pilot_write(const struct pilot *pilot, enum logbook_part part, struct moment moment,
 		struct buf *out);
-/* Any part, before the first step. False: it is none. */
+/* Loads any part, before the first step. Returns false if the data is invalid. */
 bool pilot_recall(struct pilot *pilot, struct span bytes, struct moment moment);

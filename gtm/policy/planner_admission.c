@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * planner_admission: how GTMs come to hand over the same clients. Gates have a history, so the same
- * loads alone would not make them equal. Each GTM says its own, with their round; the highest round
- * holds for all, and of equal ones the narrower gate. Nobody leads.
+ * planner_admission: makes all GTMs spill over the same clients, without a leader. Admission limits
+ * depend on history, so equal loads alone would not make them equal. Each GTM gossips its limits
+ * with a round number. The highest round wins, and within a round the stricter limit.
  */
 #include "gtm/policy/planner_priv.h"
 
@@ -18,7 +18,7 @@ struct said {
 	double load_rps;
 };
 
-/* Gates from the disk have no round. */
+/* Limits that were loaded from disk have no round. */
 static bool is_worth_saying(const struct room *room)
 {
 	bool any_closed = false;
@@ -100,7 +100,7 @@ int pilot_pack_gates(struct pilot *pilot, struct buf *out)
 	return err_pass(pack_busiest(pilot, &note, out));
 }
 
-/* `regions`: our index for each of the note's. */
+/* `regions` maps the record's region indexes to the local ones. */
 static void merge(struct pilot *pilot, const Meridian__ServiceGates *row, const uint8_t *regions,
 		  mono_t now)
 {
@@ -121,8 +121,7 @@ static void merge(struct pilot *pilot, const Meridian__ServiceGates *row, const 
 		if (regions[i] == NO_REGION || row->closed[i] > GATE_SHUT)
 			continue;
 		struct room_site *site = &room->sites[regions[i]];
-		/* He was first, so our loads may be older than his: by them his move would seem too
-		 * small. */
+		/* The peer acted first; stale local loads would make its move seem too small. */
 		if (row->round > room->round &&
 		    row->closed[i] > MAX(site->closed, (uint32_t)GATE_TO_GUESTS) && room->n_past)
 			site->others_until = mono_add_ms(

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * planner_decision: what a step has come to, as a snapshot.
+ * planner_decision: turns the result of a step into a snapshot, with the reason for each state.
  */
 #include "gtm/policy/planner_priv.h"
 

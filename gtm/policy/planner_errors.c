@@ -14,7 +14,7 @@ enum { ADOPT_MS = 10 * MS_PER_S };
 
 struct errors_step {
 	struct pilot *pilot;
-	const struct error_report *reports; /* one a region */
+	const struct error_report *reports; /* one for each region */
 	mono_t now;
 	int64_t elapsed_ms;
 };
@@ -156,7 +156,7 @@ static double fit_to_cap(const struct pilot *pilot, const struct pilot_service *
 	return shed > most ? most / shed : 1;
 }
 
-/* What still arrives above the load that the share is meant to bring. */
+/* The share to forward: the traffic that still arrives above the intended load. */
 static uint8_t forward_of(const struct pilot_site *site)
 {
 	double share = 1 - site->error_status.shed_permille / (double)ALL_PERMILLE;
@@ -214,7 +214,7 @@ int pilot_limit_errors(struct pilot *pilot, const struct view *view, mono_t now)
 {
 	size_t n_regions = pilot->conf->n_regions;
 	CLEANUP(free_drop) struct error_report *reports = calloc(n_regions + 1, sizeof(*reports));
-	/* After a pause, the latest reports do not stand for all of it. */
+	/* After a pause, the latest reports do not cover all of the elapsed time. */
 	const struct errors_step step = { pilot, reports, now,
 					  MIN(mono_diff_ms(now, pilot->errors_at),
 					      (int64_t)ERROR_WINDOW_S * MS_PER_S / 2) };

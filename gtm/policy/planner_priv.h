@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * planner_priv: what the pilot's files share: planner.c (a step), planner_decision.c (its result),
- * planner_admission.c (agreeing with other GTMs), planner_errors.c (failed requests),
- * planner_rescue.c (advice to edges) and planner_state.c.
+ * planner_priv: the state that the planner*.c files share.
  */
 #pragma once
 
@@ -11,7 +9,7 @@
 #include "gtm/policy/planner.h"
 #include "gtm/policy/spillover.h"
 
-/* Gates as they were: before any edge fell silent, and those that will take their place. */
+/* Checkpoints of admission limits: one from before any edge fell silent, and its successor. */
 enum kept { KEPT_CALM, KEPT_NEXT, N_KEPT };
 
 struct pilot_site { /* one service in one region */
@@ -28,10 +26,10 @@ struct pilot_site { /* one service in one region */
 
 struct pilot_service {
 	const struct steer_service_conf *conf;
-	struct pilot_site *sites; /* owned, as room.sites are; one a region */
+	struct pilot_site *sites; /* owned, like spill.sites; one for each region */
 	struct room room;
 	region_set known;
-	region_set needed; /* by a name, most of whose regions are down */
+	region_set needed; /* by a name that has most of its regions down */
 	uint64_t kept_rounds[N_KEPT];
 };
 
@@ -46,42 +44,42 @@ struct pilot {
 	struct room_whole wholes[STEER_MAX_REGIONS];
 	struct course *course; /* a reference */
 	struct buf notes[N_NOTES];
-	mono_t period_at, clientele_at; /* the next */
-	mono_t kept_at;                 /* KEPT_NEXT */
-	mono_t started_at, errors_at;   /* the latter: of the last pilot_limit_errors() */
-	bool has_new_forward;           /* since the notes were written */
+	mono_t period_at, clientele_at; /* when each is next due */
+	mono_t kept_at;                 /* when CHECKPOINT_NEXT was taken */
+	mono_t started_at, errors_at;   /* errors_at: the last planner_limit_errors() */
+	bool has_new_forward;           /* since the records were written */
 	bool is_note_full[N_NOTES];     /* rows were left out of the last one */
-	int64_t turn;                   /* of trials, at the last review */
-	uint64_t orders_said;           /* their revision */
+	int64_t turn;                   /* of exploration, at the last review */
+	uint64_t orders_said;           /* the revision in the last record */
 	struct clientele clientele;
-	struct flow flow; /* of the service at hand */
+	struct flow flow; /* of the current service */
 };
 
 #define EACH_SERVICE(pilot, service)                                                               \
 	for (struct pilot_service * (service) = (pilot)->services;                                 \
 	     (service) < (pilot)->services + (pilot)->conf->n_services; (service)++)
 
-/* Makes pilot->flow the service's. False: it has no name. */
+/* Builds planner->flow for the service. Returns false if it has no steered name. */
 bool pilot_model(struct pilot *pilot, const struct pilot_service *service);
 
-/* A copy that has judged this view and made room, but has set no course and left the measurements,
- * which both share, as they are. Errors: -ENOMEM; a twin is to be freed then, too. */
+/* Makes a copy that has evaluated health and spillover for `view`. It has no decision, and leaves
+ * the shared RTT store unchanged. Errors: -ENOMEM; the caller must free the copy then too. */
 int pilot_twin(const struct pilot *pilot, struct view *view, struct moment moment,
 	       struct pilot **ret_twin);
 
-/* Returns enum pilot_outcome. Errors: -ENOMEM. */
+/* Returns enum planner_outcome. Errors: -ENOMEM. */
 int pilot_set_course(struct pilot *pilot);
 
 /* Lowers the ceilings of regions whose requests fail. `view` may be NULL. Errors: -ENOMEM. */
 int pilot_limit_errors(struct pilot *pilot, const struct view *view, mono_t now);
-/* What a note says of a site. Only a GTM that has just started takes it over. */
+/* Adopts a site's error limit from a record, but only if this GTM has just started. */
 void pilot_adopt_errors(struct pilot *pilot, struct pilot_site *site, uint32_t shed_permille,
 			mono_t now);
 
 /* Errors of both: -ENOMEM, -EMSGSIZE. */
 int pilot_pack_rescue(struct pilot *pilot, struct buf *out);
 int pilot_pack_gates(struct pilot *pilot, struct buf *out);
-/* Takes the gates that are newer in a note. */
+/* Adopts the admission limits that are newer in the record. */
 void pilot_merge_gates(struct pilot *pilot, struct span note, mono_t now);
-/* Logs a warning when a note begins to leave rows out. `msg` names the consequence. */
+/* Logs a warning when a record begins to leave rows out. `msg` names the consequence. */
 void pilot_note_rows(struct pilot *pilot, enum note note, size_t n_left_out, const char *msg);

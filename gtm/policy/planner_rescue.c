@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * planner_rescue: where each region is to take what it cannot serve: where most of its clients
- * would be sent next. Those in need share a target's free room by their loads; each other is told
- * what its share would be, since it will not be able to wait for us.
+ * planner_rescue: selects each region's rescue targets: the regions that most of its clients rank
+ * next. Regions in need share a target's spare capacity in proportion to their loads. The others
+ * are sent the share that they would get, because they cannot wait for the GTM when they fail.
  */
 #include "gtm/policy/planner_priv.h"
 
@@ -18,7 +18,7 @@ struct asker {
 	bool is_in_need;
 };
 
-/* By what is measured: what is in flight to it is what it would be rescuing. */
+/* Uses the measured load: the traffic still moving to the target is what it would be rescuing. */
 static double free_rps(const struct pilot *pilot, const struct pilot_service *service,
 		       size_t region)
 {
@@ -36,7 +36,7 @@ static bool can_help(const struct pilot *pilot, const struct pilot_service *serv
 	       free_rps(pilot, service, region) >= 1;
 }
 
-/* `order`: of its clients, itself first. */
+/* `order` is the ranking of the region's clients, which starts with the region itself. */
 static void choose(const struct pilot *pilot, struct span order, struct asker *asker,
 		   struct rescue_row *row)
 {
@@ -57,7 +57,7 @@ static void choose(const struct pilot *pilot, struct span order, struct asker *a
 	}
 }
 
-/* Down to a quarter of a doubling, so that the note is not another each time. */
+/* Rounds down to a power of 2^(1/4), so that the record does not change with every step. */
 static uint32_t coarse(double rps)
 {
 	return rps >= INT32_MAX ? RESCUE_ANY_RPS
@@ -102,7 +102,7 @@ static int by_urgency(const void *left, const void *right)
 	return (a->row > b->row) - (a->row < b->row);
 }
 
-/* As many as a note has room for: those in need, then the busiest. */
+/* Packs as many rows as fit in a record: those in need first, then the busiest. */
 static int pack_urgent(struct asker *askers, size_t n, struct buf *out, size_t *ret_n_unserved)
 {
 	CLEANUP(free_drop) struct rescue_row *rows = calloc(n, sizeof(*rows));

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * planner_state: what a GTM that starts again could learn from nobody if it is cut off: orders,
- * gates, measurements. Only the wall clock can say how long it was away; one that has gone back
- * says "not at all".
+ * planner_state: saves and loads what a restarted GTM could not learn again while cut off:
+ * overrides, admission limits and latency measurements. The downtime comes from the wall clock, and
+ * counts as 0 if the clock has gone back.
  */
 #include "gtm/policy/planner_priv.h"
 
@@ -12,7 +12,7 @@ enum { GATES_KEEP_S = 3600 };
 
 /* ---- writing -------------------------------------------------------------------------------- */
 
-/* Messages behind each other read as one. */
+/* Concatenated protobuf messages decode as one. */
 static int add(Meridian__Logbook *logbook, struct moment moment, struct buf *out)
 {
 	logbook->written_s = moment.wall_ms / MS_PER_S;
@@ -54,7 +54,7 @@ struct writer {
 	struct page {
 		struct digest_row rows[DIGEST_MAX_ROWS];
 		size_t n;
-	} pages[]; /* one a region */
+	} pages[]; /* one for each region */
 };
 
 static void turn_page(struct writer *writer, size_t region)
@@ -137,7 +137,7 @@ static bool recall_page(struct pilot *pilot, const Meridian__LogbookPage *page, 
 	return true;
 }
 
-/* They yield to those of any GTM that has stayed. */
+/* The round is reset, so that the limits of any GTM that kept running win. */
 static void recall_gates(struct pilot *pilot, struct span note, mono_t now)
 {
 	pilot_merge_gates(pilot, note, now);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * region_health: see the header, and the rules in docs/guides/dns/failover.md.
+ * region_health: implements the rules in docs/guides/dns/failover.md.
  */
 #include "gtm/policy/region_health.h"
 
@@ -9,10 +9,10 @@
 #include "core/base/obj.h"
 
 enum {
-	WEAK_MS = 5000, /* too few edges are borne with so long, while it answers from outside */
-	SIGHTS_FOLLOW_MS = 15000, /* so long after its edges' end, "it answers" may be old */
-	STARTING_MS = 15000,      /* a successor's first health checks may take so long */
-	NEW_MS = 120000,          /* who first works later than this was down, not starting */
+	WEAK_MS = 5000,           /* too few healthy edges are tolerated this long if probes pass */
+	SIGHTS_FOLLOW_MS = 15000, /* how long probe results may lag after edges stop */
+	STARTING_MS = 15000,      /* the time allowed for a new process's first health checks */
+	NEW_MS = 120000, /* a region that first works later than this was down, not starting */
 };
 #define FLAPPING_FROM  2.5
 #define FLAPPING_UNTIL 1.0
@@ -39,7 +39,7 @@ const char *finding_text(enum finding finding)
 
 /* ---- at one moment -------------------------------------------------------------------------- */
 
-/* The blind take no region out; but none comes back because those who fail at it go blind. */
+/* Blind vantage points take no region out, but their going blind brings none back either. */
 static bool is_unreachable(const struct verdict *verdict, const struct outside *outside,
 			   unsigned least_eyes)
 {
@@ -59,7 +59,7 @@ static enum finding find_heard(const struct verdict *verdict, const struct signs
 		return signs->inside.n_resting ? FINDING_RESTING : FINDING_GONE;
 	if (mono_before(verdict->sound_at, now) && !is_borne_with)
 		return signs->inside.any_stale ? FINDING_STALE : FINDING_FAILS;
-	/* One eye does not outweigh a region's own word. */
+	/* One vantage point does not outweigh a region's own reports. */
 	return is_unreachable(verdict, &signs->outside, 2) ? FINDING_UNREACHABLE : FINDING_WORKS;
 }
 
@@ -81,7 +81,7 @@ static enum finding find_unheard(const struct verdict *verdict, const struct sig
 	return finding_works(last) ? FINDING_HELD : last;
 }
 
-/* An upgrade is no fall. */
+/* A binary upgrade does not count as a failure. */
 static bool is_starting(const struct verdict *verdict, const struct signs *signs, mono_t now)
 {
 	return verdict->is_up && signs->contact->hearing == HEARING_WELL &&
@@ -97,7 +97,7 @@ enum finding verdict_find(struct verdict *verdict, const struct verdict_conf *co
 
 	if (signs->inside.share_pct + signs->inside.unreachable_pct >= (int)conf->min_share_pct)
 		verdict->sound_at = now;
-	else /* also if it was sound in this very moment */
+	else /* also if it was healthy at this same instant */
 		verdict->sound_at = mono_min(verdict->sound_at, mono_add_us(now, -1));
 	if (is_starting(verdict, signs, now))
 		return FINDING_STARTING;
@@ -125,7 +125,7 @@ static double penalty(const struct verdict *verdict, const struct verdict_conf *
 				       (double)conf->flap_half_life_ms);
 }
 
-/* What an operator does is no fault. */
+/* Draining adds no flap penalty. */
 static void fall(struct verdict *verdict, const struct verdict_conf *conf, enum finding finding,
 		 mono_t now)
 {

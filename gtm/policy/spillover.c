@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * spillover: the gates. Closing one sends clients on, which may fill the next region; so it goes
- * round until nobody is too full, before anything is answered. That is why no room is promised
- * twice.
+ * spillover: adjusts the admission limits. Closing one moves clients, which may fill the next
+ * region, so the search repeats until no region is too full, before any answer changes. Spare
+ * capacity is therefore never allocated twice.
  */
 #include "gtm/policy/spillover.h"
 
@@ -11,18 +11,18 @@
 #include "core/base/obj.h"
 
 enum { MAX_ROUNDS = 24, MOST_REGRETS = 5, REGRET_HOLDS = 4, LEAST_STEP = 5 };
-#define SLACK      0.01 /* of a capacity: not worth moving anybody for */
+#define SLACK      0.01 /* of a capacity: too little to move clients for */
 #define CAUTION    0.1
 #define MOST_LEVEL 0.97
 
-struct sketch { /* gates as they might be */
+struct sketch { /* tentative admission limits */
 	const struct room *room;
 	const struct flow *flow;
 	const struct room_whole *wholes;
 	uint16_t closed[STEER_MAX_REGIONS];
 	struct admits admits[STEER_MAX_REGIONS];
 	double demand_rps[STEER_MAX_REGIONS], loads_rps[STEER_MAX_REGIONS];
-	double low, target, high; /* levels: shares of a capacity */
+	double low, target, high; /* utilization thresholds; 1 is 100% */
 };
 
 static void try_gate(struct sketch *sketch, size_t region, int closed)
@@ -39,7 +39,7 @@ static void try_gate(struct sketch *sketch, size_t region, int closed)
 			fmax(0, sketch->loads_rps[i] + sketch->room->sites[i].unmodelled_rps);
 }
 
-/* The widest gate between the two with which no more than that comes. */
+/* Binary search for the widest limit in the range that admits at most `most_rps`. */
 static void fit_gate(struct sketch *sketch, size_t region, int widest, int narrowest,
 		     double most_rps)
 {
@@ -55,8 +55,8 @@ static void fit_gate(struct sketch *sketch, size_t region, int widest, int narro
 	try_gate(sketch, region, narrowest);
 }
 
-/* What the service may have in a region that is so full. Free room is for who asks first; what is
- * too much is taken from all, by their sizes. */
+/* The load that the service may have in a region at utilization `level`. Spare capacity goes to the
+ * first service that needs it; an excess is taken from all services in proportion to load. */
 static double allowed_rps(const struct sketch *sketch, size_t region, double level)
 {
 	const struct room_site *site = &sketch->room->sites[region];
@@ -68,7 +68,7 @@ static double allowed_rps(const struct sketch *sketch, size_t region, double lev
 	return fmax(0, fmin(level * site->usage.capacity_rps, site->expected_rps + free_rps));
 }
 
-/* ---- how full is full ----------------------------------------------------------------------- */
+/* ---- utilization thresholds ---- */
 
 static bool fits_at(const struct sketch *sketch, double level)
 {
@@ -85,8 +85,8 @@ static bool fits_at(const struct sketch *sketch, double level)
 	return free_rps >= 0;
 }
 
-/* Where all together are fuller than the target, each is to be as full as the others. But none is
- * overfilled for another's sake: a flood at one region would sink all. */
+/* If the total load exceeds the target, all regions aim for the same utilization. But none is
+ * overloaded to relieve another: a flood at one region would take all of them down. */
 static void find_levels(struct sketch *sketch, const struct room_conf *conf)
 {
 	double level = conf->target_pct / 100.0;
@@ -112,8 +112,8 @@ static bool is_over(const struct sketch *sketch, size_t region, double level)
 	       sketch->loads_rps[region] > allowed_rps(sketch, region, level);
 }
 
-/* A large move may come out larger, as networks are not all of one size; and too little is mended
- * sooner than too much. So it aims above the target, and so does one that mends it. */
+/* A large move may overshoot, because networks differ in size, and an undershoot is corrected
+ * sooner. So a large move aims above the target, and so does a correction. */
 static double aim_of(const struct sketch *sketch, size_t region)
 {
 	const struct room_site *site = &sketch->room->sites[region];
@@ -125,7 +125,7 @@ static double aim_of(const struct sketch *sketch, size_t region)
 				     fmin(CAUTION * too_much, band - SLACK));
 }
 
-/* No further than it helps: whom nobody else admits comes all the same. */
+/* Closes only as far as it helps: clients that no other region admits arrive anyway. */
 static bool close_gate(struct sketch *sketch, size_t region)
 {
 	int closed = sketch->closed[region];
@@ -145,7 +145,7 @@ static void close_gates(struct sketch *sketch, mono_t now)
 	for (size_t round = 0; has_moved && round < MAX_ROUNDS; round++) {
 		has_moved = false;
 		for (size_t i = 0; i < sketch->room->n_sites; i++) {
-			/* Who is given more now is filled to the target, not to the brim. */
+			/* A region that gains load now is filled to the target, not to `high`. */
 			bool is_moving =
 				sketch->closed[i] != sketch->room->sites[i].closed ||
 				sketch->loads_rps[i] >
@@ -161,7 +161,7 @@ static void close_gates(struct sketch *sketch, mono_t now)
 	}
 }
 
-/* Is somebody too full, whom those who admit guests cannot relieve? */
+/* True if the overload exceeds the spare capacity of the regions that admit spillover. */
 static bool is_pressing(const struct sketch *sketch)
 {
 	double over_rps = 0, free_rps = 0;
@@ -177,7 +177,7 @@ static bool is_pressing(const struct sketch *sketch)
 	return over_rps > free_rps;
 }
 
-/* Then all who have room open wide, and closing finds how far that was right. */
+/* Fully opens every region with spare capacity; the closing pass then finds the right limits. */
 static void open_wide(struct sketch *sketch)
 {
 	region_set roomy = 0;
@@ -193,8 +193,8 @@ static void open_wide(struct sketch *sketch)
 	}
 }
 
-/* Half of the way to just above `low`: who comes back may be a large resolver, and bring several
- * times what was meant. */
+/* Halfway to just above `low`: a returning client may be a large resolver that brings several times
+ * the intended load. */
 static double wanted_rps(const struct sketch *sketch, size_t region, double step)
 {
 	double load_rps = sketch->loads_rps[region];
@@ -204,8 +204,8 @@ static double wanted_rps(const struct sketch *sketch, size_t region, double step
 		    load_rps + step * sketch->room->sites[region].usage.capacity_rps);
 }
 
-/* A step is small in load and in width: the model knows least of those who are not here. But there
- * is one, or what it believes of them would never be put right. */
+/* A step is small in load and in width, because the model knows least about absent clients. But it
+ * is never zero, or the model's estimate of them would never be corrected. */
 static void open_gates(struct sketch *sketch, const struct room_conf *conf, mono_t now)
 {
 	for (size_t i = 0; i < sketch->room->n_sites; i++) {

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * spillover: the law by which a region that fills hands clients of a service over, and takes them
- * back. docs/internals/steering.md has it in words. Pure. One thread at a time.
+ * spillover: moves a service's clients out of a region that nears its capacity, and back
+ * (docs/internals/steering.md). Pure. One thread at a time.
  *
- * Each region has one *gate*: it closes to guests first, then to its own clients. Decisions rest on
- * the *expected* load: what is measured, and what is in flight because answers have changed and
- * resolvers have not asked yet.
+ * Each region has one *admission limit*, which closes to spillover first and then to its own
+ * clients. Decisions use the *expected* load: the measured load, plus the load in flight because
+ * answers have changed and resolvers have not queried again.
  */
 #pragma once
 
@@ -14,48 +14,48 @@
 
 enum { GATE_TO_GUESTS = ALL_PERMILLE, GATE_SHUT = 2 * ALL_PERMILLE, ROOM_PAST = 16 };
 
-struct room_site { /* begins as zeros */
-	/* What the caller says. */
+struct room_site { /* zero-initialized */
+	/* Set by the caller. */
 	struct usage usage;
-	uint16_t ceiling_permille; /* of health and operators; 0: it is down */
-	bool is_measured;          /* `usage` is of now */
+	uint16_t ceiling_permille; /* from health and overrides; 0: it is down */
+	bool is_measured;          /* `usage` is current */
 
-	uint16_t closed;   /* the gate: 0 to GATE_SHUT */
-	uint8_t n_regrets; /* openings in a row that had to be taken back */
+	uint16_t closed;   /* the admission limit: 0 to CLOSED_TO_ALL */
+	uint8_t n_regrets; /* consecutive openings that had to be reverted */
 	mono_t opened_at, opens_at;
-	mono_t others_until;   /* another GTM has closed it, and sees that through */
-	double demand_rps;     /* of the clients whose home it is, wherever they are */
-	double unmodelled_rps; /* what is measured, less what the model has there */
+	mono_t others_until;   /* until then, the GTM that closed it is in charge */
+	double demand_rps;     /* of the clients with this home, wherever they go */
+	double unmodelled_rps; /* the measured load minus the modelled load */
 	double expected_rps;
 	struct admits past[ROOM_PAST];
 };
 
-struct room {                    /* of one service; begins as zeros, and `sites` */
-	struct room_site *sites; /* one a region */
+struct room {                    /* one service; zero-initialized except for `sites` */
+	struct room_site *sites; /* one for each region */
 	size_t n_sites;
-	uint64_t round; /* one more whenever some GTM has moved a gate */
+	uint64_t round; /* incremented whenever any GTM changes a limit */
 	struct room_epoch {
 		mono_t at;
 		uint32_t ttl_s;
-	} epochs[ROOM_PAST]; /* since when, and with what TTL, each of `past` was answered */
+	} epochs[ROOM_PAST]; /* the start time and TTL of each entry of `past` */
 	size_t n_past;
 };
 
 /* One region, for all services. */
 struct room_whole {
 	double capacity_rps, expected_rps;
-	double movable_rps; /* of that, by services whose gates have not had their turn */
+	double movable_rps; /* the part from services that have not been settled yet */
 };
 
 struct admits room_admits(const struct room_site *site);
-/* Notes what is answered from now on. True: that is not as before. */
+/* Records the shares that are admitted from now on. Returns true if they have changed. */
 bool room_record(struct room *room, uint32_t ttl_s, mono_t now);
 void room_move_gate(struct room_site *site, const struct room_conf *conf, uint16_t closed,
 		    mono_t now);
 
-/* First for each service: works out what is in flight, and adds it to the wholes. */
+/* First pass, for each service: computes the load in flight, and adds it to `totals`. */
 void room_expect(struct room *room, const struct room_conf *conf, const struct flow *flow,
 		 struct room_whole *wholes, mono_t now);
-/* Then for each: moves gates. What it gives away is gone from the wholes for the next. */
+/* Second pass: adjusts the limits, and updates `totals` for the next service. */
 void room_settle(struct room *room, const struct room_conf *conf, const struct flow *flow,
 		 struct room_whole *wholes, mono_t now);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * spillover_lag: what is in flight. Clients stand where the answers of the last TTL have sent them;
- * so these are kept, and the measured loads are read through them to learn each region's own
- * demand.
+ * spillover_lag: estimates the load in flight. Clients are where the answers of the last TTL sent
+ * them, so a history of admitted shares is kept, to derive each region's demand from measured
+ * loads.
  */
 #include "gtm/policy/spillover.h"
 
@@ -11,12 +11,12 @@
 #include "core/base/obj.h"
 
 enum {
-	REPORT_LAG_MS = 3000, /* edges smooth their load, and it travels */
-	STRETCH = 6,          /* some resolvers keep an answer for so many TTLs */
+	REPORT_LAG_MS = 3000, /* load smoothing at the edges, plus gossip delay */
+	STRETCH = 6,          /* some resolvers keep an answer for this many TTLs */
 	N_PASSES = 4,
 };
 #define STRETCHING_SHARE 0.05
-#define TELLING_SHARE    0.25 /* of its own clients: with fewer, its load says little of them */
+#define TELLING_SHARE    0.25 /* of its own clients: with fewer, load reveals little demand */
 #define LEAST_SHARE      0.01
 #define FAR_TOO_MUCH     4.0
 #define FADING           0.95 /* in each pass */
@@ -33,7 +33,7 @@ struct admits room_admits(const struct room_site *site)
 	};
 }
 
-/* The one that was shortest for its age. */
+/* Drops the epoch that was shortest relative to its age. */
 static void forget_one(struct room *room, mono_t now)
 {
 	double least = INFINITY;
@@ -72,7 +72,7 @@ bool room_record(struct room *room, uint32_t ttl_s, mono_t now)
 	return true;
 }
 
-/* The share of clients whom the loads show to have left an epoch behind. */
+/* The share of clients that have left an epoch, as far as the reported loads can show it. */
 static double moved_on(const struct room *room, const struct room_conf *conf, size_t epoch,
 		       mono_t now)
 {
@@ -87,7 +87,7 @@ static double moved_on(const struct room *room, const struct room_conf *conf, si
 	       STRETCHING_SHARE * fmax(0, 1 - n_ttls / STRETCH);
 }
 
-/* Where each home's clients stand, as far as the loads show it. */
+/* Where each home's clients are, as far as the reported loads can show it. */
 static void find_shares(const struct room *room, const struct room_conf *conf,
 			const struct flow *flow, mono_t now, double *ret_shares)
 {
@@ -116,8 +116,8 @@ static double unmodelled_rps(const struct room *room, const double *shares, size
 	return rps;
 }
 
-/* Of a region that is down it stays what it was; of one that has sent most of its own away, too,
- * unless that is nothing or far too much. */
+/* A region that is down keeps its last demand. So does one that has moved most of its own clients
+ * away, unless that demand is zero or far too high. */
 static void learn_demand(struct room *room, const double *shares)
 {
 	for (size_t i = 0; i < N_PASSES * room->n_sites; i++) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steer_conf: the tables of the section `steering`, and the services behind the names.
+ * steer_conf: the keys of the section `steering`, and the services behind the steered names.
  */
 #include "gtm/policy/steer_conf.h"
 
@@ -127,7 +127,7 @@ size_t steer_conf_service(const struct steer_conf *conf, const char *name)
 	return found ? (size_t)(found - conf->services) : conf->n_services;
 }
 
-/* In its place by name, if it is not there yet. */
+/* Inserts the service in name order, unless it is already there. */
 static struct steer_service_conf *add_service(struct steer_conf *steer,
 					      struct steer_service_conf *services, const char *name)
 {
@@ -141,7 +141,7 @@ static struct steer_service_conf *add_service(struct steer_conf *steer,
 	return &services[at];
 }
 
-/* The one whose clients gates can send to more regions. `first` may be NULL. */
+/* Returns the name whose clients can spill over to more regions. `first` may be NULL. */
 static const struct steer_name_conf *wider(const struct steer_name_conf *first,
 					   const struct steer_name_conf *next)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steer_conf: what the configuration says of steering (steering.c makes it). Only read: any
- * thread.
+ * steer_conf: the steering configuration: regions, steered names and rules. Read-only; any thread.
  */
 #pragma once
 
@@ -13,33 +12,33 @@ enum { STEER_MAX_ANSWERS = 8, STEER_MAX_REGIONS = NEAR_MAX_REGIONS };
 struct steer_region_conf {
 	const char *name;
 	uint64_t name_hash;             /* hash_fixed() */
-	const struct prefix *addresses; /* what an edge of that region may claim */
+	const struct prefix *addresses; /* that the region's edges may publish */
 	size_t n_addresses;
-	/* Of edges that are not in the cluster: up, unless they fail from outside. */
+	/* Of edges outside the cluster. They count as up unless they fail their probes. */
 	const struct addr *static_addresses;
 	size_t n_static_addresses;
 };
 enum { STEER_MAX_ALPN = 64 };
-/* What its HTTPS record says, besides addresses (RFC 9460). */
+/* The parameters of a name's HTTPS record, besides addresses (RFC 9460). */
 struct steer_https_conf {
-	struct span alpn; /* in wire form, at most STEER_MAX_ALPN bytes; empty: not said */
-	uint16_t port;    /* 0: not said */
+	struct span alpn; /* wire format, at most STEER_MAX_ALPN bytes; empty: omitted */
+	uint16_t port;    /* 0: omitted */
 };
 
 enum steer_policy {
 	STEER_NEAREST,
 	STEER_LATENCY,  /* the same, without geography */
 	STEER_FAILOVER, /* the first of `regions` that is up */
-	STEER_WEIGHTED, /* clients are shared out by `weights` */
+	STEER_WEIGHTED, /* clients are split by `weights` */
 	STEER_ALL,      /* the edges of all regions together */
 };
 struct steer_name_conf {
 	const char *name;         /* "api.example.com" */
-	const char *service;      /* as edges call it */
+	const char *service;      /* as the edges name it */
 	const char *const *needs; /* services without which it is down */
 	size_t n_needs;
 	enum steer_policy policy;
-	bool explores;           /* its clients take part in trials */
+	bool explores;           /* its clients take part in latency exploration */
 	const uint8_t *regions;  /* that it may be answered with, by index */
 	const uint32_t *weights; /* of each of these */
 	size_t n_regions;
@@ -47,7 +46,7 @@ struct steer_name_conf {
 	uint32_t ttl_s;
 	uint32_t failover_ttl_s; /* while one of its regions is down */
 	unsigned n_answers;
-	const struct steer_https_conf *https; /* NULL: the name has no such record by steering */
+	const struct steer_https_conf *https; /* NULL: no steered HTTPS record */
 	const struct addr *fallback;          /* before anything is known */
 	size_t n_fallback;
 };
@@ -64,21 +63,21 @@ static inline region_set steer_name_regions(const struct steer_name_conf *name)
 		regions |= region_bit(name->regions[i]);
 	return regions;
 }
-/* While one of its regions is down, clients shall not keep for long what they were told. */
+/* The TTL is shorter while one of the name's regions is down. */
 static inline uint32_t steer_name_ttl_s(const struct steer_name_conf *name, bool any_down)
 {
 	return any_down && name->failover_ttl_s < name->ttl_s ? name->failover_ttl_s : name->ttl_s;
 }
 
-/* Health and room are a service's, whatever names it has. */
+/* Health and capacity belong to a service, however many names it has. */
 struct steer_service_conf {
 	const char *name;
-	const struct steer_name_conf *lead; /* its widest name; NULL: it is only needed */
-	const struct steer_name_conf *leads[STEER_MAX_REGIONS]; /* of those with that region */
+	const struct steer_name_conf *lead; /* its widest name; NULL: only a dependency */
+	const struct steer_name_conf *leads[STEER_MAX_REGIONS]; /* the widest with each region */
 	region_set regions;                                     /* of all its names */
 };
 
-/* The section `steering`; its tables have what each means. */
+/* The section `steering`. The key tables in steer_conf.c describe each field. */
 struct steer_rules {
 	bool default_probe;
 	struct verdict_conf {
@@ -104,20 +103,20 @@ struct steer_rules {
 	size_t n_pins;
 };
 extern const struct conf_section steer_rules_section;
-/* What tables cannot say; adds to conf's errors. */
+/* Checks the constraints between keys, and adds to conf's errors. */
 void steer_rules_check(struct conf *conf, const struct steer_rules *rules);
 
-struct steer_conf { /* borrowed for as long as anything made from it lives */
+struct steer_conf {                              /* must outlive everything that is built from it */
 	const struct steer_region_conf *regions; /* in the configured order */
 	size_t n_regions;
-	const struct steer_name_conf *names; /* index = what steer_choose() is given */
+	const struct steer_name_conf *names; /* steer_choose() takes an index into this */
 	size_t n_names;
-	const struct steer_service_conf *services; /* by name */
+	const struct steer_service_conf *services; /* sorted by name */
 	size_t n_services;
 	const struct steer_rules *rules;
 	const struct ground *ground;
 };
-/* From the names, in conf's memory. Errors: -ENOMEM. */
+/* Builds `services` from the names, in conf's memory. Errors: -ENOMEM. */
 int steer_conf_gather_services(struct conf *conf, struct steer_conf *steer);
-/* Its index; n_services: there is none of that name. */
+/* Returns the service's index, or n_services if there is none of that name. */
 size_t steer_conf_service(const struct steer_conf *conf, const char *name);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * client_subnet: see the header. IPv4 is kept as IPv4 mapped into IPv6, so that one key serves
- * both.
+ * client_subnet: builds client keys, and recognizes private and reserved networks.
  */
 #include "gtm/proximity/client_subnet.h"
 

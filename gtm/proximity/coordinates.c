@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * coordinates: see the header. The countries are in countries.def.
+ * coordinates: the locations of the countries are in countries.def.
  */
 #include "gtm/proximity/coordinates.h"
 
@@ -56,7 +56,7 @@ static double radians(double degrees)
 	return degrees * M_PI / 180.0;
 }
 
-/* Haversine: right also for points that lie close together. */
+/* The haversine formula, which is also accurate for short distances. */
 double place_distance_km(struct geo_place a, struct geo_place b)
 {
 	MUST(a.known && b.known);

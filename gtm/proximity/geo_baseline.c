@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * geo_baseline: see the header.
+ * geo_baseline: computes the distances between regions, and the initial proximity map.
  */
 #include "gtm/proximity/geo_baseline.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * geo_baseline: what is known of distances before anything is measured. Made with a configuration,
- * then only read: any thread.
+ * geo_baseline: the distances and rankings that are known before any latency is measured. Built
+ * with a configuration, then read-only; any thread.
  */
 #pragma once
 
@@ -15,7 +15,7 @@ struct near_conf {
 };
 
 struct ground {
-	/* What its maker says; borrowed. */
+	/* Set by the caller; borrowed. */
 	const struct near_conf *conf;
 	const char *names[NEAR_MAX_REGIONS];
 	struct geo_place places[NEAR_MAX_REGIONS];
@@ -23,17 +23,17 @@ struct ground {
 	const struct near_pin *pins;
 	size_t n_pins;
 	const struct geo_ranking *geo; /* NULL: none */
-	bool ranks_by_latency;         /* somebody asks for NEAR_BY_LATENCY */
+	bool ranks_by_latency;         /* a name uses RANK_BY_LATENCY */
 
-	/* What comes of it. */
+	/* Set by baseline_init(). */
 	float km[NEAR_MAX_REGIONS][NEAR_MAX_REGIONS];       /* between regions; < 0: unknown */
-	uint8_t around[NEAR_MAX_REGIONS][NEAR_MAX_REGIONS]; /* each one, then the nearest others */
+	uint8_t around[NEAR_MAX_REGIONS][NEAR_MAX_REGIONS]; /* itself, then the nearest first */
 	struct near_map *map;                               /* a reference */
-	uint64_t stamp; /* the same for grounds on which measurements mean the same */
+	uint64_t stamp; /* equal for baselines that can share measurements */
 };
 
 /* Errors: -ENOMEM. */
 int ground_lay(struct ground *ground);
 void ground_fini(struct ground *ground);
-/* NO_REGION: there is none of that name. */
+/* Returns the region's index, or NO_REGION. */
 uint8_t ground_region(const struct ground *ground, struct span name);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * geoip: see the header. A ranking is the list of region indexes in order of distance. Many places
- * share one; equal ones are kept once, and neighbouring networks of one ranking are one leaf of the
- * tree, so a database of half a million networks folds, for three regions, into a few thousand
- * leaves.
+ * geoip: a ranking lists region indexes by distance. Equal rankings are stored once, and adjacent
+ * networks with the same ranking share a leaf. For three regions, a database of half a million
+ * networks compiles into a few thousand leaves.
  */
 #include "gtm/proximity/geoip.h"
 
@@ -19,7 +18,7 @@ enum { DAY_S = 86400, STALE_DAYS = 365 };
 
 enum precision { BY_CITY, BY_COUNTRY, BY_CONTINENT, N_PRECISIONS };
 
-struct order { /* one ranking, while the trees are made */
+struct order { /* one ranking, while the trees are built */
 	UT_hash_handle hh;
 	uint32_t index;
 	uint8_t regions[GEO_MAX_REGIONS];
@@ -86,7 +85,7 @@ static struct geo_place place_of(const struct geo_record *record, enum precision
 	return country.known ? country : place_of_continent(record->continent);
 }
 
-/* What the tree says for a record: the number of its ranking. */
+/* Yields the tree's value for a record: the index of its ranking. */
 static int on_record(const struct geo_record *record, void *arg, uint32_t *ret_value)
 {
 	struct geo_ranking *ranking = OBJ_CAST(struct geo_ranking, arg, RANKING_KIND);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * proximity_map: see the header. Leaves lie in one array, equal ones once, so that the tree joins
- * neighbours who are ranked alike and scopes stay wide. Those of the first map, the *base*, keep
- * their numbers for ever; the others are numbered anew in each map, which drops those that nobody
- * has any more.
+ * proximity_map: leaves are deduplicated in one array, so that the tree merges adjacent networks
+ * with the same ranking and ECS scopes stay wide. The leaves of the first map, the *base*, keep
+ * their indexes; the others are renumbered in each map, which drops the unused ones.
  */
 #include "gtm/proximity/proximity_map.h"
 
@@ -39,7 +38,7 @@ struct near_draft {
 	struct known_leaf *known; /* in the arena */
 	struct arena arena;
 	int r;
-	/* What the brush at work needs: */
+	/* Arguments for the current leaf_map_fn: */
 	const struct near_map *before;
 	const uint8_t *orders;
 	uint16_t pin;

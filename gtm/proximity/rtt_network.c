@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_network: see the header. A trial is a span of time in which the whole network is sent
- * elsewhere, not a lot drawn for each query: so what a resolver keeps is right for all in its
- * scope.
+ * rtt_network: an exploration sends the whole network to another region for a time slot, instead of
+ * sampling queries at random. A cached answer is therefore valid for its whole ECS scope.
  */
 #include "gtm/proximity/rtt_network.h"
 
@@ -14,13 +13,13 @@
 
 enum {
 	MAX_READINGS = 24,
-	HALF_LIFE_MS = 20 * 60 * 1000, /* of a reading's say, beside newer ones of its region */
+	HALF_LIFE_MS = 20 * 60 * 1000, /* of a reading's weight against newer ones */
 	DAY_MS = 24 * 3600 * 1000,
 	MOST_IN_VAIN = 7,
 	ONE_TURN_IN = 20,
 	ONE_TURN_IN_DOUBT = 5,
 };
-#define ERROR_OF_MEDIAN 1.86 /* times the spread, by the root of the samples */
+#define ERROR_OF_MEDIAN 1.86 /* times the spread, over the square root of the sample count */
 
 static const uint8_t *orders_unmeasured(const struct ground *ground, net_key key)
 {
@@ -59,7 +58,7 @@ void network_free(struct network *network)
 
 /* ---- readings ------------------------------------------------------------------------------- */
 
-/* That of the same teller, a new one, or the oldest. NULL: no memory. */
+/* The slot of the same reporter, a new one, or the oldest. NULL: out of memory. */
 static struct reading *place_for(struct network *network, const struct reading *reading)
 {
 	struct reading *oldest = network->readings;
@@ -90,8 +89,7 @@ int network_hear(struct network *network, const struct near_conf *conf,
 
 	if (!place)
 		return err_new(-ENOMEM);
-	/* A few samples, after a quiet night or an edge's restart, do not undo the many before
-	 * them. */
+	/* A few samples, after a quiet night or an edge's restart, do not replace many. */
 	if (place->region != reading->region ||
 	    reading->n_samples >= MIN(place->n_samples, conf->min_samples))
 		*place = *reading;
@@ -190,9 +188,9 @@ void network_evidence(const struct network *network, const struct ground *ground
 	evidence_weigh(ground, ret_evidence);
 }
 
-/* ---- the ranking in force ------------------------------------------------------------------- */
+/* ---- the current ranking ---- */
 
-/* What it says has had its time in an earlier life. */
+/* Readings from the saved state have already passed the hold time. */
 static bool is_recalled(const struct network *network)
 {
 	for (size_t i = 0; network->weight == 0 && i < network->n_readings; i++) {
@@ -208,7 +206,7 @@ static bool review_order(struct network *network, const struct ground *ground,
 	size_t n = ground->n_regions;
 	uint8_t *order = network->orders + way * n, better[NEAR_MAX_REGIONS];
 
-	/* Not from the one in force: GTMs with the same readings are to agree, whatever their past.
+	/* Starts from the baseline, so that GTMs with equal readings agree despite their history.
 	 */
 	memcpy(better, orders_unmeasured(ground, network->key) + way * n, n);
 	if (evidence->measured)
@@ -231,7 +229,7 @@ static bool review_order(struct network *network, const struct ground *ground,
 	return true;
 }
 
-/* ---- trials --------------------------------------------------------------------------------- */
+/* ---- exploration ---- */
 
 static bool has_trials_left(struct network *network, const struct near_conf *conf, mono_t now)
 {
@@ -243,7 +241,7 @@ static bool has_trials_left(struct network *network, const struct near_conf *con
 	       (double)((network->n_trials + 1) * conf->trial_ms) <= DAY_MS * conf->trial_pct / 100;
 }
 
-/* An answer that was clear is not opened again by what passes within the hold time. */
+/* A change that lasts less than the hold time does not restart exploration. */
 static bool wants_trial(struct network *network, const struct ground *ground,
 			const struct evidence *evidence, mono_t now)
 {
@@ -258,7 +256,7 @@ static bool wants_trial(struct network *network, const struct ground *ground,
 	return !mono_before(now, network->trials_from);
 }
 
-/* Neighbours have their turns together: they may share a resolver that does not say who asks. */
+/* Adjacent networks explore in the same slot, because they may share a resolver without ECS. */
 static int64_t turns_to_wait(net_key key, enum credit credit, int64_t turn)
 {
 	const struct prefix around = net_prefix(net_widen(key, NET_WIDE));
@@ -277,8 +275,8 @@ static uint8_t review_trial(struct network *network, const struct ground *ground
 		due_by(network, mono_add_ms(began, turn_ms));
 		return network->trial;
 	}
-	/* Nobody has come: its resolver may ask more seldom than the TTL says, and so miss each of
-	 * its turns. Where much is at stake, the next turn is its own from now on. */
+	/* No client came: its resolver may query less often than the TTL, and miss every slot. If
+	 * the GeoIP location is in doubt, the network moves to the next slot from now on. */
 	if (network->trial != NO_REGION && evidence->measured && evidence->credit != CREDIT_GOOD &&
 	    !evidence->of[network->trial].n_samples)
 		network->turn_shift++;

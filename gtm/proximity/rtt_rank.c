@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_rank: see the header. Two speeds tie distance to time: that of light in fibre, which nothing
- * beats, and that of the usual path, which has detours.
+ * rtt_rank: two speeds relate distance to RTT: that of light in fibre, which is a hard bound, and
+ * that of a typical path, which has detours.
  */
 #include "gtm/proximity/rtt_rank.h"
 
@@ -9,17 +9,17 @@
 
 #include "core/base/clock.h"
 
-#define LIGHT_MS_PER_KM 0.010 /* there and back */
+#define LIGHT_MS_PER_KM 0.010 /* round trip */
 #define USUAL_MS_PER_KM 0.015
 #define WORST_MS_PER_KM 0.020
 
 enum {
-	ACCESS_MS = 35, /* a slow last mile adds so much, and says nothing of the place */
-	PLACE_KM = 500, /* a place is no sharper than that */
+	ACCESS_MS = 35, /* a slow last mile adds this much at any location */
+	PLACE_KM = 500, /* the precision of a location */
 	UNKNOWN_MS = 60000,
-	MOST_MEASURED = 3, /* regions that are tried, where geography is believed */
-	MOST_SEARCHED = 7, /* and where it is not */
-	RETRIES = 12,      /* of the nearest, in the life of a measurement */
+	MOST_MEASURED = 3, /* regions to measure if the location is trusted */
+	MOST_SEARCHED = 7, /* and if it is not */
+	RETRIES = 12,      /* of the nearest region, within `max_age` */
 };
 
 static bool is_measured(const struct evidence *evidence, size_t region)
@@ -50,10 +50,10 @@ void evidence_weigh(const struct ground *ground, struct evidence *evidence)
 		evidence->credit = CREDIT_GOOD;
 }
 
-/* ---- the order ------------------------------------------------------------------------------ */
+/* ---- ranking ---- */
 
-/* Of a region that was not measured: by how much farther it is than the best that was; without a
- * place, as if the way led through that one. */
+/* Estimates an unmeasured region's RTT from how much farther it is than the best measured one.
+ * Without a location, the path is assumed to lead through that one. */
 static double guess_ms(const struct ground *ground, const struct evidence *evidence, size_t region,
 		       bool has_place)
 {
@@ -94,7 +94,7 @@ void evidence_rank(const struct ground *ground, const struct evidence *evidence,
 		at_worst_ms[i] = ms + error_ms;
 		to_beat_ms[i] = ms - error_ms - margin_ms(ground->conf, ms);
 	}
-	/* No guess takes the first place, and none takes it from geography. */
+	/* An estimate never wins first place, and an unmeasured nearest region keeps it. */
 	bool is_open = is_measured(evidence, order[0]) || credit == CREDIT_NONE;
 	while (is_open && (at_worst_ms[evidence->best] < to_beat_ms[order[first]] ||
 			   (first && !is_measured(evidence, order[first]))))
@@ -104,23 +104,24 @@ void evidence_rank(const struct ground *ground, const struct evidence *evidence,
 		double mine_ms = at_worst_ms[order[i]];
 		size_t to = i;
 
-		/* Also past one that it does not clearly beat, to get at one that it does. */
+		/* It may pass a region that it does not clearly beat, to overtake one that it does.
+		 */
 		for (size_t k = i - 1; k > 0 && mine_ms < at_worst_ms[order[k]]; k--)
 			to = mine_ms < to_beat_ms[order[k]] ? k : to;
 		move_up(order, i, to);
 	}
 }
 
-/* ---- what to try ---------------------------------------------------------------------------- */
+/* ---- exploration ---- */
 
-/* Light from where the network is said to be would take longer than what we have. Where that place
- * is in doubt, longer than the measurement that has put it there. */
+/* True if light from the network's location would take longer than the best RTT. If the location is
+ * in doubt, the bound is the RTT to the nearest measured region. */
 static bool is_absurd(const struct ground *ground, const struct evidence *evidence, size_t region)
 {
 	double best_ms = evidence->of[evidence->best].rtt_ms;
 
 	if (ground->km[evidence->best][region] * LIGHT_MS_PER_KM > 2 * best_ms)
-		return true; /* wherever it is: it cannot be near to both */
+		return true; /* no location is near both regions */
 	if (evidence->credit == CREDIT_NONE)
 		return false;
 	if (evidence->credit == CREDIT_GOOD)
@@ -129,7 +130,7 @@ static bool is_absurd(const struct ground *ground, const struct evidence *eviden
 	return evidence->km[region] * LIGHT_MS_PER_KM > evidence->of[evidence->home].rtt_ms;
 }
 
-/* How badly the measurements fit a network that lies at this region. */
+/* How badly the measurements fit a network that is located at this region. */
 static double misfit(const struct ground *ground, const struct evidence *evidence, size_t region)
 {
 	double sum = 0;
@@ -144,7 +145,7 @@ static double misfit(const struct ground *ground, const struct evidence *evidenc
 	return sum;
 }
 
-/* The less, the sooner it is tried. */
+/* The region with the lowest cost is explored first. */
 static double remoteness(const struct ground *ground, const struct evidence *evidence,
 			 size_t region)
 {
@@ -154,7 +155,7 @@ static double remoteness(const struct ground *ground, const struct evidence *evi
 					       : misfit(ground, evidence, region);
 }
 
-/* What has made the nearest slow may be long over, and nobody goes there to find out. */
+/* The nearest region may have recovered long ago, and no client goes there to measure it. */
 static bool deserves_retry(const struct ground *ground, const struct evidence *evidence)
 {
 	int64_t behind_s =

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_rank: what the measurements of one network say: in which order it should try the regions, and
- * which one is worth a trial. Pure; docs/internals/steering.md has the reasons.
+ * rtt_rank: ranks the regions by one network's measured latency, and selects the region to explore
+ * next. Pure; docs/internals/steering.md has the reasons.
  */
 #pragma once
 
 #include "gtm/proximity/geo_baseline.h"
 
-/* How the place that geography gives a network stands up to what was measured. */
+/* How well a network's GeoIP location agrees with its measurements. */
 enum credit {
 	CREDIT_GOOD,
-	CREDIT_DOUBTED, /* the nearest region is much slower than it should be from there */
-	CREDIT_NONE,    /* it gives none, or a packet would have had to outrun light */
+	CREDIT_DOUBTED, /* the nearest region is much slower than its distance explains */
+	CREDIT_NONE,    /* no location, or an RTT below the speed-of-light bound */
 };
 
 struct evidence {
@@ -22,8 +22,8 @@ struct evidence {
 	} of[NEAR_MAX_REGIONS];
 	double km[NEAR_MAX_REGIONS]; /* by geography; < 0: unknown */
 
-	/* By evidence_weigh(). */
-	uint8_t best, home; /* of the measured: the fastest, and the nearest by geography */
+	/* Set by rtt_assess(). */
+	uint8_t best, home; /* among the measured: the fastest, and the nearest by geography */
 	enum credit credit;
 };
 
@@ -32,6 +32,6 @@ void evidence_weigh(const struct ground *ground, struct evidence *evidence);
 /* Moves regions up in `order` as far as they are clearly better than those before them. */
 void evidence_rank(const struct ground *ground, const struct evidence *evidence, enum near_way way,
 		   uint8_t *order);
-/* Of `open`, the one that most likely beats the best. NO_REGION: none can, the answer is clear. */
+/* The region in `open` that most likely beats the best, or NO_REGION if none can. */
 uint8_t evidence_candidate(const struct ground *ground, const struct evidence *evidence,
 			   region_set open);

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_store: see the header. Networks are kept by *blocks*, the widest that edges tell of; a block
- * is what is looked at when something in it is due, and painted anew when something in it has
- * changed.
+ * rtt_store: networks are grouped in *blocks*, the widest prefixes that edges report. A block is
+ * reviewed when a network in it is due, and rewritten in the map when one has changed.
  *
- * What was not measured goes with a measured neighbour, as far as geography has them in one place.
- * That is what steers a provider's resolver, which connects to no edge, as its customers are.
+ * An unmeasured network takes the ranking of a measured neighbour, if the baseline ranks both
+ * alike. An ISP's resolver, which connects to no edge, is thus steered like its customers.
  */
 #include "gtm/proximity/rtt_store.h"
 
@@ -18,12 +17,12 @@ struct block {
 	net_key key;
 	mono_t due_at;
 	bool is_changed;
-	struct network **networks; /* owned; by key, which puts each before those inside it */
+	struct network **networks; /* owned; sorted by key, so each precedes those inside it */
 	size_t n;
 };
 
 struct survey {
-	struct snapshot snapshot; /* for its count */
+	struct snapshot snapshot; /* for its reference count */
 	struct block *blocks;
 	struct near_map *map; /* a reference */
 	struct survey_counts counts;
@@ -76,7 +75,7 @@ void survey_unref(struct survey *survey)
 		snapshot_unref(&survey->snapshot);
 }
 
-/* ---- finding -------------------------------------------------------------------------------- */
+/* ---- lookup ---- */
 
 static struct block *find_block(const struct survey *survey, net_key inside)
 {
@@ -87,7 +86,7 @@ static struct block *find_block(const struct survey *survey, net_key inside)
 	return block;
 }
 
-/* Where it stands, or would. */
+/* The index of `key`, or where it would be inserted. */
 static size_t place_of(const struct block *block, net_key key)
 {
 	size_t from = 0, to = block->n;
@@ -118,8 +117,7 @@ static bool is_one_place(const struct ground *ground, net_key key)
 	       prefix.bits;
 }
 
-/* Who is ranked for all of `key`: it itself, or, of a wide one, the first that is measured inside.
- */
+/* The network that ranks all of `key`: itself or, for NET_WIDE, the first measured one inside. */
 static const struct network *speaker_of(const struct block *block, const struct ground *ground,
 					net_key key)
 {
@@ -167,7 +165,7 @@ struct survey_counts survey_counts(const struct survey *survey)
 	return survey->counts;
 }
 
-/* ---- hearing -------------------------------------------------------------------------------- */
+/* ---- new readings ---- */
 
 static struct block *add_block(struct survey *survey, net_key inside)
 {
@@ -198,7 +196,7 @@ static struct network *add_network(struct block *block, const struct ground *gro
 	return network;
 }
 
-/* The second half of the room is for those who are seen often enough to be ranked. */
+/* The second half of `max_networks` is reserved for networks with enough samples to be ranked. */
 static bool has_room(const struct survey *survey, const struct near_conf *conf,
 		     const struct reading *reading)
 {
@@ -239,14 +237,14 @@ size_t survey_hear(struct survey *survey, const struct ground *ground,
 			.region = news->region,
 		};
 
-		/* Of a wide network in several places each region sees other clients. */
+		/* If a wide network spans several locations, each region sees different clients. */
 		if (net_width_of(row->net) == NET_NARROW || is_one_place(ground, row->net))
 			n_dropped += !hear(survey, ground, row->net, &reading);
 	}
 	return n_dropped;
 }
 
-/* ---- reviewing ------------------------------------------------------------------------------ */
+/* ---- review ---- */
 
 static void review_block(struct survey *survey, struct block *block, const struct ground *ground,
 			 struct moment moment, region_set open)
@@ -272,7 +270,8 @@ static void review_block(struct survey *survey, struct block *block, const struc
 	block->n = n;
 }
 
-/* `under`: who speaks for what lies there so far, or NULL. Returns who does now. */
+/* `under` is the network whose ranking covers `key` so far, or NULL. Returns the one that does now.
+ */
 static const struct network *paint(struct near_draft *draft, const struct ground *ground,
 				   net_key key, const struct network *speaker,
 				   const struct network *under)

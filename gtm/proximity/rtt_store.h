@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_store: all networks that edges have measured, and the map that comes of them. It outlives
- * configurations whose grounds have one stamp; each call is given the present one. Pure. One thread
- * at a time.
+ * rtt_store: all client networks whose latency the edges have measured, and the resulting proximity
+ * map. It survives reloads that keep the baseline's fingerprint; each call takes the current
+ * baseline. Pure. One thread at a time.
  */
 #pragma once
 
@@ -13,7 +13,7 @@ struct survey;
 /* Errors: -ENOMEM. */
 int survey_new(const struct ground *ground, struct survey **ret_survey);
 struct survey *survey_ref(struct survey *survey);
-void survey_unref(struct survey *survey); /* NULL is fine */
+void survey_unref(struct survey *survey); /* accepts NULL */
 
 /* Rows of one region's digest. */
 struct survey_news {
@@ -22,18 +22,18 @@ struct survey_news {
 	const struct digest_row *rows;
 	size_t n_rows;
 };
-/* Returns how many there was no room for. */
+/* Returns the number of rows dropped for lack of space. */
 size_t survey_hear(struct survey *survey, const struct ground *ground,
 		   const struct survey_news *news, mono_t now);
 
-/* Reviews the networks that are due, and makes the next map if it differs. `open`: where trials may
- * go. Errors: those of near_draft_end(); the last map stays, and the next call tries again. */
+/* Reviews the networks that are due, and rebuilds the map if needed. `open` has the regions that
+ * may be explored. Errors: as prox_draft_end(); the last map stays, and the next call retries. */
 int survey_review(struct survey *survey, const struct ground *ground, struct moment moment,
 		  region_set open);
 /* Borrowed until the next review. */
 struct near_map *survey_map(const struct survey *survey);
 
-/* The network whose ranking the map has for this address; NULL: none. Borrowed likewise. */
+/* The network whose ranking the map uses for this address, or NULL. Valid until the next review. */
 const struct network *survey_find(const struct survey *survey, const struct ground *ground,
 				  struct span ip);
 void survey_each(const struct survey *survey, void (*fn)(const struct network *network, void *arg),

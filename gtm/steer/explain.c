@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * explain: a steering decision told step by step. It walks the very
- * table that answers queries; the MMDB is opened for the numbers alone.
+ * explain: the steps of a steering decision, for `meridianctl explain`. It uses the same table that
+ * answers queries, and reads the MMDB only for the location and the distances.
  */
 #include "core/base/obj.h"
 #include "gtm/policy/error_limit.h"
@@ -43,7 +43,6 @@ static void explain_client(json_t *steps, const struct client_net *client,
 			 "covers it, the resolver's address decides; run explain for that address");
 }
 
-/* What one of steer_table's sites is called. */
 static const char *site_name(const struct steer_table *table, int site)
 {
 	if (site < 0)
@@ -140,7 +139,7 @@ static const char *selection_text(const struct standing *standing, unsigned hash
 	return as_spillover ? "selected only as spillover" : "not selected";
 }
 
-/* `client` NULL: no gate holds for it. */
+/* `client` is NULL if no admission limit applies to it. */
 static void explain_standing(json_t *steps, const struct steer_region_conf *region,
 			     const struct standing *standing, const struct client_net *client)
 {
@@ -252,7 +251,7 @@ static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *nam
 			 (int)name->ttl_s, "scope", 0);
 }
 
-/* `route`: that of the family which goes first. */
+/* `route` is the route for IPv4, or for IPv6 if the name has no IPv4 address. */
 static json_t *explain_answer(json_t *steps, const struct steer_table *table, size_t name,
 			      const struct client_net *client, const struct steer_route *route)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * https_record: HTTPS records for steered names (RFC 9460), which say what a client needs to know
- * before it connects, and with it the addresses that its A and AAAA would have. A site has one
- * record for each choice of edges that its buckets make; most make the same few.
+ * https_record: builds the HTTPS records of steered names (RFC 9460), whose address hints match the
+ * client's A and AAAA answers. A site has one record for each distinct selection of edges among its
+ * buckets; most buckets share a few.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -27,7 +27,7 @@ static uint8_t *put_param(uint8_t *at, uint16_t key, size_t len)
 	return at + PARAM_HEAD;
 }
 
-/* The addresses of a family, as their images have them. */
+/* Writes the address hints of one family, copied from their A or AAAA records. */
 static uint8_t *put_addresses(uint8_t *at, uint16_t key, size_t ip_len,
 			      const struct rr_image *const *records, size_t n)
 {
@@ -44,7 +44,7 @@ struct addresses {
 	size_t n[STEER_N_FAMILIES];
 };
 
-/* Owned by the caller: free(). NULL without memory. */
+/* The caller frees the result with free(). NULL: out of memory. */
 static struct rr_image *make_record(const struct steer_https_conf *https, uint32_t ttl_s,
 				    const struct addresses *addresses)
 {
@@ -76,7 +76,7 @@ static struct rr_image *make_record(const struct steer_https_conf *https, uint32
 	return image;
 }
 
-/* ---- those of a site ------------------------------------------------------------------------ */
+/* ---- the records of a site ---- */
 
 static struct addresses of_bucket(const struct steer_site *site, unsigned bucket)
 {
@@ -91,7 +91,7 @@ static struct addresses of_bucket(const struct steer_site *site, unsigned bucket
 	return addresses;
 }
 
-/* Moved, unless there is one like it. */
+/* Takes ownership of `record`, and frees it if it is a duplicate. Returns its index. */
 static uint16_t keep(struct steer_hints *hints, struct rr_image *record)
 {
 	for (size_t i = 0; i < hints->n; i++) {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * region_select: which region a client gets: by the name's overrides, a pin, a trial, or else the
- * first in the policy's order that admits it. A region that is down has no edges in the table, nor
- * has one that is not for the name.
+ * region_select: selects a client's region: by the name's `overrides`, a pin, an exploration, or
+ * else the first region in the policy's ranking that admits it. A region that is down, or that the
+ * name does not use, has no edges in the table.
  *
  * A and AAAA get the same region, because dual-stack clients prefer IPv6 and would all follow an
  * AAAA record of the standby. Only the ranking of `nearest` skips regions that lack the family.
@@ -30,7 +30,7 @@ uint64_t steer_hash(const struct client_net *client)
 	return hash_fixed(span_of(key, sizeof(key)), 0);
 }
 
-/* Another at each region: else whom one has turned away, all would. */
+/* The value differs by region; otherwise all regions would reject the same clients. */
 unsigned steer_lot(uint64_t client_hash, const struct steer_region_conf *region)
 {
 	return (unsigned)((client_hash * (region->name_hash | 1) >> 32) * ALL_PERMILLE >> 32);
@@ -71,7 +71,7 @@ static bool take_first(const struct asking *asking, enum steer_by by, struct spa
 	return false;
 }
 
-/* As gtm/policy/flow_model.c expects it. */
+/* gtm/policy/flow_model.c models this function, and must match it. */
 static void take_admitting(const struct asking *asking, struct span order,
 			   struct steer_route *route)
 {
@@ -145,7 +145,7 @@ static void take_nearest(const struct asking *asking, enum near_way way, struct 
 		       route);
 }
 
-/* For an unroutable subnet that no override names. A pin that names it takes precedence. */
+/* For an unroutable subnet that no static route matches. A pin that matches takes precedence. */
 static const struct steer_override *override_of_resolver(const struct asking *asking,
 							 struct steer_route *route)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * static_routes: see the header. Networks lie in a tree of their own, whose leaves have the first
- * override that holds there; countries have a small table.
+ * static_routes: networks are in a prefix tree whose leaves hold the first matching route.
+ * Countries are searched linearly.
  */
 #include "gtm/steer/static_routes.h"
 
@@ -11,7 +11,7 @@
 
 enum { MAX_NODES = 1 << 24 };
 
-struct rule { /* a network, and the override that has it */
+struct rule { /* a network, and the index of its route */
 	struct prefix prefix;
 	uint32_t index;
 };
@@ -30,7 +30,7 @@ static bool bit_at(const struct prefix *prefix, unsigned depth)
 	return prefix->ip[depth / 8] >> (7 - depth % 8) & 1;
 }
 
-/* Those with a one there go to the end; where they begin. */
+/* Moves the rules with a 1 at bit `depth` to the end, and returns the index of the first. */
 static size_t split(struct rule *rules, size_t n, unsigned depth)
 {
 	size_t n_zeros = 0;
@@ -45,7 +45,7 @@ static size_t split(struct rule *rules, size_t n, unsigned depth)
 	return n_zeros;
 }
 
-/* Of rules that all begin with the same `depth` bits; `best` holds for all of them. */
+/* All rules share their first `depth` bits. `best` is the first route that covers that prefix. */
 static int build(struct prefix_tree *tree, struct rule *rules, size_t n, unsigned depth,
 		 uint32_t best, prefix_part *ret_part)
 {
@@ -127,7 +127,7 @@ const struct steer_override *steer_overrides_list(const struct steer_overrides *
 	return overrides->list;
 }
 
-/* ---- asking --------------------------------------------------------------------------------- */
+/* ---- lookup ---- */
 
 static size_t first_of_country(const struct steer_overrides *overrides, country_code country)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * static_routes: clients of some networks or countries go where the configuration says, whatever is
- * nearest. Made once, then only read: any thread.
+ * static_routes: a steered name's `overrides`, which send networks or countries to fixed regions
+ * (geolocation routing). Built once, then read-only; any thread.
  */
 #pragma once
 
@@ -19,15 +19,15 @@ struct steer_override {
 
 struct steer_overrides;
 
-/* `list` and `countries` (NULL: nobody knows any) are borrowed for its life. Errors: -ENOMEM. */
+/* `list` and `countries` (NULL: no database) must outlive the result. Errors: -ENOMEM. */
 int steer_overrides_new(const struct steer_override *list, size_t n,
 			const struct country_map *countries,
 			struct steer_overrides **ret_overrides);
-void steer_overrides_free(struct steer_overrides *overrides); /* NULL is fine */
+void steer_overrides_free(struct steer_overrides *overrides);
 const struct steer_override *steer_overrides_list(const struct steer_overrides *overrides);
 
-/* The first of the list that holds for the client; NULL: none. `ret_depth`: the shortest prefix
- * around it in which that is so for all, in the family's own counting. */
+/* Returns the first route that matches the client, or NULL. `ret_depth` is the shortest prefix
+ * length (at most 32 for IPv4) within which all clients get the same result. */
 const struct steer_override *steer_overrides_find(const struct steer_overrides *overrides,
 						  const struct client_net *client,
 						  uint8_t *ret_depth);

@@ -27,7 +27,7 @@ static json_t *region_json(const struct steer_table *table, size_t name, uint8_t
 		"load_rps", 0, "names_down", (json_int_t)n_down, "full_pct", (json_int_t)full_pct);
 }
 
-/* NULL: nothing. */
+/* Returns NULL for a healthy member. */
 static const char *ailment_of(const struct view_member *member, const char *service)
 {
 	if (member->state != MEMBER_ALIVE)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steer: see the header. The hot path: match, walk, hash. region_select.c finds the region.
+ * steer: the hot path of a steered query. region_select.c finds the region.
  *
- * The ECS scope speaks of the region's choice: inside it every client is sent to the same region.
- * Which edge of the region answers is a matter of balance, by the client's /24 or /56; a resolver
- * that shares one edge's address inside the scope for a TTL does no harm.
+ * The ECS scope covers the choice of region: all clients inside it get the same region. The edge is
+ * selected by the client's /24 or /56 only to balance load, so a resolver that shares one edge's
+ * address across the scope for a TTL does no harm.
  */
 #include "gtm/steer/steer.h"
 
@@ -28,7 +28,7 @@ bool steer_has_type(const struct steer_table *table, size_t name, uint16_t type)
 	       (type == DNS_TYPE_HTTPS && table->conf->names[name].https);
 }
 
-/* Of the region that the addresses come from. */
+/* The HTTPS record comes from the same region as the addresses. */
 static int choose_hints(const struct steer_table *table, size_t name,
 			const struct client_net *client, struct steer_answer *answer)
 {
@@ -80,14 +80,14 @@ int steer_choose(const struct steer_table *table, size_t name, uint16_t type,
 	if (!client->from_ecs || client->source_bits > 0)
 		answer->scope_bits = route.scope_bits;
 	if (region < 0)
-		return STEER_CHOSEN; /* nobody has an address of this family: NODATA */
+		return STEER_CHOSEN; /* no region has an address of this family: NODATA */
 
 	const struct steer_site_family *site = &row->sites[region].families[family];
 	if (site->n_edges == 0) { /* NODATA; it depends on the region if another has the family */
 		answer->region = steer_has_family(table, row, family) ? region : -1;
 		return STEER_CHOSEN;
 	}
-	unsigned bucket = site->n_edges > 1 ? steer_bucket(client) : 0; /* one is in all */
+	unsigned bucket = site->n_edges > 1 ? steer_bucket(client) : 0; /* skips the hash */
 	const uint16_t *picks = site->buckets + bucket * site->n_picks;
 	for (size_t i = 0; i < site->n_picks; i++)
 		answer->images[answer->n_images++] = site->edges[picks[i]].image;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * table: builds a steer table from a course: for each name and each region that is up, the
- * addresses of its working edges that the region may have and that pass their probes. If no region
- * is up, the same as if everything worked: an answer that may fail is better than none.
+ * table: builds a steer table from a decision. For each name and each region that is up, it lists
+ * the allowed addresses of working edges that pass their probes. If no region is up, it fails open,
+ * because an answer that may fail is better than none.
  */
 #include "gtm/steer/table.h"
 
@@ -13,7 +13,7 @@
 #include "core/base/obj.h"
 #include "gtm/policy/planner.h"
 
-/* ---- who may answer ------------------------------------------------------------------------ */
+/* ---- eligible edges ---- */
 
 static bool is_allowed(const struct steer_region_conf *region, const struct addr *addr)
 {
@@ -32,10 +32,10 @@ bool steer_region_may_have(const struct steer_region_conf *region, enum steer_fa
 	return has;
 }
 
-/* Whose addresses are answered: each is tried when the one before has left nobody. */
+/* Which regions are answered. Each tier is tried if the previous one yields no address. */
 enum muster {
 	MUSTER_SERVING,
-	MUSTER_PRESENT, /* as the next, without regions whose edges are known to have ended */
+	MUSTER_PRESENT, /* like the next, without regions whose edges are known to have stopped */
 	MUSTER_WILLING, /* all that were not taken out by an operator */
 	MUSTER_ALL,
 };
@@ -62,7 +62,7 @@ static enum fitness fitness_of(const struct view_member *member, const char *ser
 	return member_is_live(member->state) ? FIT_LIVES : FIT_DEAD;
 }
 
-/* Where health is not asked. The dead stay in views for days: they count only if none lives. */
+/* For when health is ignored. Dead edges stay in views for days, and count only if none is live. */
 static enum fitness least_fitness(const struct crew *crew, const char *service, enum muster muster)
 {
 	for (size_t i = 0; i < crew->n; i++) {
@@ -230,9 +230,9 @@ static int fill_muster(struct steer_table *table, size_t name, enum muster muste
 	return err_pass(fill_regions(table, name, &filling));
 }
 
-/* ---- which edge comes first in a bucket ---------------------------------------------------- */
+/* ---- the edges of each bucket ---- */
 
-/* Weighted rendezvous (highest random weight): -w / ln(u), u from the hash of whom and bucket. */
+/* Weighted rendezvous (highest random weight): -w / ln(u), where u hashes the ID and bucket. */
 static double score(uint32_t weight, uint64_t id_hash, unsigned bucket)
 {
 	uint32_t row = bucket;
@@ -273,8 +273,8 @@ static bool draws_alike(const struct steer_site_family *a, const struct steer_si
 	return alike;
 }
 
-/* `before`: the same site in the table before, or of the name before; or NULL. Mostly it has the
- * same edges. */
+/* `before` is the same site in the previous table or row, or NULL. It usually has the same edges.
+ */
 static int make_buckets(struct steer_site_family *family, unsigned n_answers,
 			const struct steer_site_family *before)
 {
@@ -294,10 +294,10 @@ static int make_buckets(struct steer_site_family *family, unsigned n_answers,
 	return 0;
 }
 
-/* ---- which region comes first in a bucket -------------------------------------------------- */
+/* ---- the regions of each bucket ---- */
 
-/* The shares of those that are down go to the others as their weights are. Regions of weight 0 get
- * negative scores: they come last, and share their clients equally. */
+/* The share of a region that is down goes to the others in proportion to their weights. Regions of
+ * weight 0 get negative scores: they come last, and share their clients equally. */
 static void fill_order(const struct steer_conf *conf, const struct steer_name_conf *name,
 		       unsigned bucket, uint8_t *order)
 {
@@ -365,7 +365,7 @@ static bool is_empty(const struct steer_table *table, const struct steer_row *ro
 	return !steer_has_family(table, row, STEER_A) && !steer_has_family(table, row, STEER_AAAA);
 }
 
-/* Adds the addresses of excluded edges, which fill() does not see. */
+/* Counts the addresses of excluded edges, which fill_site() does not see. */
 static void count_excluded(struct steer_site *site, const struct crew *crew, const char *service)
 {
 	for (size_t i = crew->n; i < crew->n + crew->n_excluded; i++) {
@@ -385,7 +385,7 @@ static bool any_is_ipv4(const struct addr *addresses, size_t n,
 	return false;
 }
 
-/* Tells a region whose IPv4 addresses have failed from one that was built without any. */
+/* Distinguishes a region whose IPv4 addresses have failed from one that never had any. */
 static void note_lost_ipv4(const struct steer_table *table, size_t name, uint8_t index)
 {
 	struct steer_site *site = &table->rows[name].sites[index];
@@ -405,7 +405,6 @@ static void note_lost_ipv4(const struct steer_table *table, size_t name, uint8_t
 	}
 }
 
-/* Each region has a site of its own, but where all answer together. */
 static int fill_sites(struct steer_table *table, size_t name, const struct steer_row *before)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
@@ -422,7 +421,7 @@ static int fill_sites(struct steer_table *table, size_t name, const struct steer
 			       table->course->crews[conf->regions[i]].now, conf->service);
 		note_lost_ipv4(table, name, conf->regions[i]);
 	}
-	if (is_empty(table, row)) { /* resolvers would keep "it has no address" for long */
+	if (is_empty(table, row)) { /* resolvers would cache NODATA for too long */
 		row->known = 0;
 		row->fail_open = false;
 	}

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * table: what a steer table is made of. For steer/ alone: table.c builds it, steer.c chooses from
- * it, explain.c tells of it.
+ * table: the layout of a steer table, private to gtm/steer.
  *
- * A *site* is one region for one steered name. Its edges stand in one list a family (A, AAAA), and
- * a small table of buckets says, for each hash of a client prefix, which edges come first: weighted
- * rendezvous, worked out when the table is built, so that an edge that leaves moves its own clients
- * alone.
+ * A *site* is one region for one steered name. It has a list of edges for each family (A, AAAA),
+ * and a table of buckets that maps the hash of a client prefix to edges. Buckets are filled at
+ * build time by weighted rendezvous hashing, so an edge that leaves moves only its own clients.
  */
 #pragma once
 
@@ -16,12 +14,12 @@ enum { STEER_BUCKETS = 512, STEER_MAX_EDGES = 4096, STEER_N_FAMILIES = 2 };
 enum steer_family { STEER_A, STEER_AAAA };
 
 struct steer_edge {
-	const char *name; /* of the member, or the address's text for a static one */
+	const char *name; /* of the member, or "static" */
 	struct addr addr;
-	uint32_t weight; /* its capacity; 1 where none is said */
+	uint32_t weight; /* its capacity; 1 if it declares none */
 	uint64_t id_hash;
 	struct rr_image *image;            /* owned */
-	const struct rr_image *signatures; /* of it alone; the keeper's */
+	const struct rr_image *signatures; /* of this record alone; belongs to `owner` */
 };
 
 struct steer_site_family {
@@ -29,40 +27,40 @@ struct steer_site_family {
 	size_t n_edges;
 	uint16_t *buckets; /* owned: STEER_BUCKETS rows of n_picks edge indexes */
 	size_t n_picks;
-	const struct rr_image **signatures; /* owned; one a bucket, where n_picks > 1 */
+	const struct rr_image **signatures; /* owned; one for each bucket, if n_picks > 1 */
 };
 
 struct steer_signed {
 	struct rr_image *image;            /* owned */
-	const struct rr_image *signatures; /* the keeper's */
+	const struct rr_image *signatures; /* belongs to the table's `owner` */
 };
 
 struct steer_hints {
 	struct steer_signed *records; /* owned */
 	size_t n;
-	uint16_t *buckets; /* owned: which of them each has; NULL: there are none */
+	uint16_t *buckets; /* owned: an index into `records` for each bucket; NULL: no records */
 };
 
 struct steer_site {
 	struct steer_site_family families[STEER_N_FAMILIES];
 	struct steer_hints hints; /* HTTPS records, where the name has them */
-	uint16_t n_refused;       /* addresses claimed that the configuration does not allow */
+	uint16_t n_refused;       /* published addresses that the configuration does not allow */
 	bool has_lost_ipv4;       /* it has IPv4 addresses, and all are out of service */
 };
 
 struct steer_row {                /* one steered name */
-	struct steer_site *sites; /* owned; one a region, and behind them all in one (STEER_ALL) */
-	uint8_t *orders;          /* owned; of regions, one a bucket (STEER_WEIGHTED) */
-	const struct standing *standings; /* the course's; one a region */
+	struct steer_site *sites; /* owned; one for each region, then a pooled one (STEER_ALL) */
+	uint8_t *orders;          /* owned; a ranking of regions for each bucket (STEER_WEIGHTED) */
+	const struct standing *standings; /* in the decision; one for each region */
 	uint32_t ttl_s;
 	struct rr_image *fallback[STEER_N_FAMILIES][STEER_MAX_ANSWERS]; /* owned */
 	size_t n_fallback[STEER_N_FAMILIES];
 	const struct rr_image *fallback_signatures[STEER_N_FAMILIES];
-	struct steer_signed fallback_hints; /* of these; also when no region has an address */
-	const struct zone_node *deniers[STEER_N_FAMILIES]; /* the keeper's; NULL: the zone's own */
-	bool may_have[STEER_N_FAMILIES]; /* by the configuration, whatever is up */
+	struct steer_signed fallback_hints; /* also used when no region has an address */
+	const struct zone_node *deniers[STEER_N_FAMILIES]; /* the owner's; NULL: the zone's */
+	bool may_have[STEER_N_FAMILIES]; /* by the configuration, regardless of health */
 	region_set known;                /* those of its regions that have the service */
-	bool is_spilled;                 /* some region admits only a part of those who come */
+	bool is_spilled;                 /* a region admits only some of its clients */
 	bool fail_open;                  /* no region was up: all count as up */
 };
 
@@ -71,8 +69,8 @@ struct steer_table {
 	uint32_t kind;
 	const struct steer_conf *conf;
 	struct course *course;   /* a reference */
-	struct snapshot *keeper; /* a reference: whose signatures are used; NULL: nobody's */
-	uint8_t everywhere;      /* the site behind those of the regions */
+	struct snapshot *keeper; /* a reference that keeps the signatures alive; or NULL */
+	uint8_t everywhere;      /* the index of the pooled site */
 	struct steer_row *rows;  /* owned; conf->n_names */
 };
 
@@ -83,10 +81,10 @@ static inline size_t steer_site_n_edges(const struct steer_site *site)
 	return site->families[STEER_A].n_edges + site->families[STEER_AAAA].n_edges;
 }
 
-/* Does the configuration give the region an address of that family, or allow its edges one? */
+/* True if the configuration gives the region an address of that family, or allows its edges one. */
 bool steer_region_may_have(const struct steer_region_conf *region, enum steer_family family);
 
-/* The HTTPS records of a row whose sites are filled. Errors: -ENOMEM. */
+/* Builds the HTTPS records of a row whose sites are filled. Errors: -ENOMEM. */
 int steer_hints_make(const struct steer_table *table, size_t name);
 void steer_hints_free(struct steer_hints *hints);
 
@@ -96,21 +94,19 @@ static inline unsigned steer_bucket(const struct client_net *client)
 {
 	return (unsigned)(steer_hash(client) % STEER_BUCKETS);
 }
-/* What it has drawn at a region, under 1,000: it is admitted where that is under the share. */
+/* A value from 0 to 999. The region admits the client if it is below the admitted permille. */
 unsigned steer_lot(uint64_t client_hash, const struct steer_region_conf *region);
 
-/* How a client came to its region. */
 struct steer_route {
 	int region;         /* -1: none. It may have no address of the family: NODATA */
-	uint8_t scope_bits; /* inside which all come there, in the family's own counting */
+	uint8_t scope_bits; /* the prefix length within which all clients get this region */
 	enum steer_by { STEER_BY_OVERRIDE, STEER_BY_PIN, STEER_BY_TRIAL, STEER_BY_POLICY } by;
-	struct span order; /* the regions that were tried for that */
+	struct span order; /* the regions that were tried */
 };
 struct steer_route steer_route(const struct steer_table *table, size_t name,
 			       enum steer_family family, const struct client_net *client);
-/* Has any region an address of that family? */
+/* True if any region has an address of that family. */
 bool steer_has_family(const struct steer_table *table, const struct steer_row *row,
 		      enum steer_family family);
 
-/* Appends a step to `explain` for each of the name's addresses that fails its probe. */
 void steer_explain_unreachable(json_t *steps, const struct steer_table *table, size_t name);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * table_sign: signatures for all that a table may answer, so that a query only copies. Where an
- * answer has one address, its edge has the signature; where it has several, each bucket has that of
- * its choice.
+ * table_sign: signs every answer of a table in advance (DNSSEC), so that a query only copies. A
+ * single address has its signature in its edge; an answer of several has it in its bucket.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -55,14 +54,14 @@ static int sign_fallback(const struct steer_signer *signer, size_t name, struct 
 	return err_pass(r);
 }
 
-/* Has the name an address of that family for anybody? */
+/* True if the name has an address of that family for any client. */
 static bool has_family(const struct steer_table *table, const struct steer_row *row,
 		       enum steer_family family)
 {
 	return row->known ? steer_has_family(table, row, family) : row->n_fallback[family] > 0;
 }
 
-/* May some client get NODATA for that family? */
+/* True if some client may get NODATA for that family. */
 static bool is_denied(const struct steer_table *table, const struct steer_row *row,
 		      enum steer_family family)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * table_status: how a table stands, for /status, and what has changed, for the log.
+ * table_status: reports a table's state for /status, and logs regions going down and up.
  */
 #include "core/log/log.h"
 #include "gtm/steer/table.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * warnings: see the header. The search for a similar name is slow, so it runs only for the warnings
- * that are shown, and over a bounded number of names.
+ * warnings: the search for a similar name is slow, so it runs only for the warnings that are shown,
+ * and over a bounded number of names.
  */
 #include "gtm/steer/warnings.h"
 
