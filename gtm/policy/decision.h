@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "gtm/policy/error_status.h"
+#include "gtm/policy/error_limit.h"
 #include "gtm/policy/flow_model.h"
 #include "gtm/policy/region_health.h"
 

@@ -266,3 +266,74 @@ void error_limit_adopt(struct error_limit *limit, const struct errors_conf *conf
 		.step_at = mono_add_ms(now, conf->hold_ms),
 	};
 }
+
+/* ---- status as text and JSON ---- */
+
+static const struct {
+	const char *word, *reason;
+} states[] = {
+	[ERRORS_FEW] = { "below-threshold", "too few requests fail, or not for long enough" },
+	[ERRORS_ONE_NETWORK] = { "one-network", "the failures come from a single client network" },
+	[ERRORS_ONE_PATH] = { "one-path", "one path fails while other requests succeed" },
+	[ERRORS_EVERYWHERE] = { "no-better-region",
+				"no other region has a clearly lower error rate" },
+	[ERRORS_OVER_CAPACITY] = { "over-capacity",
+				   "it is over its capacity, and spillover relieves it" },
+	[ERRORS_LIMITED] = { "limited", NULL },
+	[ERRORS_RETURNING] = { "returning", NULL },
+};
+
+static void describe(const struct error_status *status, char *text, size_t max)
+{
+	const struct error_evidence *evidence = &status->evidence;
+	char others[64] = "";
+
+	if (evidence->others_permille >= 0)
+		snprintf(others, sizeof(others), ", against %.1f%% in other regions",
+			 evidence->others_permille / 10.0);
+	else if (status->shed_permille)
+		snprintf(others, sizeof(others), ", while other regions were idle");
+	if (!evidence->requests)
+		snprintf(text, max, "requests failed before this GTM started");
+	else
+		snprintf(text, max,
+			 "%.0f%% of requests failed (%u of %u sampled in %d s, from %u client "
+			 "network%s)%s",
+			 100.0 * evidence->failures / evidence->requests, evidence->failures,
+			 evidence->requests, ERROR_WINDOW_S, evidence->n_networks,
+			 evidence->n_networks == 1 ? "" : "s", others);
+}
+
+const char *error_status_text(const struct error_status *status, char text[ERROR_TEXT_MAX])
+{
+	char numbers[ERROR_TEXT_MAX / 2];
+
+	MUST(status->state != ERRORS_NONE);
+	describe(status, numbers, sizeof(numbers));
+	if (states[status->state].reason)
+		snprintf(text, ERROR_TEXT_MAX, "%s; no client is moved: %s", numbers,
+			 states[status->state].reason);
+	else
+		snprintf(text, ERROR_TEXT_MAX, "%s; %s %d%% of its clients%s", numbers,
+			 status->state == ERRORS_RETURNING ? "returning in steps, now at"
+							   : "it keeps",
+			 (ALL_PERMILLE - status->shed_permille) / 10,
+			 status->is_capped ? ", the least that steering.errors.max_capacity allows"
+					   : "");
+	return text;
+}
+
+json_t *error_status_to_json(const struct error_status *status)
+{
+	const struct error_evidence *evidence = &status->evidence;
+
+	if (status->state == ERRORS_NONE)
+		return NULL;
+	return json_pack("{s:s, s:i, s:I, s:I, s:i, s:o}", "state", states[status->state].word,
+			 "keeps_pct", (ALL_PERMILLE - status->shed_permille) / 10, "requests",
+			 (json_int_t)evidence->requests, "failures", (json_int_t)evidence->failures,
+			 "networks", (int)evidence->n_networks, "other_regions_pct",
+			 evidence->others_permille < 0
+				 ? json_null()
+				 : json_real(evidence->others_permille / 10.0));
+}

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "core/base/json.h"
 #include "gtm/policy/error_rate.h"
 
 /* The TTL of answers with a region on trial, which limits what a failed trial costs a client. */
@@ -60,3 +61,31 @@ struct error_evidence error_evidence_of(const struct error_rate *rate,
  * from the moment when all were moved, with the longest wait. */
 int64_t error_limit_return_ms(const struct error_limit *limit, const struct errors_conf *conf,
 			      uint32_t ttl_s, mono_t now);
+
+/* How steering responded to a region's failed requests, for the operator. Any thread. */
+enum error_state {
+	ERRORS_NONE,
+	/* Requests fail, and no client is moved: */
+	ERRORS_FEW,
+	ERRORS_ONE_NETWORK,
+	ERRORS_ONE_PATH,
+	ERRORS_EVERYWHERE,
+	ERRORS_OVER_CAPACITY,
+	/* Clients are moved: */
+	ERRORS_LIMITED,
+	ERRORS_RETURNING,
+};
+
+struct error_status {
+	enum error_state state;
+	uint16_t shed_permille;
+	bool is_capped; /* by `steering.errors.max_capacity` */
+	bool is_on_trial;
+	struct error_evidence evidence; /* while clients are moved: of the last cut */
+};
+
+enum { ERROR_TEXT_MAX = 384 };
+/* Writes a sentence without a full stop into `text`, and returns it. Not for ERRORS_NONE. */
+const char *error_status_text(const struct error_status *status, char text[ERROR_TEXT_MAX]);
+/* Returns NULL for ERRORS_NONE. */
+json_t *error_status_to_json(const struct error_status *status);

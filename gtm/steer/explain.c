@@ -7,6 +7,8 @@
 #include "gtm/policy/error_limit.h"
 #include "gtm/steer/table.h"
 
+enum { MAX_PROBE_STEPS = 20 };
+
 __attribute__((format(printf, 3, 4))) static void add_step(json_t *steps, const char *step,
 							   const char *fmt, ...)
 {
@@ -171,6 +173,25 @@ static void explain_standing(json_t *steps, const struct steer_region_conf *regi
 			 selection_text(standing, steer_lot(steer_hash(client), region)));
 }
 
+static void explain_unreachable(json_t *steps, const struct steer_table *table, size_t name)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	const struct unreachable *set = table->course->unreachable;
+	char text[UNREACHABLE_TEXT_MAX];
+	size_t n = 0;
+
+	for (size_t i = 0; set && i < set->n; i++) {
+		const struct unreachable_address *address = &set->all[i];
+		uint8_t region = ground_region(table->conf->ground, span_str(address->region));
+
+		if (region != NO_REGION && (table->rows[name].known & region_bit(region)) &&
+		    unreachable_applies(set, address, conf->service) && n++ < MAX_PROBE_STEPS)
+			add_step(steps, "probe", "%s", unreachable_text(address, text));
+	}
+	if (n > MAX_PROBE_STEPS)
+		add_step(steps, "probe", "and %zu more", n - MAX_PROBE_STEPS);
+}
+
 static void explain_sites(json_t *steps, const struct steer_table *table, size_t name,
 			  const struct client_net *client, enum steer_by by)
 {
@@ -181,7 +202,7 @@ static void explain_sites(json_t *steps, const struct steer_table *table, size_t
 	for (size_t i = 0; i < conf->n_regions; i++)
 		explain_standing(steps, &table->conf->regions[conf->regions[i]],
 				 &row->standings[conf->regions[i]], draws ? client : NULL);
-	steer_explain_unreachable(steps, table, name);
+	explain_unreachable(steps, table, name);
 	if (table->course->is_cut_off)
 		add_step(steps, "fail-static",
 			 "this GTM is cut off from most regions, and uses their last known state");

@@ -108,5 +108,3 @@ struct steer_route steer_route(const struct steer_table *table, size_t name,
 /* True if any region has an address of that family. */
 bool steer_has_family(const struct steer_table *table, const struct steer_row *row,
 		      enum steer_family family);
-
-void steer_explain_unreachable(json_t *steps, const struct steer_table *table, size_t name);
