@@ -6,6 +6,7 @@
 #include "gtm/policy/error_limit.h"
 
 #include <math.h>
+#include <stdio.h>
 
 #include "core/base/obj.h"
 #include "gtm/policy/region_health.h"

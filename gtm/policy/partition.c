@@ -42,7 +42,8 @@ bool edge_is_excluded(const struct view_member *edge, const struct steer_region_
 		if (prefixes_have(region->addresses, region->n_addresses, &edge->addresses[i]))
 			return false;
 	}
-	return edge->n_addresses || edge_has_node_fact(edge);
+	/* The version and the addresses arrive in one gossip fact. */
+	return edge->n_addresses || (edge->version && edge->version[0]);
 }
 
 static bool is_edge_of(const struct view_member *member, const struct steer_region_conf *region)

@@ -20,11 +20,6 @@ struct crew {
 struct crew *crew_ref(struct crew *crew); /* both accept NULL */
 void crew_unref(struct crew *crew);
 
-/* The version and the addresses arrive in one gossip fact. */
-static inline bool edge_has_node_fact(const struct view_member *edge)
-{
-	return edge->version && edge->version[0];
-}
 /* True if the edge has published its addresses and DNS may answer with none of them. Always false
  * in a region with static addresses, whose edges may be behind a load balancer. */
 bool edge_is_excluded(const struct view_member *edge, const struct steer_region_conf *region);

@@ -12,7 +12,7 @@
 #include "gtm/proximity/client_subnet.h"
 #include "gtm/proximity/coordinates.h"
 
-enum { GEO_MAX_PATH = 8, GEO_MAX_REGIONS = 64 };
+enum { GEO_MAX_REGIONS = 64 };
 
 struct geo_conf {
 	const char *database;
