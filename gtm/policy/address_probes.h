@@ -16,8 +16,7 @@ struct reachability;
 int reachability_new(struct reachability **ret_reachability);
 void reachability_free(struct reachability *reachability);
 
-/* Call for each view and each new request; all arguments are borrowed for the call. Errors:
- * -ENOMEM; the previous summary stays. */
+/* Call for each view and request. Keeps no argument. Errors: -ENOMEM; the last summary stays. */
 int reachability_update(struct reachability *reachability, const struct reach_request *request,
 			const struct view *view, const struct verdict_conf *conf, mono_t now);
 
@@ -38,8 +37,7 @@ struct reachability_summary {
 };
 const struct reachability_summary *reachability_summary(const struct reachability *reachability);
 
-/* Saves and loads the targets that have been seen working or are removed. Saving appends to `out`.
- */
+/* The targets that have been seen working or are removed. Saving appends to `out`. */
 enum { REACHABILITY_MAX_SAVED_BYTES = 16 * 1024 * 1024 };
 void reachability_save(const struct reachability *reachability, struct buf *out);
 void reachability_load(struct reachability *reachability, struct span bytes, mono_t now);

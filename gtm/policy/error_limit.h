@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_limit: the share of its clients that a region with failing requests keeps. The share falls
- * at once and returns in steps; docs/guides/dns/error-steering.md has the rules. Pure; one thread
- * at a time.
+ * error_limit: the share of its clients that a region with failing requests keeps. It falls at once
+ * and returns in steps (docs/guides/dns/error-steering.md). Pure; one thread at a time.
  */
 #pragma once
 
@@ -45,8 +44,7 @@ struct error_limit_input {
 	const struct errors_conf *conf;
 	struct error_rate *rate;
 	const struct error_baseline *baseline;
-	bool is_over_capacity; /* by enough to explain its failures; capacity steering relieves it
-				*/
+	bool is_over_capacity; /* enough to explain its failures; spillover relieves it */
 	uint32_t ttl_s;
 	mono_t now;
 	int64_t elapsed_ms;

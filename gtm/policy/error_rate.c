@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * error_rate: a CUSUM test finds a region that fails, and a G-test compares it with the others.
- * Both count requests, so they decide at once under heavy traffic and wait for evidence under
- * light.
+ * Both count requests, so they decide at once under heavy traffic, and take longer under light.
  */
 #include "gtm/policy/error_rate.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * failed_addresses: a sorted array, searched once for each address of each service in a steering
- * step.
+ * failed_addresses: a sorted array, searched once per address and service in each steering step.
  */
 #include "gtm/policy/failed_addresses.h"
 

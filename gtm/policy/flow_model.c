@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * flow_model: an approximation is enough, because its error shows in the measured loads, and
- * spillover starts from those.
+ * flow_model: an approximation is enough, because spillover starts from the measured loads.
  */
 #include "gtm/policy/flow_model.h"
 

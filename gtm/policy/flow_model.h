@@ -44,8 +44,8 @@ void flow_init(struct flow *flow, const struct steer_conf *conf,
 /* The most common ranking among the clients of `home`; empty if the region is not in the model. */
 struct span flow_order_of(const struct flow *flow, uint8_t home);
 
-/* Adds `weight` times the share of each home's clients that reaches each region to shares[home *
- * n_regions + region]. */
+/* Adds each region's share of each home's clients, times `weight`, to shares[home * n_regions +
+ * region]. */
 void flow_add_shares(const struct flow *flow, const struct admits *admits, double weight,
 		     double *shares);
 /* The load that reaches each region, given the demand of each home. */

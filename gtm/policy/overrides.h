@@ -36,8 +36,7 @@ struct orders { /* zero-initialized */
 	uint64_t revision; /* incremented for each new override */
 };
 
-/* OVERRIDE_CLEAR for all services also ends the overrides for single services. Errors: -ENOBUFS if
- * MAX_OVERRIDES are in force. */
+/* Clearing all services also clears each single one. Errors: -ENOBUFS if the set is full. */
 int orders_give(struct orders *orders, const struct order *order, struct moment moment);
 /* True if an override exists for the region of `like`, and for its service if it names one. */
 bool orders_name(const struct orders *orders, const struct order *like);

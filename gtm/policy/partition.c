@@ -211,9 +211,8 @@ static struct peers count_peers(const struct contact *contact, const struct stee
 	return peers;
 }
 
-/* True if this GTM has contact with a region and is provably not isolated with it. Either it has
- * contact with another GTM, or with a region other than its own while it has lost no GTM outside
- * the silent regions. */
+/* True if this GTM reaches a region and is not isolated with it: it reaches another GTM, or it
+ * reaches a region other than its own and has lost no GTM outside the silent regions. */
 static bool has_witness(const struct contact *contact, const struct steer_conf *conf,
 			const struct view *view, const struct peers *peers)
 {

@@ -48,8 +48,7 @@ struct contact {
 	mono_t cut_off_at; /* when it was last cut off */
 };
 
-/* The struct starts zeroed, and serves one `conf`. `view` may be NULL. Errors: -ENOMEM; nothing has
- * changed then. */
+/* The struct starts zeroed, for one `conf`. `view` may be NULL. Errors: -ENOMEM, with no change. */
 int contact_look(struct contact *contact, const struct steer_conf *conf, struct view *view,
 		 mono_t now);
 /* True if no edge has fallen silent recently, so no partition can be starting. */

@@ -41,8 +41,7 @@ static const enum note pilot_notes[] = { NOTE_ORDERS, NOTE_GATES, NOTE_RESCUE };
 /* Adds where the decision sends a service's clients, in the format of flow_add_shares(). */
 void pilot_add_shares(struct pilot *pilot, size_t service, double *shares);
 
-/* The parts of the saved state: the first must not be lost, the second changes often, and the third
- * is large. */
+/* Saved apart: the first must not be lost, the second changes often, and the third is large. */
 enum logbook_part { LOGBOOK_ORDERS, LOGBOOK_GATES, LOGBOOK_LATENCY, N_LOGBOOK_PARTS };
 enum { LOGBOOK_MAX_BYTES = 1024 * 1024 * 1024 };
 /* Appends to `out`. Errors: -ENOMEM. */

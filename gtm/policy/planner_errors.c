@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * planner_errors: steering by error rate. Gives each site its region's error report, compares it
- * with the service's other regions, and lowers the share of clients that health and operators
- * allow.
+ * planner_errors: steering by error rate. Compares each site's error report with the service's
+ * other regions, and lowers the share of clients that health and operators allow.
  */
 #include "gtm/policy/planner_priv.h"
 

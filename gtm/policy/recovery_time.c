@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * recovery_time: runs a copy of the region's health state forward in time, so that the prediction
- * follows the same rules as steering.
+ * recovery_time: runs a copy of the region's health state forward in time, by steering's own rules.
  */
 #include "gtm/policy/recovery_time.h"
 

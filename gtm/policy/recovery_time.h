@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * recovery_time: predicts how long a working region needs to get all of its clients back. Pure. One
- * thread at a time.
+ * recovery_time: predicts when a region has all its clients back. Pure; one thread at a time.
  */
 #pragma once
 

@@ -206,8 +206,7 @@ static bool review_order(struct network *network, const struct ground *ground,
 	size_t n = ground->n_regions;
 	uint8_t *order = network->orders + way * n, better[NEAR_MAX_REGIONS];
 
-	/* Starts from the baseline, so that GTMs with equal readings agree despite their history.
-	 */
+	/* Starts from the baseline, so that GTMs with equal readings always agree. */
 	memcpy(better, orders_unmeasured(ground, network->key) + way * n, n);
 	if (evidence->measured)
 		evidence_rank(ground, evidence, way, better);

@@ -104,8 +104,7 @@ void evidence_rank(const struct ground *ground, const struct evidence *evidence,
 		double mine_ms = at_worst_ms[order[i]];
 		size_t to = i;
 
-		/* It may pass a region that it does not clearly beat, to overtake one that it does.
-		 */
+		/* It may pass a near-equal region to overtake a clearly slower one. */
 		for (size_t k = i - 1; k > 0 && mine_ms < at_worst_ms[order[k]]; k--)
 			to = mine_ms < to_beat_ms[order[k]] ? k : to;
 		move_up(order, i, to);

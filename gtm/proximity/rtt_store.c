@@ -270,8 +270,7 @@ static void review_block(struct survey *survey, struct block *block, const struc
 	block->n = n;
 }
 
-/* `under` is the network whose ranking covers `key` so far, or NULL. Returns the one that does now.
- */
+/* `under` is the network that ranks `key` so far, or NULL. Returns the one that does now. */
 static const struct network *paint(struct near_draft *draft, const struct ground *ground,
 				   net_key key, const struct network *speaker,
 				   const struct network *under)

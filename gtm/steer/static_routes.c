@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * static_routes: networks are in a prefix tree whose leaves hold the first matching route.
- * Countries are searched linearly.
+ * static_routes: a prefix tree holds the first route for each network; countries are scanned.
  */
 #include "gtm/steer/static_routes.h"
 

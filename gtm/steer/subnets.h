@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * subnets: finds a client subnet for each region, so that a drill can place its clients there. Any
- * thread.
+ * subnets: finds a client subnet for each region, where a drill places its clients. Any thread.
  */
 #pragma once
 

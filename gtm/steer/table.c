@@ -273,8 +273,7 @@ static bool draws_alike(const struct steer_site_family *a, const struct steer_si
 	return alike;
 }
 
-/* `before` is the same site in the previous table or row, or NULL. It usually has the same edges.
- */
+/* `before` is this site in the previous table or row, or NULL. It usually has the same edges. */
 static int make_buckets(struct steer_site_family *family, unsigned n_answers,
 			const struct steer_site_family *before)
 {
