@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * gtm_status: what the cluster makes of a fault, found by comparing each GTM's sights
- * (gtm/steer/status_brief.h). Pure.
+ * (gtm/steer/steer.h). Pure.
  */
 #pragma once
 

@@ -8,7 +8,7 @@
 
 #include "core/base/error.h"
 #include "gtm/control/address_health.h"
-#include "gtm/steer/status_brief.h"
+#include "gtm/steer/steer.h"
 #include "gtm/steer/warnings.h"
 
 static json_t *zones_json(const struct zone_set *zones)
