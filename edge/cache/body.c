@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * body: what readers of other threads see is ordered by `filled`: bytes and segments before it
- * stand, and the state is written behind it.
+ * body: `filled` publishes the body to other threads. Bytes and segments are written before it is
+ * raised, and the body's state is written after it.
  */
 #include "edge/cache/body.h"
 
@@ -11,10 +11,7 @@
 
 enum { SEGMENT_MIN_BYTES = 4 * 1024, SEGMENT_MAX_BYTES = 256 * 1024 };
 
-/* ---- segments ----------------------------------------------------------------------------------
- */
-
-/* A long chain is not to be a deep recursion. */
+/* Iterates, because recursion over a long list could overflow the stack. */
 static void segment_release(struct slice_owner *owner)
 {
 	struct cache_segment *segment = CONTAINER_OF(owner, struct cache_segment, owner);
@@ -28,7 +25,7 @@ static void segment_release(struct slice_owner *owner)
 	}
 }
 
-/* As large as all before it together, within bounds. */
+/* Each segment is as large as all earlier ones together, within bounds. */
 struct cache_segment *cache_segment_new(uint64_t filled)
 {
 	uint64_t size = MIN(MAX(filled, SEGMENT_MIN_BYTES), SEGMENT_MAX_BYTES);
@@ -43,8 +40,7 @@ struct cache_segment *cache_segment_new(uint64_t filled)
 	return segment;
 }
 
-/* ---- writing -----------------------------------------------------------------------------------
- */
+/* ---- writing --------------------------------------------------------------------------------- */
 
 void cache_writer_init(struct cache_writer *writer, struct cache_object *object)
 {
@@ -56,7 +52,7 @@ static void filled_add(struct cache_object *object, uint64_t n)
 	__atomic_store_n(&object->filled, object->filled + n, __ATOMIC_RELEASE);
 }
 
-/* The chain's hold on the new one goes with the old one, if nobody else holds that. */
+/* The list's reference to `next` ends with the previous segment, unless a reader holds that. */
 static void last_move(struct cache_writer *writer, struct cache_segment *next)
 {
 	struct cache_segment *before = writer->last;
@@ -131,7 +127,7 @@ bool cache_writer_end(struct cache_writer *writer)
 		cache_writer_break(writer);
 		return false;
 	}
-	if (!object->has_length) /* else it is read already */
+	if (!object->has_length) /* otherwise other threads already read `length` */
 		object->length = object->filled;
 	__atomic_store_n(&object->body, CACHE_BODY_WHOLE, __ATOMIC_RELEASE);
 	return true;
@@ -160,8 +156,7 @@ void cache_writer_fini(struct cache_writer *writer)
 	*writer = (struct cache_writer){ 0 };
 }
 
-/* ---- reading -----------------------------------------------------------------------------------
- */
+/* ---- reading --------------------------------------------------------------------------------- */
 
 void cache_reader_init(struct cache_reader *reader, struct cache_object *object, uint64_t from,
 		       uint64_t end)
@@ -194,7 +189,7 @@ void cache_reader_fini(struct cache_reader *reader)
 	*reader = (struct cache_reader){ 0 };
 }
 
-/* Goes on to the segment that holds the next byte, which is there. */
+/* Advances to the segment that holds the next byte, which must be available. */
 static void segment_seek(struct cache_reader *reader)
 {
 	while (reader->at - reader->segment_from >= reader->segment->size) {
@@ -208,7 +203,6 @@ static void segment_seek(struct cache_reader *reader)
 	}
 }
 
-/* One slice of what is there before `until`. */
 static void slice_push(struct cache_reader *reader, uint64_t until, struct chain *to)
 {
 	struct cache_object *object =
@@ -249,7 +243,7 @@ enum cache_read cache_reader_take(struct cache_reader *reader, struct chain *to)
 {
 	if (reader->coded)
 		return coded_take(reader, to);
-	/* The state first: whole, then all of it is there. */
+	/* The state is read first: if it is complete, `filled` is final. */
 	enum cache_body body = cache_object_body(reader->object);
 	uint64_t until = MIN(cache_body_filled(reader->object), reader->end);
 

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * body: the bytes of an object, written once by one thread, and read by any as they come: a writer,
- * and readers that hold what they are about to read.
+ * body: writes a cached object's body on one thread while any thread streams it to clients.
  *
- * Of a body without a known length every reader holds the segment that it is in, and each segment
- * the next. So an object that will not be stored after all can let go of its front, and what the
- * slowest reader has passed is freed.
+ * A body of unknown length is a list of segments. Each reader references its current segment, and
+ * each segment the next. An object that will not be stored can therefore release its first segment,
+ * which frees whatever the slowest reader has passed.
  */
 #pragma once
 
@@ -13,25 +12,24 @@
 
 struct cache_writer {
 	struct cache_object *object; /* borrowed */
-	struct cache_segment *last;  /* borrowed; NULL: in one piece */
-	uint64_t last_from;          /* its first byte's place */
-	bool released;               /* `last` is a reference of our own */
+	struct cache_segment *last;  /* borrowed; NULL: the body is contiguous */
+	uint64_t last_from;          /* body offset of `last` */
+	bool released;               /* the writer holds its own reference to `last` */
 };
 
 void cache_writer_init(struct cache_writer *writer, struct cache_object *object);
-/* Copies. Errors: -ENOMEM; -EOVERFLOW: more than was said. */
+/* Copies the bytes. Errors: -ENOMEM; -EOVERFLOW if they exceed the declared length. */
 int cache_writer_add(struct cache_writer *writer, struct span bytes);
-/* Before the end. Errors: -ENOMEM. */
+/* Must precede cache_writer_end(). Errors: -ENOMEM. */
 int cache_writer_trailers(struct cache_writer *writer, const struct http_head *trailers);
-/* It is whole. False: it is shorter than was said, and so it is broken. */
+/* Completes the body. Returns false, and aborts it, if it is shorter than declared. */
 bool cache_writer_end(struct cache_writer *writer);
 void cache_writer_break(struct cache_writer *writer);
-/* The object lets go of its front: nobody begins to read it any more. Without effect on a body in
- * one piece. */
+/* Releases the first segment, so no new reader can start. No effect on a contiguous body. */
 void cache_writer_release(struct cache_writer *writer);
-void cache_writer_fini(struct cache_writer *writer); /* a zeroed one is fine */
+void cache_writer_fini(struct cache_writer *writer); /* accepts a zeroed writer */
 
-/* One segment, empty, for a body of which so many bytes are there. NULL: no memory. */
+/* Returns an empty segment for a body that has `filled` bytes so far, or NULL without memory. */
 struct cache_segment *cache_segment_new(uint64_t filled);
 
 static inline uint64_t cache_body_filled(const struct cache_object *object)
@@ -39,26 +37,26 @@ static inline uint64_t cache_body_filled(const struct cache_object *object)
 	return __atomic_load_n(&object->filled, __ATOMIC_ACQUIRE);
 }
 
-/* A place in the body: [at, end) is to be read. One thread. */
+/* Reads the byte range [at, end) of a body. Used by one thread. */
 struct cache_reader {
 	struct cache_object *object;   /* a reference */
-	struct cache_segment *segment; /* a reference; NULL: in one piece */
+	struct cache_segment *segment; /* a reference; NULL: the body is contiguous */
 	uint64_t segment_from;
-	uint64_t at, end;          /* end: UINT64_MAX: whatever it will be */
-	struct cache_coded *coded; /* a reference: this is read, instead of the object's own body */
+	uint64_t at, end;          /* `end` is UINT64_MAX to read to the end */
+	struct cache_coded *coded; /* a reference; read instead of the object's body */
 };
-/* While it fills: under the lock of its flight. */
+/* While the object is filling, the caller must hold the lock of its in-flight fetch. */
 void cache_reader_init(struct cache_reader *reader, struct cache_object *object, uint64_t from,
 		       uint64_t end);
-/* The reference moves: from now on it reads this, from the beginning. */
+/* Takes over the reference, and restarts the reader at the beginning of the encoded body. */
 void cache_reader_set_coded(struct cache_reader *reader, struct cache_coded *coded);
-void cache_reader_fini(struct cache_reader *reader); /* a zeroed one is fine */
+void cache_reader_fini(struct cache_reader *reader); /* accepts a zeroed reader */
 
 enum cache_read {
-	CACHE_READ_FULL,   /* the chain is */
-	CACHE_READ_WAIT,   /* what is there was taken; more is to come */
-	CACHE_READ_END,    /* all was taken */
-	CACHE_READ_BROKEN, /* what is missing will not come */
+	CACHE_READ_FULL, /* the chain is full */
+	CACHE_READ_WAIT, /* all available bytes were read; more will arrive */
+	CACHE_READ_END,
+	CACHE_READ_BROKEN, /* the remaining bytes will never arrive */
 };
-/* Pushes what is there, by reference, and goes on behind it. */
+/* Appends the available bytes to the chain by reference, and advances the reader. */
 enum cache_read cache_reader_take(struct cache_reader *reader, struct chain *to);

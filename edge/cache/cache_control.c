@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cache_control: a list of directives, each a token with or without an argument, which is a token
- * or quoted (RFC 9111 5.2). Commas within quotes separate nothing.
+ * cache_control: each directive is a token with an optional argument, which is a token or a quoted
+ * string (RFC 9111 5.2). A comma inside quotes is not a separator.
  */
 #include "edge/cache/cache_control.h"
 
@@ -20,7 +20,7 @@ static const struct span time_names[] = {
 };
 
 struct directive {
-	struct span name, argument; /* the argument without its quotes */
+	struct span name, argument; /* the argument is unquoted */
 	bool has_argument, quoted;
 };
 
@@ -31,7 +31,7 @@ void cache_control_init(struct cache_control *control)
 		control->times_s[i] = CACHE_UNSAID;
 }
 
-/* Digits alone; anything else is 0: stale (RFC 9111 4.2.1). */
+/* Anything but digits gives 0, which makes the response stale (RFC 9111 4.2.1). */
 static int64_t seconds_read(struct span text)
 {
 	int64_t value = 0;
@@ -44,7 +44,7 @@ static int64_t seconds_read(struct span text)
 	return value;
 }
 
-/* Of two the one that lets less through: the lesser time, but for how fresh it must be. */
+/* Of duplicates the stricter applies: the larger min-fresh, and otherwise the smaller time. */
 static void time_take(struct cache_control *control, enum cache_time what, int64_t value_s)
 {
 	int64_t *time_s = &control->times_s[what];
@@ -55,7 +55,7 @@ static void time_take(struct cache_control *control, enum cache_time what, int64
 		*time_s = what == CACHE_MIN_FRESH ? MAX(*time_s, value_s) : MIN(*time_s, value_s);
 }
 
-/* Both lists count; two are rare, and then the directive without one says more than both. */
+/* A second list is rare. It sets the unqualified directive, which covers both lists. */
 static void fields_take(struct cache_control *control, enum cache_says what, struct span *fields,
 			struct span names)
 {
@@ -103,7 +103,6 @@ static void directive_take(struct cache_control *control, const struct directive
 	}
 }
 
-/* Up to the next comma that no quotes hold. */
 static struct span element_next(struct span *rest)
 {
 	bool quoted = false;
@@ -166,8 +165,8 @@ bool cache_control_names(struct span fields, struct span name)
 	return false;
 }
 
-/* RFC 9213 2.2: an integer for a time, true for what is said; of another type it was not said. The
- * last of a name counts (RFC 8941 3.2). */
+/* RFC 9213 2.2: a time must be an integer and a flag must be true; other types count as absent. The
+ * last duplicate wins (RFC 8941 3.2). */
 static void member_take(struct cache_control *control, const struct sf_member *member)
 {
 	control->any = true;

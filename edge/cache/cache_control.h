@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cache_control: what Cache-Control says, in requests and responses (RFC 9111 5.2), with
- * stale-while-revalidate and stale-if-error (RFC 5861), immutable (RFC 8246), and the targeted
- * fields that are structured (RFC 9213). Pure.
+ * cache_control: parses Cache-Control in requests and responses (RFC 9111 5.2), including
+ * stale-while-revalidate and stale-if-error (RFC 5861), immutable (RFC 8246) and targeted headers
+ * such as CDN-Cache-Control (RFC 9213). Pure.
  *
- * Lenient where being so is safe: of a directive that comes twice the stricter counts, and one
- * whose argument is no number counts as 0 seconds (RFC 9111 4.2.1). What is not known is passed
- * over.
+ * Parsing is lenient where that is safe. Of duplicate directives the stricter applies, a
+ * non-numeric argument counts as 0 seconds (RFC 9111 4.2.1), and unknown directives are ignored.
  */
 #pragma once
 
@@ -51,29 +50,29 @@ enum cache_time {
 };
 
 enum { CACHE_UNSAID = -1 };
-/* RFC 9111 1.2.2: what is larger counts as this; "max-stale" without a number, too. */
+/* The cap on delta-seconds (RFC 9111 1.2.2), and the value of "max-stale" without a number. */
 #define CACHE_FOREVER_S INT64_C(2147483648)
 
 struct cache_control {
-	uint32_t says;                  /* bits: 1 << enum cache_says */
-	int64_t times_s[CACHE_N_TIMES]; /* CACHE_UNSAID: not there */
-	struct span no_cache_fields;    /* of no-cache="a, b"; then CACHE_NO_CACHE is not said */
-	struct span private_fields;     /* of private="a, b", likewise */
-	bool any;                       /* a directive was there, known or not */
+	uint32_t says;                  /* bits: 1 << enum cache_flag */
+	int64_t times_s[CACHE_N_TIMES]; /* CACHE_UNSET if absent */
+	struct span no_cache_fields;    /* from no-cache="a, b", which does not set the flag */
+	struct span private_fields;     /* from private="a, b", which does not set the flag */
+	bool any;                       /* any directive was present, known or not */
 };
 
 void cache_control_init(struct cache_control *control);
-/* Reads all Cache-Control headers of a message. The spans point into them. */
+/* Parses all Cache-Control headers of a message. The spans point into them. */
 void cache_control_of(const struct http_head *head, struct cache_control *ret_control);
-/* One line's value, in addition to those before. The spans point into it. */
+/* Adds the directives of one header value. The spans point into it. */
 void cache_control_read(struct cache_control *control, struct span value);
-/* The same for a dictionary of RFC 8941 (CDN-Cache-Control). False: it is none, and must be passed
- * over as if it had not come (RFC 9213 2.1); nothing was taken. */
+/* Adds the directives of an RFC 8941 dictionary (CDN-Cache-Control). Returns false and changes
+ * nothing if it is malformed; the header must then be ignored (RFC 9213 2.1). */
 bool cache_control_read_targeted(struct cache_control *control, struct span value);
 
 static inline bool cache_control_says(const struct cache_control *control, enum cache_says what)
 {
 	return control->says >> what & 1;
 }
-/* Of a list as in no-cache="a, b": is the name in it, without case? */
+/* Returns whether a comma-separated list contains the name, ignoring case. */
 bool cache_control_names(struct span fields, struct span name);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_load: piece by piece, each asked for when the one before has been copied.
+ * disk_load: requests each block after the previous one has been copied.
  */
 #include "edge/cache/disk_load.h"
 
@@ -15,15 +15,15 @@
 struct cache_load {
 	uint32_t kind;
 	LIST_ENTRY(cache_load) link;
-	struct cache *cache; /* the flight's */
+	struct cache *cache; /* borrowed from `inflight` */
 	struct cache_flight *flight;
 	struct cache_key key;
 	struct loop *loop;
 	struct disk_read *read;      /* owned */
-	struct cache_object *object; /* a reference; NULL: its head has not come */
+	struct cache_object *object; /* a reference; NULL until the head has been read */
 	struct cache_writer writer;
 	bool sie_is_configured;
-	bool told; /* who waits knows of it */
+	bool told; /* the waiters have been given the object */
 	uint8_t text[];
 };
 
@@ -45,7 +45,7 @@ static void load_free(struct cache_load *load)
 	OBJ_FREE(load);
 }
 
-/* Nothing that serves: who waits looks again. `drop`: it is not to be found again. */
+/* Makes the waiters repeat their lookup. `drop` also deletes the record from the disk. */
 static void load_fail(struct cache_load *load, bool drop)
 {
 	const struct disk_id id = cache_record_id(load->key.text);
@@ -61,7 +61,6 @@ static void load_fail(struct cache_load *load, bool drop)
 	load_free(load);
 }
 
-/* All of it is in memory. */
 static void load_end(struct cache_load *load)
 {
 	int64_t now_s = loop_wall_s(load->loop);
@@ -79,9 +78,6 @@ static void load_end(struct cache_load *load)
 	load_free(load);
 }
 
-/* ---- the head ----------------------------------------------------------------------------------
- */
-
 static int object_make(struct cache_load *load, const struct cache_record *record,
 		       const struct disk_piece *piece)
 {
@@ -91,7 +87,7 @@ static int object_make(struct cache_load *load, const struct cache_record *recor
 		.hash = load->key.hash,
 		.url_hash = load->key.url_hash,
 		.stamp = piece->stamp,
-		/* A clock that was set back does not make it newer than what is asked for now. */
+		/* The cap keeps it older than new fetches even if the clock was set back. */
 		.begun = MIN(record->begun, cache_moment(load->cache)),
 		.n_tags = record->n_tags,
 		.life = record->life,
@@ -140,7 +136,7 @@ static bool is_fresh(const struct cache_load *load)
 	return reuse_judge(&life, loop_wall_s(load->loop), NULL) == REUSE_FRESH;
 }
 
-/* False: the load has failed and is no more. */
+/* Returns false if the load has failed and been freed. */
 static bool head_take(struct cache_load *load, const struct disk_piece *piece)
 {
 	struct cache_record record;
@@ -160,7 +156,7 @@ static bool head_take(struct cache_load *load, const struct disk_piece *piece)
 	}
 	if (!cache_flight_reserve(load->flight, piece->body_bytes) ||
 	    object_make(load, &record, piece) < 0) {
-		load_fail(load, true); /* it would be so the next time, too */
+		load_fail(load, true); /* the next load would fail too */
 		return false;
 	}
 	if (cache_judge(load->cache, load->object, loop_wall_s(load->loop)) == PURGE_HARD ||
@@ -174,15 +170,12 @@ static bool head_take(struct cache_load *load, const struct disk_piece *piece)
 	return true;
 }
 
-/* ---- the body ----------------------------------------------------------------------------------
- */
-
 static void on_piece(void *arg, const struct disk_piece *piece)
 {
 	struct cache_load *load = OBJ_CAST(struct cache_load, arg, LOAD_KIND);
 
 	if (piece->result != DISK_READ_OK) {
-		load_fail(load, false); /* the disk knows what it has not */
+		load_fail(load, false); /* the disk store drops corrupt records itself */
 		return;
 	}
 	if (!load->object && !head_take(load, piece))

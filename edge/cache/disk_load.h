@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_load: what stands on disk comes back into memory, as a flight like any other: who asks
- * meanwhile waits for it, and reads it as it comes. What is not fresh any more is brought whole
- * before anybody hears of it, for an origin is asked about it next.
+ * disk_load: loads an object from the disk cache into memory. A load is an in-flight fetch, so
+ * concurrent requests join it and stream the body as it arrives. A stale object is loaded
+ * completely before they are woken, because it is revalidated next.
  *
- * On one worker's thread, which must not close its mailbox before cache_loads_stop().
+ * Runs on one worker's thread, which must call cache_loads_stop() before closing its mailbox.
  */
 #pragma once
 
@@ -14,16 +14,16 @@ struct cache_load;
 LIST_HEAD(cache_loads, cache_load);
 
 struct cache_load_setup {
-	struct cache_flight *flight; /* the reference moves */
+	struct cache_flight *flight; /* the load takes over the reference */
 	struct cache_key key;        /* copied */
-	struct loop *loop;           /* asked for the time */
-	struct mailbox *mailbox;     /* of this thread */
-	struct cache_loads *loads;   /* where it is listed meanwhile */
+	struct loop *loop;           /* supplies the time */
+	struct mailbox *mailbox;     /* of the calling thread */
+	struct cache_loads *loads;   /* lists the load while it runs */
 	bool sie_is_configured;      /* the route sets `stale_if_error` */
 };
 
-/* Might it be there? No I/O. */
+/* Returns whether the key may be on disk. Does no I/O. */
 bool cache_load_can(struct cache *cache, const struct cache_key *key);
-/* Begins. False: it is not there, or cannot be read now; the flight is still the caller's. */
+/* Returns false if the record is missing or unreadable now; the caller then keeps `inflight`. */
 bool cache_load_begin(const struct cache_load_setup *setup);
 void cache_loads_stop(struct cache_loads *loads);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_record: numbers of fixed size, then the runs that they count.
+ * disk_record: a fixed-size prefix, then the variable-length parts whose lengths it gives.
  */
 #include "edge/cache/disk_record.h"
 
@@ -9,7 +9,7 @@
 
 enum { VERSION = 2 };
 
-/* As it lies there; no padding, whatever the compiler. */
+/* The stored layout. It has no padding with any compiler. */
 struct fixed {
 	uint32_t version;
 	uint32_t says;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_record: an object as it stands on disk: all but its body in one run of bytes, the head of a
- * disk's record. Read back on the machine that wrote it, and trusted for nothing: what a disk says
- * is checked as what a stranger says.
+ * disk_record: serializes everything of an object except its body into the head of a disk record.
+ * Records are read on the machine that wrote them, but validated like untrusted input.
  */
 #pragma once
 
@@ -10,26 +9,26 @@
 #include "edge/cache/disk/disk.h"
 #include "edge/cache/object.h"
 
-/* By its key. An id proves nothing: whoever reads a record compares the key. */
+/* Hashes a key. Ids can collide, so the reader of a record must compare the key. */
 struct disk_id cache_record_id(struct span key);
 
-/* Appends; look at out->failed. */
+/* Appends to `out`; check out->failed. */
 void cache_record_write(const struct cache_object *object, struct buf *out);
 
-/* The same for what responses of a URL vary by: names as in cache_vary_names(). */
+/* Appends a record of a URL's Vary names, in the form of cache_vary_names(). */
 void cache_record_write_vary(struct span key, struct span names, struct buf *out);
 
-/* What was read. The spans are in the run. */
+/* A parsed record. The spans point into the input. */
 struct cache_record {
 	struct span key;
 	uint32_t url_len;
 	struct reuse_life life;
 	uint64_t begun;
-	uint16_t status; /* 0: of a URL's names: they are in `head` */
+	uint16_t status; /* 0: a Vary record, with the names in `head` */
 	uint16_t n_tags;
-	struct span tags;     /* numbers, perhaps not aligned */
-	struct span head;     /* packed, not looked into */
-	struct span trailers; /* likewise; empty: none */
+	struct span tags;     /* uint32_t hashes, possibly unaligned */
+	struct span head;     /* packed headers, not yet validated */
+	struct span trailers; /* packed, not yet validated; may be empty */
 };
-/* False: it is none that this version has written. */
+/* Returns false if the record is malformed or has another version. */
 bool cache_record_read(struct span run, struct cache_record *ret_record);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * encoded: at a level that costs some ten milliseconds a megabyte: it is done once.
+ * encoded: the level costs about 10 ms per megabyte, which is paid only once per body.
  */
 #include "edge/cache/encoded.h"
 
@@ -13,7 +13,7 @@ static void release(struct slice_owner *owner)
 {
 	struct cache_coded *coded = CONTAINER_OF(owner, struct cache_coded, owner);
 
-	cache_coded_unref(coded->next); /* there are no more than there are codings */
+	cache_coded_unref(coded->next); /* recursion is bounded by the number of codings */
 	free(coded);
 }
 
@@ -22,7 +22,7 @@ static void coder_drop(struct coder **coder)
 	coder_free(*coder);
 }
 
-/* All of the body. CODER_FULL: there is no room for what comes of it. */
+/* Encodes the whole body. Returns ENCODER_FULL if the output does not fit. */
 static int code(struct coder *coder, struct coder_io *io)
 {
 	enum coder_want want = CODER_TAKE;

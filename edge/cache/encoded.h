@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * encoded: a body in a content coding, made once out of an object's own and kept beside it. Counted
- * atomically; immutable; any thread.
+ * encoded: a compressed copy of a cached body, made once and stored with the object. It is
+ * immutable and atomically reference-counted, so any thread may use it.
  */
 #pragma once
 
@@ -10,15 +10,15 @@
 
 struct cache_coded {
 	struct slice_owner owner;
-	struct cache_coded *next; /* a reference: the same body in another coding; NULL: none */
-	uint64_t length;          /* 0: it would not be smaller */
+	struct cache_coded *next; /* a reference to the next content coding, or NULL */
+	uint64_t length;          /* 0: compression would not save enough */
 	enum coding coding;
 	uint8_t bytes[];
 };
 
-/* Of a body of so many bytes in one piece. One reference is the caller's. Errors: -ENOMEM, -EIO. */
+/* Compresses `body`. The caller owns one reference. Errors: -ENOMEM, -EIO. */
 int cache_coded_new(enum coding coding, struct span body, struct cache_coded **ret_coded);
-static inline void cache_coded_unref(struct cache_coded *coded) /* NULL is fine */
+static inline void cache_coded_unref(struct cache_coded *coded) /* accepts NULL */
 {
 	if (coded)
 		slice_owner_unref(&coded->owner);

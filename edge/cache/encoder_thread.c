@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * encoder_thread: a mail for each body to be coded. The thread begins with the first.
+ * encoder_thread: each body to compress is one mail. The first one starts the thread.
  */
 #include "edge/cache/encoder_thread.h"
 
@@ -18,7 +18,7 @@ struct code_mail {
 	enum coding coding;
 };
 
-/* Room in one piece for a body that is in segments. NULL: no memory. */
+/* Returns a contiguous copy of a segmented body, or NULL without memory. */
 static uint8_t *body_join(struct cache_object *object)
 {
 	struct cache_reader reader;
@@ -56,7 +56,7 @@ static void on_code(struct mail *mail, bool dropped)
 	struct cache_coded *coded = NULL;
 
 	if (!dropped && object_code(object, order->coding, &coded) == 0) {
-		coded->next = object->coded; /* nobody else adds to it */
+		coded->next = object->coded; /* only this thread adds to the list */
 		__atomic_store_n(&object->coded, coded, __ATOMIC_RELEASE);
 		cache_grew(order->cache, &object->item, sizeof(*coded) + coded->length);
 	}
@@ -65,7 +65,7 @@ static void on_code(struct mail *mail, bool dropped)
 	free(order);
 }
 
-/* Begun once. NULL: it could not be. */
+/* Starts the thread on the first call. Returns NULL if that failed. */
 static struct mailbox *coder_mailbox(struct cache *cache)
 {
 	pthread_mutex_lock(&cache->coder_lock);
@@ -83,7 +83,7 @@ static struct mailbox *coder_mailbox(struct cache *cache)
 	return runs ? &cache->coder.mailbox : NULL;
 }
 
-/* Nobody else asks for the same. */
+/* Queues at most one job per object and coding. */
 static void ask(struct cache *cache, struct cache_object *object, enum coding coding)
 {
 	uint8_t bit = (uint8_t)(1u << coding);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * encoder_thread: the thread of a store that makes coded bodies. Whoever serves an object and finds
- * none asks for it, and does without; who comes later finds it. No worker waits.
+ * encoder_thread: compresses cached bodies on one background thread per store. The first request
+ * queues the job and is served without its result, so no worker waits.
  */
 #pragma once
 
@@ -10,9 +10,9 @@
 
 enum cache_coded_outcome {
 	CACHE_CODED_READY = 0,
-	CACHE_CODED_NONE = 1,    /* not yet: it is asked for, unless too much waits already */
-	CACHE_CODED_USELESS = 2, /* it would not be smaller */
+	CACHE_CODED_NONE = 1,    /* not ready; a job is queued unless the queue is full */
+	CACHE_CODED_USELESS = 2, /* compression would not save enough */
 };
-/* One reference is the caller's. The object is whole. Any thread. */
+/* The caller owns one reference to the result. The object must be complete. Any thread. */
 enum cache_coded_outcome cache_coded_get(struct cache *cache, struct cache_object *object,
 					 enum coding coding, struct cache_coded **ret_coded);

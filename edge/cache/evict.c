@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * evict: two queues and a memory of who went (Yang et al., SOSP 2023).
+ * evict: two FIFO queues and a ghost table (Yang et al., SOSP 2023).
  *
- * Ghosts stand in a table of sets of a few places; each has the number of its going, so that it
- * ages without being looked for, and the oldest of a set gives way.
+ * The ghost table is set-associative. Each ghost records the eviction count at its insertion, so it
+ * ages without being visited. A new ghost replaces the oldest of its set.
  */
 #include "edge/cache/evict.h"
 
@@ -12,17 +12,17 @@
 
 enum {
 	SMALL_PERCENT = 5,
-	ENOUGH_USES = 1, /* in the small queue, to go on to the main one */
+	ENOUGH_USES = 1, /* hits needed to move to the main queue */
 	WAYS = 4,
 	GHOSTS_PCT = 100,
-	GHOST_BYTES = 4096, /* of max_bytes, for one */
+	GHOST_BYTES = 4096, /* one ghost per this many bytes of max_bytes */
 	MIN_GHOSTS = 1024,
 	MAX_GHOSTS = 1 << 24,
 };
 
 struct evict_ghost {
 	uint32_t tag;
-	uint32_t went; /* its number */
+	uint32_t went; /* n_evicted at its insertion */
 };
 
 int evict_init(struct evict *evict, uint64_t max_bytes)
@@ -53,15 +53,12 @@ void evict_set_max(struct evict *evict, uint64_t max_bytes)
 	evict->max_bytes = max_bytes;
 }
 
-/* ---- ghosts ------------------------------------------------------------------------------------
- */
-
 static struct evict_ghost *set_of(struct evict *evict, uint64_t hash)
 {
 	return &evict->ghosts[(hash & (evict->n_ghosts - 1)) / WAYS * WAYS];
 }
 
-/* Never 0: that is an empty place. */
+/* Never returns 0, which marks an empty entry. */
 static uint32_t tag_of(uint64_t hash)
 {
 	return (uint32_t)(hash >> 32) | 1;
@@ -91,9 +88,6 @@ static bool ghost_take(struct evict *evict, uint64_t hash)
 	}
 	return false;
 }
-
-/* ---- queues ------------------------------------------------------------------------------------
- */
 
 static void enqueue(struct evict *evict, struct evict_item *item, enum evict_queue queue)
 {
@@ -125,7 +119,7 @@ void evict_grow(struct evict *evict, struct evict_item *item, uint64_t bytes)
 	evict->bytes[item->queue] += bytes;
 }
 
-/* The oldest of the small queue goes, or goes on. */
+/* Evicts the oldest item of the small queue, or promotes it and returns NULL. */
 static struct evict_item *small_next(struct evict *evict)
 {
 	struct evict_item *item = TAILQ_FIRST(&evict->lists[EVICT_SMALL]);
@@ -139,7 +133,7 @@ static struct evict_item *small_next(struct evict *evict)
 	return item;
 }
 
-/* The oldest of the main queue goes, or gets another round. */
+/* Evicts the oldest item of the main queue, or reinserts it and returns NULL. */
 static struct evict_item *main_next(struct evict *evict)
 {
 	struct evict_item *item = TAILQ_FIRST(&evict->lists[EVICT_MAIN]);

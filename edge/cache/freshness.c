@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * freshness: RFC 9111 4.2, line by line.
+ * freshness: a direct implementation of RFC 9111 4.2.
  */
 #include "edge/cache/freshness.h"
 
 #include "core/base/obj.h"
 #include "edge/http/date.h"
 
-/* A moment before all others, for what is no date. */
+/* Stands for an invalid date. */
 #define LONG_AGO_S INT64_C(0)
 
 static bool date_of(const struct http_head *head, enum http_name id, int64_t now_s, int64_t *ret_s)
@@ -17,7 +17,7 @@ static bool date_of(const struct http_head *head, enum http_name id, int64_t now
 	return field && http_date_parse(field->value, now_s, ret_s);
 }
 
-/* RFC 9111 5.1: of a list the first; what is no number counts as none. */
+/* RFC 9111 5.1: the first member of a list applies, and a non-numeric value is ignored. */
 static int64_t age_of(const struct http_head *head)
 {
 	const struct http_field *field = http_head_find(head, HTTP_NAME_AGE);
@@ -60,7 +60,7 @@ bool freshness_status_is_heuristic(uint16_t status)
 	return false;
 }
 
-/* -1: there is no ground for a guess. */
+/* Returns -1 if the heuristic does not apply. */
 static int64_t guess_s(const struct freshness *fresh, const struct freshness_heuristic *heuristic)
 {
 	bool allowed = freshness_status_is_heuristic(fresh->status) ||
@@ -97,7 +97,7 @@ int64_t freshness_initial_age_s(const struct freshness *fresh, int64_t asked_at_
 				int64_t came_at_s)
 {
 	int64_t apparent_age_s = MAX(came_at_s - fresh->date_s, 0);
-	int64_t delay_s = MAX(came_at_s - asked_at_s, 0); /* a clock may have been set back */
+	int64_t delay_s = MAX(came_at_s - asked_at_s, 0); /* the clock may have been set back */
 
 	return MAX(apparent_age_s, fresh->age_s + delay_s);
 }

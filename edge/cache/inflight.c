@@ -1,20 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * inflight: one fetch, and all who wait for it, on whatever thread.
+ * inflight: request collapsing. Requests on any thread wait for one origin fetch.
  *
- * A flight is listed in its shard from its beginning until it ends, so that what makes untrue what
- * it will bring finds it; it is closed to who asks from then on. Those who have joined read the
- * object as it fills. Waiters are taken out of the list under the lock and woken outside of it.
+ * A fetch stays listed in its shard until it ends, so that an invalidation can find it and close it
+ * to new requests. Requests that have joined read the object as it fills. Waiters are dequeued
+ * under the shard's lock, and woken outside it.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/cache/store_priv.h"
 
-/* A body of no more is laid in one piece when it lands. */
+/* A segmented body up to this size is made contiguous when it is stored. */
 enum { COMPACT_MAX_BYTES = 256 * 1024 };
-
-/* ---- birth and death ---------------------------------------------------------------------------
- */
 
 static struct cache_flight *flight_new(struct cache *cache, const struct cache_key *key)
 {
@@ -69,14 +66,14 @@ uint64_t cache_flight_begun(const struct cache_flight *flight)
 	return flight->begun;
 }
 
-/* Under the lock. */
+/* The shard's lock must be held. */
 static void enlist(struct cache_flight *flight)
 {
 	LIST_INSERT_HEAD(&flight->shard->flights, flight, link);
 	flight->listed = true;
 }
 
-/* Under the lock. */
+/* The shard's lock must be held. */
 static void unlist(struct cache_flight *flight)
 {
 	if (flight->listed)
@@ -96,11 +93,9 @@ void cache_flights_spoil(struct cache_shard *shard, uint64_t url_hash)
 	}
 }
 
-/* ---- joining -----------------------------------------------------------------------------------
- */
+/* ---- joining --------------------------------------------------------------------------------- */
 
-/* Something was purged since it began that may mean it: who asks now must not get what it brings.
- */
+/* True if a purge since the fetch began may match it, so that new requests must not join. */
 static bool is_outdated(const struct cache_flight *flight)
 {
 	uint64_t position;
@@ -141,7 +136,7 @@ int cache_join(struct cache *cache, const struct cache_key *key, const struct ca
 	struct cache_flight *flight = flight_find(shard, key);
 	const struct cache_item *stored =
 		cache_index_find(cache, shard, CACHE_ITEM_OBJECT, key->hash, key->text);
-	/* A flight that is just landing has nothing new for a caller that has seen its object. */
+	/* A finishing fetch has nothing new for a caller that has already seen its object. */
 	if (flight && (is_outdated(flight) || (seen && flight->object == seen))) {
 		flight->closed = true;
 		flight = NULL;
@@ -176,10 +171,9 @@ int cache_lead(struct cache *cache, const struct cache_key *key, struct cache_fl
 	return 0;
 }
 
-/* ---- leading -----------------------------------------------------------------------------------
- */
+/* ---- leading --------------------------------------------------------------------------------- */
 
-/* Under the lock: they are out of the list, and wait for the word. */
+/* Dequeues all waiters, which the caller must wake. The shard's lock must be held. */
 static void waiters_take(struct cache_flight *flight, struct cache_waiters *ret_woken)
 {
 	struct cache_waiter *waiter;
@@ -191,7 +185,7 @@ static void waiters_take(struct cache_flight *flight, struct cache_waiters *ret_
 	flight->n_waiters = 0;
 }
 
-/* Under the lock: the filler, if it waits for the readers and none is behind; to be woken. */
+/* Returns the paused filler to wake if no reader is behind. The shard's lock must be held. */
 static struct cache_waiter *filler_take(struct cache_flight *flight)
 {
 	struct cache_waiter *filler = flight->filler;
@@ -228,10 +222,10 @@ void cache_flight_head(struct cache_flight *flight, struct cache_object *object,
 
 	MUST(key->url_hash == flight->key.url_hash && flight->state == FLIGHT_ASKED);
 	pthread_mutex_lock(&flight->shard->lock);
-	/* Invalidated since it was read, the generation in it may not come back. */
+	/* After an invalidation, `vary` holds an old generation, which must not be restored. */
 	if (vary.len && !flight->spoiled)
 		mark = cache_vary_set(flight->cache, flight->shard, key, vary, &dropped);
-	/* Who asks for this variant from now on finds it by the variant's key. */
+	/* From now on, requests find the fetch by the variant's key. */
 	flight->key = *key;
 	flight->key.text = cache_item_key(&object->item);
 	flight->object = cache_object_ref(object);
@@ -291,7 +285,6 @@ static bool is_spoiled(struct cache_flight *flight)
 	return spoiled;
 }
 
-/* What is stored, in one piece if it is small. */
 static void object_store(struct cache_flight *flight, int64_t now_s)
 {
 	struct cache_object *object = flight->object, *compact = NULL;
@@ -301,7 +294,7 @@ static void object_store(struct cache_flight *flight, int64_t now_s)
 		object = compact;
 	if (cache_store_unless(flight->cache, object, now_s, &flight->spoiled) && !flight->loaded) {
 		cache_disk_put(flight->cache, object);
-		/* Who has made it untrue since then may have dropped it before it was there. */
+		/* A concurrent invalidation may have dropped the record before it was queued. */
 		if (is_spoiled(flight))
 			cache_disk_drop(flight->cache, cache_item_key(&object->item));
 	}
@@ -313,8 +306,7 @@ void cache_flight_land(struct cache_flight *flight, bool store, int64_t now_s)
 	MUST(flight->state == FLIGHT_HEAD);
 	if (store && cache_object_body(flight->object) == CACHE_BODY_WHOLE) {
 		object_store(flight, now_s);
-		unreserve(
-			flight); /* it is counted among what is stored, however slow its readers */
+		unreserve(flight); /* it now counts as stored, however slow its readers are */
 	}
 	flight_end(flight, FLIGHT_HEAD, REASON_DONE);
 }
@@ -371,8 +363,7 @@ void cache_flight_outgrow(struct cache_flight *flight, struct cache_writer *writ
 	pthread_mutex_unlock(&flight->shard->lock);
 }
 
-/* ---- following ---------------------------------------------------------------------------------
- */
+/* ---- following ------------------------------------------------------------------------------- */
 
 bool cache_flight_is_loaded(struct cache_flight *flight)
 {

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * invalidate: one URL may have many keys: with other values of the fields and cookies that the
- * rules name, or for each of its slices. When what is stored of it is invalidated nobody looks for
- * them: the moment is written down, and what was asked for before it does not serve.
+ * invalidate: one URL can have many keys, for its slices and for the configured headers and
+ * cookies. Invalidation does not search for them. It records a sequence number, and objects from
+ * earlier fetches are no longer served.
  *
- * It is written down in a table of fixed size, by the URL's hash: two URLs in one place cost a
- * fetch too many, and no URL is ever forgotten. For the next life a disk has it, too.
+ * The numbers are in a fixed table indexed by the URL's hash. A collision costs one extra fetch,
+ * and no URL is ever forgotten. The disk cache also records the number, for a restart.
  */
 #include "core/base/obj.h"
 #include "edge/cache/store_priv.h"
@@ -22,7 +22,7 @@ static uint64_t *place_of(const struct cache *cache, uint64_t url_hash)
 
 bool cache_is_untrue(const struct cache *cache, const struct cache_object *object)
 {
-	/* Its URL alone is its key: it was dropped itself. */
+	/* An object whose key is only the URL was dropped directly. */
 	if (object->item.key_len == object->url_len)
 		return false;
 	return __atomic_load_n(place_of(cache, object->url_hash), __ATOMIC_ACQUIRE) > object->begun;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * key: text is gathered in the arena, one part after the other.
+ * key: the text is assembled in the arena, part by part.
  */
 #include "edge/cache/key.h"
 
@@ -14,12 +14,9 @@
 
 enum { MAX_VARY_NAMES = 32 };
 
-/* ---- a growing text ----------------------------------------------------------------------------
- */
-
-/* Two passes: the first counts, the second writes into memory of that size. */
+/* The first pass measures the text, and the second writes it into memory of that size. */
 struct writer {
-	uint8_t *at; /* NULL: it counts */
+	uint8_t *at; /* NULL in the first pass */
 	size_t len;
 };
 
@@ -55,15 +52,14 @@ static int text_make(write_fn write, const void *what, struct arena *arena, stru
 	return 0;
 }
 
-/* ---- the URL -----------------------------------------------------------------------------------
- */
+/* ---- the URL --------------------------------------------------------------------------------- */
 
 struct question {
 	const struct cache_key_conf *conf;
 	const struct http_head *request;
 };
 
-/* ":8080"; empty for none and for the scheme's own. */
+/* Returns ":8080", or an empty span if the port is absent or the scheme's default. */
 static struct span port_of(const struct http_head *request)
 {
 	struct span authority = request->authority;
@@ -100,7 +96,7 @@ static bool param_counts(const struct cache_key_conf *conf, struct span param)
 	return !name_fits(name, conf->query_except, conf->n_query_except);
 }
 
-/* '?' and what counts of the query, as it came. */
+/* Writes '?' and the parameters that belong in the key, unchanged and in their order. */
 static void query_put(struct writer *writer, const struct question *question)
 {
 	const struct cache_key_conf *conf = question->conf;
@@ -180,10 +176,9 @@ int cache_key_target(const struct cache_key_conf *conf, const struct http_head *
 	return err_pass(text_make(target_put, &question, arena, ret_target));
 }
 
-/* ---- what else the rules name ------------------------------------------------------------------
- */
+/* ---- configured headers and cookies ---------------------------------------------------------- */
 
-/* The fields of that name as one list (RFC 9110 5.3), without the spaces around commas. */
+/* Writes all headers of that name as one list (RFC 9110 5.3), without spaces around commas. */
 static void values_put(struct writer *writer, const struct http_head *request, struct span name)
 {
 	bool any = false;
@@ -194,7 +189,7 @@ static void values_put(struct writer *writer, const struct http_head *request, s
 			continue;
 		if (any && rest.len == 0)
 			continue;
-		if (span_find(rest, '"') < rest.len) { /* a comma may stand within quotes */
+		if (span_find(rest, '"') < rest.len) { /* a comma may be inside quotes */
 			put(writer, any ? SPAN_LIT(",") : SPAN_NONE);
 			put(writer, rest);
 			any = true;
@@ -246,13 +241,13 @@ static void key_put(struct writer *writer, const void *what)
 		put(writer, SPAN_LIT("\nm"));
 		put(writer, question->request->method_text);
 	}
-	/* With their names: other rules, after a reload or of another route, mean another key. */
+	/* The names are included, so other rules (a reload, another route) give another key. */
 	for (size_t i = 0; i < conf->n_headers; i++) {
 		struct span name = span_str(conf->headers[i]);
 		put(writer, SPAN_LIT("\nh"));
 		put_lower(writer, name);
 		if (!has_field(question->request, name))
-			continue; /* absent is not empty */
+			continue; /* an absent header differs from an empty one */
 		put(writer, SPAN_LIT(":"));
 		values_put(writer, question->request, name);
 	}
@@ -283,10 +278,9 @@ int cache_key_make(const struct cache_key_conf *conf, const struct http_head *re
 	return 0;
 }
 
-/* ---- variants ----------------------------------------------------------------------------------
- */
+/* ---- variants -------------------------------------------------------------------------------- */
 
-/* Of these case and spaces mean nothing (RFC 9110 12.5). */
+/* Case and spaces are insignificant in these headers (RFC 9110 12.5). */
 static bool is_preference(struct span name)
 {
 	return span_eq(name, SPAN_LIT("accept")) || span_eq(name, SPAN_LIT("accept-language")) ||
@@ -300,7 +294,7 @@ static int span_compare(struct span a, struct span b)
 	return order ? order : (a.len > b.len) - (a.len < b.len);
 }
 
-/* Inserts in order. False: there is no room. */
+/* Returns false if the array is full. */
 static bool sorted_add(struct span *members, size_t *n, size_t max, struct span member)
 {
 	size_t at = *n;
@@ -316,8 +310,7 @@ static bool sorted_add(struct span *members, size_t *n, size_t max, struct span 
 	return true;
 }
 
-/* In the order that they came: equal weights or not, some servers take the first (RFC 9110 12.5.4).
- */
+/* Keeps the order, because some origins choose the first whatever the weights (RFC 9110 12.5.4). */
 static void preference_put(struct writer *writer, const struct http_head *request, struct span name)
 {
 	bool any = false;
@@ -338,7 +331,7 @@ static void preference_put(struct writer *writer, const struct http_head *reques
 	}
 }
 
-/* Which codings are taken, whatever the words. */
+/* Writes the set of accepted codings in a canonical form. */
 static void encodings_put(struct writer *writer, const struct http_head *request)
 {
 	char text[ACCEPT_ENCODING_TEXT_BYTES];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * object: birth and death. Tags come first behind the struct, for they are numbers; then key, head,
- * and a body in one piece.
+ * object: the tags follow the struct directly, for alignment. The key, the headers and a contiguous
+ * body come after them.
  */
 #include "edge/cache/object.h"
 
@@ -11,8 +11,8 @@
 #include "edge/cache/packed_headers.h"
 
 enum {
-	MALLOC_BYTES = 16,       /* what an allocation costs beside its own */
-	ONE_MAX_BYTES = 1 << 20, /* a larger body is in segments, however long it said it is */
+	MALLOC_BYTES = 16,       /* overhead of one allocation */
+	ONE_MAX_BYTES = 1 << 20, /* a larger body is segmented even if its length is known */
 };
 
 static void object_release(struct slice_owner *owner)
@@ -34,7 +34,6 @@ static uint8_t *put(uint8_t *at, const void *bytes, size_t len)
 	return at + len;
 }
 
-/* Errors: -ENOMEM. */
 static int trailers_copy(struct cache_object *object, const struct cache_trailers *from)
 {
 	size_t size = from ? sizeof(*from) + from->len : 0;
@@ -50,7 +49,7 @@ static int trailers_copy(struct cache_object *object, const struct cache_trailer
 
 static int body_borrow(struct cache_object *object, struct cache_object *from)
 {
-	if (from->body_of) /* a borrower lends nothing: chains do not grow */
+	if (from->body_of) /* share with the owner, so that no chains form */
 		from = from->body_of;
 	MUST(from->body == CACHE_BODY_WHOLE);
 	object->body_of = cache_object_ref(from);
@@ -70,7 +69,6 @@ static size_t data_len(const struct cache_object_setup *setup, size_t head_len)
 	return setup->n_tags * sizeof(uint32_t) + setup->key.len + head_len;
 }
 
-/* What setup says, but for the body. */
 static void object_init(struct cache_object *object, const struct cache_object_setup *setup,
 			size_t head_len)
 {
@@ -151,7 +149,7 @@ uint64_t cache_object_size(const struct cache_object *object)
 
 	if (object->trailers)
 		size += MALLOC_BYTES + sizeof(*object->trailers) + object->trailers->len;
-	/* Whose body it is has left the index for it, as a rule, and lives on with us. */
+	/* The body's owner has usually left the index, and only this object keeps it alive. */
 	if (object->body_of)
 		return size + cache_object_size(object->body_of);
 	for (const struct cache_coded *at = __atomic_load_n(&object->coded, __ATOMIC_ACQUIRE); at;
@@ -164,7 +162,7 @@ uint64_t cache_object_size(const struct cache_object *object)
 	return size;
 }
 
-/* What stands, and nothing of what other threads change meanwhile. */
+/* Copies field by field, to skip those that other threads may be changing. */
 static void object_clone(struct cache_object *copy, const struct cache_object *object)
 {
 	size_t data = data_of(object);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * packed_headers: numbers stand unaligned, as the text between them has any length.
+ * packed_headers: the integers are unaligned, because the text between them has any length.
  */
 #include "edge/cache/packed_headers.h"
 
@@ -42,7 +42,7 @@ void packed_write(const struct http_head *head, uint8_t *at)
 	}
 }
 
-/* The next field. False: it is no run of ours. */
+/* Returns false if the input is malformed. */
 static bool field_cut(struct span *run, struct http_field *ret_field)
 {
 	struct prefix prefix;
@@ -76,7 +76,7 @@ int packed_read(struct span run, struct http_head *head)
 	return 0;
 }
 
-/* Such as a parser leaves it (edge/http/message.h). */
+/* True if a parser could have produced the header (edge/http/message.h). */
 static bool is_normal(const struct http_field *field)
 {
 	return http_is_token(field->name) && http_all(field->value, HTTP_CHAR_VALUE) &&

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * partial: the representation is known by a hash of what names it.
+ * partial: a representation's id is a hash of its validators.
  */
 #include "edge/cache/partial.h"
 
@@ -9,9 +9,9 @@
 #include "edge/http/entity_tag.h"
 #include "edge/http/range.h"
 
-enum { LEAST = 2 }; /* what is less names none (store.h) */
+enum { LEAST = 2 }; /* smaller values name no representation (store.h) */
 
-/* A weak tag joins no parts, but one that has changed keeps them apart: a second is long. */
+/* A weak ETag cannot join parts, but a changed one separates them: dates resolve only seconds. */
 static uint64_t representation(const struct http_head *response, uint64_t complete)
 {
 	const struct http_field *etag = http_head_find(response, HTTP_NAME_ETAG);

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * partial: which bytes of which representation a 206 holds, so that parts which came one by one can
- * be told to be of the same (RFC 9110 15.3.7.3). Pure.
+ * partial: identifies the byte range and representation of a 206 response, so that slices fetched
+ * separately can be combined safely (RFC 9110 15.3.7.3). Pure.
  */
 #pragma once
 
 #include "edge/http/message.h"
 
 struct cache_part {
-	/* The representation: equal for the same strong entity tag, else for the same
-	 * Last-Modified, and the same length in both; 0: nothing strong enough is said. */
+	/* Identifies the representation by its length and its strong ETag, or else its
+	 * Last-Modified. 0 if it has no strong validator. */
 	uint64_t of;
-	uint64_t first, end; /* its bytes: [first, end) */
+	uint64_t first, end; /* the byte range [first, end) */
 	uint64_t complete;   /* the representation's length */
 };
 
-/* Of the fields of a 206. False: it says no range, or not how long the whole is. */
+/* Returns false if the 206 gives no range or no complete length. */
 bool cache_part_read(const struct http_head *response, struct cache_part *ret_part);
-/* Is it all of this slice of `bytes` bytes each, the last one shorter? */
+/* True if the part is exactly slice `index`. Slices have `bytes` bytes; the last may be shorter. */
 bool cache_part_is_slice(const struct cache_part *part, uint64_t index, uint64_t bytes);

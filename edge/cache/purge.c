@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * purge: a ring of records, each of which is compared by a hash where it can be.
+ * purge: a ring of records, which are matched by hash where possible.
  */
 #include "edge/cache/purge.h"
 
@@ -32,9 +32,9 @@ struct purge_log {
 	uint32_t kind;
 	uint64_t newest; /* atomic */
 	pthread_rwlock_t lock;
-	struct purge_sources sources;      /* not locked */
-	size_t n;                          /* ever added: the last stands at (n - 1) % PURGE_KEPT */
-	struct record records[PURGE_KEPT]; /* in the order of their numbers, which may have gaps */
+	struct purge_sources sources; /* not locked */
+	size_t n; /* records ever added; the newest is at (n - 1) % PURGE_LOG_SIZE */
+	struct record records[PURGE_KEPT]; /* ordered by number, with gaps */
 };
 
 uint64_t purge_url_hash(struct span url)
@@ -42,7 +42,7 @@ uint64_t purge_url_hash(struct span url)
 	return hash_keyed(url);
 }
 
-/* The same in each life: a disk remembers it. */
+/* Tag hashes are stored on disk, so they must be the same in every run. */
 uint32_t purge_tag_hash(struct span tag)
 {
 	return (uint32_t)hash_fixed(tag, 0);
@@ -100,7 +100,7 @@ static int record_make(const struct purge *purge, struct record *ret_record)
 	return 0;
 }
 
-/* `number` 0: the next. */
+/* A `number` of 0 assigns the next one. */
 static int record_add(struct purge_log *log, const struct purge *purge, uint64_t number,
 		      uint64_t *ret_number)
 {
@@ -132,7 +132,7 @@ int purge_restore(struct purge_log *log, const struct purge *purge, uint64_t num
 	uint64_t given;
 
 	if (number <= log->newest)
-		return 0; /* a file that says it twice */
+		return 0; /* a duplicate in the file */
 	return err_pass(record_add(log, purge, number, &given));
 }
 
@@ -198,8 +198,8 @@ enum purge_verdict purge_judge(struct purge_log *log, const struct purge_subject
 	*ret_position = log->newest;
 	size_t n = MIN(log->n, PURGE_KEPT);
 	if (log->n > PURGE_KEPT && after < log->records[log->n % PURGE_KEPT].number - 1)
-		verdict = PURGE_DOUBT; /* who knows what was said */
-	/* The newest first: mostly few are behind `after`. */
+		verdict = PURGE_DOUBT; /* an overwritten purge may have matched */
+	/* Newest first, because usually few records follow `after`. */
 	for (size_t i = 0; i < n && verdict != PURGE_HARD; i++) {
 		const struct record *record = &log->records[(log->n - 1 - i) % PURGE_KEPT];
 		if (record->number <= after)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * purge_file: a line of bytes for each purge, with its checksum, appended; when there are twice as
- * many as the log keeps, those that it keeps are written to a new file that takes the place of the
- * old. What was ordered in one turn of the thread is written at its end, and synced once.
+ * purge_file: each purge appends one checksummed entry. When the file has twice as many entries as
+ * the log keeps, it is replaced by a compacted one. The entries of one event loop iteration are
+ * written and synced together at its end.
  */
 #include "edge/cache/purge_file.h"
 
@@ -25,11 +25,11 @@ enum {
 	VERSION = 1,
 	FILE_MAX_BYTES = 64 << 20,
 	NUMBERS_PER_S_BITS = 20,
-	KIND_HEARD = PURGE_N_KINDS, /* of an entry: up to which number its source was heard */
+	KIND_HEARD = PURGE_N_KINDS, /* an entry with the last number applied from a source */
 };
 
 struct entry {
-	uint64_t checksum; /* of all behind it, text included */
+	uint64_t checksum; /* covers the rest of the entry and its text */
 	uint64_t number;
 	uint32_t text_len;
 	uint8_t version, kind, how, zero;
@@ -40,32 +40,27 @@ struct purge_file {
 	uint32_t kind;
 	char *path; /* owned */
 	struct loop_thread thread;
-	/* Who adds: */
-	size_t n_entries; /* in the file, once all is written that waits */
-	/* Atomic: what was written is lost, and the file is empty: all that the log keeps is to be
-	 * written anew. */
+	/* Used by the purging thread: */
+	size_t n_entries; /* in the file, including pending ones */
+	/* Atomic: the file was truncated, so the whole log must be written again. */
 	bool is_cut;
-	/* The thread's, once it runs: */
+	/* Used by the file's thread once it runs: */
 	int fd;
-	struct buf text; /* that is to be written */
-	bool is_whole;   /* all that the log keeps: in the place of what the file holds */
-	bool is_empty;   /* cut: what comes piece by piece is not for it, until all has come */
-	int cut_r;       /* then; 0: it is known to be on the disk that it is */
+	struct buf text; /* pending entries */
+	bool is_whole;   /* `text` is the whole log, and replaces the file */
+	bool is_empty;   /* truncated; appends are ignored until the whole log is rewritten */
+	int cut_r;       /* with `is_empty`; 0 if the truncation is durable */
 	STAILQ_HEAD(, mail) syncs;
 	struct loop_task task;
 };
 
-/* One word to the thread. */
 struct order {
 	struct mail mail;
 	struct purge_file *file;
-	struct buf text; /* to be written */
+	struct buf text; /* entries to write */
 	bool is_whole;
-	struct purge_sync *sync; /* NULL: nobody waits */
+	struct purge_sync *sync; /* may be NULL */
 };
-
-/* ---- one entry ---------------------------------------------------------------------------------
- */
 
 static uint64_t checksum_of(const struct entry *entry, struct span text)
 {
@@ -101,7 +96,7 @@ static void heard_put(struct buf *out, struct span source, uint64_t number)
 	entry_add(out, (struct entry){ .number = number, .kind = KIND_HEARD }, source);
 }
 
-/* Cuts off one entry of any version. False: the checksum fails, as after a crash. */
+/* Consumes one entry of any version. Returns false if it is torn, as after a crash. */
 static bool entry_cut(struct span *rest, struct entry *ret_entry, struct span *ret_text)
 {
 	struct entry entry;
@@ -133,7 +128,7 @@ static int entry_take(const struct entry *entry, struct span text, struct purge_
 	return err_pass(purge_restore(log, &purge, entry->number));
 }
 
-/* All that is kept. How many entries. */
+/* Serializes the whole log, and returns the number of entries. */
 static size_t whole_put(struct buf *out, struct purge_log *log)
 {
 	const struct purge_sources *sources = purge_log_sources(log);
@@ -144,8 +139,7 @@ static size_t whole_put(struct buf *out, struct purge_log *log)
 	return n + sources->n;
 }
 
-/* ---- the file ----------------------------------------------------------------------------------
- */
+/* ---- the file -------------------------------------------------------------------------------- */
 
 static int bytes_append(int fd, struct span bytes)
 {
@@ -171,7 +165,7 @@ static int file_read(int fd, struct buf *text)
 	}
 }
 
-/* The first entry of a file stands for its beginning: it purges what is older than the file. */
+/* Writes the first entry, which makes every object older than the file revalidate. */
 static int file_begin(struct purge_file *file, struct purge_log *log, uint64_t number)
 {
 	const struct purge first = { PURGE_ALL, PURGE_DOUBTED, SPAN_NONE };
@@ -192,7 +186,7 @@ static int file_begin(struct purge_file *file, struct purge_log *log, uint64_t n
 	return r < 0 ? err_pass(r) : err_pass(purge_restore(log, &first, number));
 }
 
-/* Up to the first that does not verify, as after a crash in the middle of one. */
+/* Loads entries up to the first corrupt one, as after a crash, and truncates the rest. */
 static int entries_take(struct purge_file *file, struct purge_log *log, struct span all)
 {
 	struct span rest = all, text;
@@ -237,7 +231,7 @@ static int directory_make(const char *path)
 	return mkdir(dirname(copy), 0700) < 0 && errno != EEXIST ? err_new(-errno) : 0;
 }
 
-/* A new file with this text. One that fails leaves the old. */
+/* Replaces the file with `text`. A failure leaves the old file. */
 static int file_renew(struct purge_file *file, struct span text)
 {
 	char path[4096];
@@ -254,7 +248,7 @@ static int file_renew(struct purge_file *file, struct span text)
 	if (r == 0 && rename(path, file->path) < 0)
 		r = err_new(-errno);
 	if (r < 0) {
-		unlink(path); /* a full disk has better use for it */
+		unlink(path); /* the disk may be full */
 		return err_pass(r);
 	}
 	fd_drop(&file->fd);
@@ -262,10 +256,9 @@ static int file_renew(struct purge_file *file, struct span text)
 	return 0;
 }
 
-/* ---- the thread --------------------------------------------------------------------------------
- */
+/* ---- the thread ------------------------------------------------------------------------------ */
 
-/* What has come could not be written. An empty file says so to the next life. */
+/* After a failed write, an empty file tells the next run that purges are missing. */
 static int file_cut(struct purge_file *file, int why)
 {
 	int r = file->fd >= 0 && (ftruncate(file->fd, 0) < 0 || fdatasync(file->fd) < 0) ? why : 0;
@@ -309,7 +302,7 @@ static void on_turn_end(void *arg)
 	}
 }
 
-/* The mailbox closes when the thread has ended, and then nobody posts. */
+/* No mail is dropped: the mailbox closes after the thread ends, when nothing posts any more. */
 static void on_order(struct mail *mail, bool dropped)
 {
 	struct order *order = CONTAINER_OF(mail, struct order, mail);
@@ -329,8 +322,7 @@ static void on_order(struct mail *mail, bool dropped)
 	free(order);
 }
 
-/* ---- who adds ----------------------------------------------------------------------------------
- */
+/* ---- the purging thread ---------------------------------------------------------------------- */
 
 int purge_file_open(const char *path, int64_t now_s, struct purge_file **ret_file,
 		    struct purge_log **ret_log)
@@ -381,7 +373,6 @@ void purge_file_close(struct purge_file *file)
 	OBJ_FREE(file);
 }
 
-/* NULL: no memory. */
 static struct order *order_new(struct purge_file *file)
 {
 	struct order *order = calloc(1, sizeof(*order));
@@ -395,7 +386,7 @@ static struct order *order_new(struct purge_file *file)
 	return order;
 }
 
-/* One entry more is in the order's text; or all, when there are twice as many as are kept. */
+/* Sends one new entry, or the whole log if the file was truncated or needs compaction. */
 static void order_send(struct order *order, struct purge_log *log)
 {
 	struct purge_file *file = order->file;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * purge_sources: an array; sources are few, and purges are rare.
+ * purge_sources: a plain array, because senders are few and purges are rare.
  */
 #include "edge/cache/purge_sources.h"
 
@@ -52,7 +52,7 @@ static struct purge_source *oldest_member(struct purge_sources *sources)
 	return oldest;
 }
 
-/* NULL: there is no room, or no memory. */
+/* Returns NULL if the table is full or memory is short. */
 static struct purge_source *place_make(struct purge_sources *sources)
 {
 	if (sources->n == PURGE_SOURCES_MAX)

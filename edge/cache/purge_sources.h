@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * purge_sources: up to which of its purges each source was heard. A source (another member of the
- * cluster, whoever publishes pages) numbers its purges from 1 and sends them in order, as often as
- * it likes: each is applied once, and one that is missing is noticed by the next.
+ * purge_sources: tracks the last numbered purge applied from each sender, such as a cluster member
+ * or a publishing system. A sender numbers its purges from 1, sends them in order, and may repeat
+ * them. Each is applied once, and the next one reveals a gap.
  *
- * Not locked: whoever purges is one thread.
+ * Not locked: only one thread purges.
  */
 #pragma once
 
@@ -12,31 +12,32 @@
 
 enum { PURGE_SOURCES_MAX = 1024, PURGE_SOURCE_BYTES = 64 };
 
-/* So begin the names of members of the cluster. Their numbers are times, and members come and go:
- * when there is no room the one that has purged longest ago is forgotten. */
+/* The name prefix of cluster members, whose numbers are timestamps. Members come and go, so a full
+ * table forgets the member that purged longest ago. */
 #define PURGE_SOURCE_MEMBER "member/"
 
 struct purge_source {
 	char name[PURGE_SOURCE_BYTES + 1];
-	uint64_t number; /* of the last one that was applied */
+	uint64_t number; /* of the last purge applied */
 };
 
 struct purge_sources {
-	struct purge_source *at; /* owned, n of them; zeroed: none */
+	struct purge_source *at; /* owned, `n` elements; a zeroed struct is empty */
 	size_t n;
 };
 
 enum purge_turn {
-	PURGE_TURN_NEXT,  /* it is to be applied */
-	PURGE_TURN_KNOWN, /* it was */
-	PURGE_TURN_GAP,   /* one before it was not */
+	PURGE_TURN_NEXT,  /* the purge must be applied */
+	PURGE_TURN_KNOWN, /* it was already applied */
+	PURGE_TURN_GAP,   /* an earlier one is missing */
 };
 
 void purge_sources_fini(struct purge_sources *sources);
-uint64_t purge_sources_number(const struct purge_sources *sources, struct span name); /* 0: none */
-/* `after`: the source's one before it, as numbers may jump. */
+/* 0: unknown */
+uint64_t purge_sources_number(const struct purge_sources *sources, struct span name);
+/* `after` is the number of the sender's previous purge, because numbers may jump. */
 enum purge_turn purge_sources_turn(const struct purge_sources *sources, struct span name,
 				   uint64_t number, uint64_t after);
-/* It is applied, and with it all before. Errors: -EINVAL: such a name cannot be; -ENOBUFS: there
- * are too many; -ENOMEM. */
+/* Records that all purges up to `number` are applied. Errors: -EINVAL for an invalid name; -ENOBUFS
+ * if there are too many senders; -ENOMEM. */
 int purge_sources_hear(struct purge_sources *sources, struct span name, uint64_t number);

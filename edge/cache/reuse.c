@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reuse: first what forbids, then how stale it is, then how stale it may be.
+ * reuse: checks the prohibitions first, then the staleness against what is allowed.
  *
- * s-maxage forbids to serve what is stale as proxy-revalidate does (RFC 9111 5.2.2.10), but not
- * what the same response allows by name: `s-maxage=1, stale-while-revalidate=59` means both.
+ * s-maxage forbids serving stale, like proxy-revalidate (RFC 9111 5.2.2.10), except where the same
+ * response explicitly allows it: `s-maxage=1, stale-while-revalidate=59` means both.
  */
 #include "edge/cache/reuse.h"
 
@@ -20,7 +20,7 @@ void reuse_read_request(const struct http_head *request, struct cache_control *r
 		ret_control->says |= SAYS(NO_CACHE);
 }
 
-/* The response's own word before the configuration's. */
+/* The response's directive takes precedence over the configuration. */
 static int64_t allowed_s(const struct freshness *fresh, enum cache_time what, int64_t grace_s)
 {
 	int64_t said_s = fresh->control.times_s[what];
@@ -88,16 +88,16 @@ int64_t reuse_age_s(const struct reuse_life *life, int64_t now_s)
 	return MAX(now_s - life->born_s, 0);
 }
 
-/* RFC 9111 5.2.2.4, 5.2.1.4: whoever says no-cache wants the origin's word each time. What is stale
- * since ever was doubted (PURGE_DOUBT): no client may have that, however much he takes. */
+/* RFC 9111 5.2.2.4, 5.2.1.4: no-cache requires revalidation every time. A `stale_at_s` of 0 comes
+ * from PURGE_REVALIDATE, and no max-stale overrides it. */
 static bool must_ask(const struct reuse_life *life, const struct cache_control *request)
 {
 	return life->stale_at_s <= 0 || (life->says & SAYS(NO_CACHE)) ||
 	       (request && cache_control_says(request, CACHE_NO_CACHE));
 }
 
-/* Is it young enough for this client, and fresh for long enough (RFC 9111 5.2.1.1, 5.2.1.3)?
- * max-stale speaks of neither. */
+/* Checks the client's max-age and min-fresh (RFC 9111 5.2.1.1, 5.2.1.3). max-stale relaxes neither.
+ */
 static bool suits(const struct reuse_life *life, int64_t now_s, const struct cache_control *request)
 {
 	int64_t max_age_s = request ? request->times_s[CACHE_MAX_AGE] : CACHE_UNSAID;
@@ -127,8 +127,8 @@ enum reuse reuse_judge(const struct reuse_life *life, int64_t now_s,
 	if (life->says & SAYS(MUST_REVALIDATE))
 		return REUSE_ASK;
 	if (staleness < max_stale_s && client_may_extend(life))
-		return REUSE_FRESH; /* stale, and good enough for who asks */
-	/* The client's own wishes for freshness are not for us to overrule. */
+		return REUSE_FRESH; /* stale, but acceptable to this client */
+	/* stale-while-revalidate must not override the client's freshness requirements. */
 	bool is_picky = request && (request->times_s[CACHE_MAX_AGE] != CACHE_UNSAID ||
 				    request->times_s[CACHE_MIN_FRESH] != CACHE_UNSAID);
 	return !is_picky && staleness < life->swr_s ? REUSE_STALE : REUSE_ASK;
@@ -141,7 +141,7 @@ bool reuse_after_failure(const struct reuse_life *life, int64_t now_s,
 
 	if (must_ask(life, request) || (life->says & SAYS(MUST_REVALIDATE)))
 		return false;
-	/* RFC 5861 4: either may say so. */
+	/* RFC 5861 4: the request or the response may allow it. */
 	if (request && client_may_extend(life))
 		limit_s = MAX(limit_s, request->times_s[CACHE_SIE]);
 	return now_s - life->stale_at_s < limit_s;

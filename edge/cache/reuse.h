@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reuse: may a stored response answer this request, now (RFC 9111 4, 5.2.1; RFC 5861)? Pure.
+ * reuse: decides whether a cached response is fresh, may be served stale, or must be revalidated
+ * for a request (RFC 9111 4, 5.2.1; RFC 5861). Pure.
  */
 #pragma once
 
@@ -8,23 +9,22 @@
 
 enum reuse {
 	REUSE_FRESH,
-	REUSE_STALE, /* as it is; somebody asks the origin meanwhile (stale-while-revalidate) */
-	REUSE_ASK,   /* the origin first; it may say that nothing has changed */
+	REUSE_STALE, /* serve it, and revalidate in the background (stale-while-revalidate) */
+	REUSE_ASK,   /* revalidate it with the origin first */
 };
 
-/* A bit of reuse_life.says, stored on disk: see reuse_is_never_fresh(). */
+/* A bit of reuse_expiry.flags, stored on disk: see reuse_is_never_fresh(). */
 #define REUSE_NEVER_FRESH (1u << 31)
 
-/* How long a response lives, worked out when it came. Wall times. */
+/* When a response expires, in wall time. Calculated when it is received. */
 struct reuse_life {
 	int64_t born_s;       /* when its age was 0 */
-	int64_t stale_at_s;   /* fresh before */
-	int64_t swr_s, sie_s; /* how long after it may serve, while the origin is asked, and when it
-				 has failed */
-	uint32_t says;        /* bits: 1 << enum cache_says, of what forbids */
+	int64_t stale_at_s;   /* it is fresh before this time */
+	int64_t swr_s, sie_s; /* stale-while-revalidate and stale-if-error periods */
+	uint32_t says;        /* restrictions, as bits: 1 << enum cache_flag */
 };
 
-/* By configuration, for a response that names none of it itself and does not forbid it. */
+/* The configured stale periods, for a response that neither sets nor forbids them. */
 struct reuse_grace {
 	int64_t swr_s, sie_s;
 };
@@ -36,25 +36,23 @@ bool reuse_is_never_fresh(const struct freshness *fresh, int64_t lifetime_s, int
 /* True if there is or was a time at which any client could get the response without a request of
  * its own to the origin. */
 bool reuse_is_shareable(const struct reuse_life *life);
-/* Corrects the life of a response from a disk record that predates REUSE_NEVER_FRESH: there `sie_s`
- * may be the default. `sie_is_configured`: the route sets `stale_if_error`. */
+/* Corrects the expiry from a disk record that predates REUSE_NEVER_FRESH, whose `sie_s` may be the
+ * default. `sie_is_configured`: the route sets `stale_if_error`. */
 void reuse_life_restore(struct reuse_life *life, const struct http_head *response,
 			bool sie_is_configured);
 
-/* Of a response that came now, in answer to a request of `asked_at_s`. */
+/* Calculates the expiry of a response that was requested at `sent_at_s` and received now. */
 void reuse_life_make(const struct freshness *fresh, int64_t lifetime_s,
 		     const struct reuse_grace *grace, int64_t asked_at_s, int64_t now_s,
 		     struct reuse_life *ret_life);
-/* Never below 0: clocks are set back. */
+/* Never negative, even if the clock was set back. */
 int64_t reuse_age_s(const struct reuse_life *life, int64_t now_s);
 
-/* `request`: its Cache-Control; NULL: by configuration it has no say. */
+/* `request` is the request's Cache-Control, or NULL if the configuration ignores it. */
 enum reuse reuse_judge(const struct reuse_life *life, int64_t now_s,
 		       const struct cache_control *request);
-/* The origin was asked, and failed: may the stored one serve after all (RFC 5861 4, RFC
- * 9111 4.2.4)? */
+/* True if the response may be served stale after an origin error (RFC 5861 4, RFC 9111 4.2.4). */
 bool reuse_after_failure(const struct reuse_life *life, int64_t now_s,
 			 const struct cache_control *request);
-/* What the request demands of a cache by Cache-Control, or by Pragma when it has none (RFC
- * 9111 5.4). */
+/* Parses the request's Cache-Control, or its Pragma if it has none (RFC 9111 5.4). */
 void reuse_read_request(const struct http_head *request, struct cache_control *ret_control);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * revalidate: field by field.
+ * revalidate: headers are merged by name.
  */
 #include "edge/cache/revalidate.h"
 
@@ -10,7 +10,7 @@
 #include "core/base/error.h"
 #include "edge/http/entity_tag.h"
 
-/* Of a 304 these say nothing of the stored response (RFC 9111 3.2). */
+/* A 304 does not update these headers of the stored response (RFC 9111 3.2). */
 static bool updates(const struct http_field *field)
 {
 	switch ((unsigned)field->id) {
@@ -36,7 +36,7 @@ static int name_compare(const void *left, const void *right)
 int freshen_head(const struct http_head *stored, const struct http_head *news, struct arena *arena,
 		 struct http_head *ret_head)
 {
-	/* Sorted, because both heads may have a thousand fields. */
+	/* Sorted, because both heads may have a thousand headers. */
 	struct span *updated = arena_take(arena, news->n_fields * sizeof(*updated));
 	size_t n = 0;
 	int r = updated ? http_head_init(ret_head, arena) : err_new(-ENOBUFS);

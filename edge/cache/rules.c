@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rules: first what the response says for itself, by the fields that have a say; then what the
- * configuration says for those that said nothing.
+ * rules: the response's own headers apply first, unless they are ignored. The configuration
+ * supplies what they leave unset.
  */
 #include "edge/cache/rules.h"
 
@@ -15,22 +15,19 @@
 enum { MAX_TAGS = 65535 /* stored in 16 bits */, RETERR_BYTES = 160 };
 
 struct valid {
-	uint16_t from, to; /* statuses, both included */
+	uint16_t from, to; /* an inclusive range of statuses */
 	int64_t valid_s;
 };
 
 struct cache_rules {
 	const struct cache_rules_conf *conf;
 	struct cache *store;       /* a reference */
-	struct valid *valid;       /* owned, conf->n_valid of them */
-	struct var_template **any; /* owned: those of bypass, then those of no_store */
+	struct valid *valid;       /* owned, conf->n_valid elements */
+	struct var_template **any; /* owned: the `bypass` templates, then those of `no_store` */
 };
 
 static const struct http_head no_fields;
 static const char *const usual_targets[] = { "CDN-Cache-Control" };
-
-/* ---- made of the configuration -----------------------------------------------------------------
- */
 
 static bool valid_read(const struct cache_valid_conf *conf, struct valid *ret_valid)
 {
@@ -121,15 +118,12 @@ struct cache *cache_rules_store(const struct cache_rules *rules)
 	return rules->store;
 }
 
-/* ---- of a request ------------------------------------------------------------------------------
- */
-
 static bool any_holds(struct var_template *const *templates, size_t n, void *facts,
 		      struct arena *arena)
 {
 	for (size_t i = 0; i < n; i++) {
 		struct span value = var_expand(templates[i], facts, arena);
-		/* Without room it holds: the origin is asked. */
+		/* A full arena counts as true, so the request goes to the origin. */
 		if (!value.at || (value.len && !span_eq(value, SPAN_LIT("0"))))
 			return true;
 	}
@@ -146,9 +140,6 @@ bool cache_rules_no_store(const struct cache_rules *rules, void *facts, struct a
 	return any_holds(rules->any + rules->conf->n_bypass, rules->conf->n_no_store, facts, arena);
 }
 
-/* ---- of a response -----------------------------------------------------------------------------
- */
-
 bool cache_rules_ignore(const struct cache_rules *rules, struct span name)
 {
 	for (size_t i = 0; i < rules->conf->n_ignore; i++) {
@@ -158,7 +149,7 @@ bool cache_rules_ignore(const struct cache_rules *rules, struct span name)
 	return false;
 }
 
-/* The lines of one name, joined. Empty: there is none, or no room. */
+/* Joins all headers of one name. Returns an empty span if there are none or they do not fit. */
 static struct span joined_value(const struct http_head *head, struct span name, struct buf *text)
 {
 	for (uint16_t i = 0; i < head->n_fields; i++) {
@@ -171,7 +162,7 @@ static struct span joined_value(const struct http_head *head, struct span name, 
 	return text->failed ? SPAN_NONE : buf_span(text);
 }
 
-/* RFC 9213 2.2: the first targeted field that is there, and sound, says it all. */
+/* RFC 9213 2.2: the first valid targeted header replaces Cache-Control and Expires. */
 static void targeted_read(const struct cache_rules *rules, const struct http_head *response,
 			  struct freshness *fresh)
 {
@@ -189,7 +180,7 @@ static void targeted_read(const struct cache_rules *rules, const struct http_hea
 		cache_control_init(&control);
 		if (value.len == 0 || !cache_control_read_targeted(&control, value))
 			continue;
-		/* Lists of names in it pointed into the text. */
+		/* These lists would point into `text`. */
 		control.no_cache_fields = control.private_fields = SPAN_NONE;
 		fresh->control = control;
 		fresh->has_expires = false;
@@ -213,15 +204,15 @@ static void said_read(const struct cache_rules *rules, const struct http_head *r
 	targeted_read(rules, response, fresh);
 }
 
-/* Whoever can send a request that is wrong could take a page from all. Stored where the response,
- * or the configuration by its number, says so. */
+/* Caching these would let one bad request break a page for all clients. They are stored only if the
+ * response allows it, or the configuration names the exact status. */
 bool cache_rules_is_of_request(uint16_t status)
 {
 	return status == 400 || status == 406 || status == 408 ||
 	       (status >= 411 && status <= 417) || (status >= 421 && status <= 431);
 }
 
-/* For a status that the response said nothing of. Below 0: nothing. */
+/* Returns the configured lifetime for a status, or -1 if there is none. */
 static int64_t valid_s(const struct cache_rules *rules, uint16_t status)
 {
 	for (size_t i = 0; i < rules->conf->n_valid; i++) {
@@ -234,8 +225,7 @@ static int64_t valid_s(const struct cache_rules *rules, uint16_t status)
 	return -1;
 }
 
-/* RFC 9111 7.3: a cookie is one person's, unless the origin says in so many words that others may
- * have it. */
+/* RFC 9111 7.3: a cookie is private, unless the origin explicitly makes the response cacheable. */
 static bool cookie_may(const struct cache_rules *rules, const struct http_head *response,
 		       enum freshness_source source)
 {
@@ -283,13 +273,13 @@ enum storable cache_rules_judge(const struct cache_rules *rules, const struct ht
 	int64_t ours_s = source < FRESHNESS_EXPIRES ? valid_s(rules, response->status) : -1;
 	if (ours_s >= 0) {
 		lifetime_s = ours_s;
-		fresh.control.times_s[CACHE_MAX_AGE] = ours_s; /* as if it had been said */
+		fresh.control.times_s[CACHE_MAX_AGE] = ours_s; /* as if the response had set it */
 	}
 	bool sie_applies = conf->sie_set || !reuse_is_never_fresh(&fresh, lifetime_s, now_s);
 	const struct reuse_grace grace = { conf->swr_ms / 1000,
 					   sie_applies ? conf->sie_ms / 1000 : 0 };
 	reuse_life_make(&fresh, lifetime_s, &grace, asked_at_s, now_s, ret_life);
-	/* Of its fields Vary alone is asked for there. */
+	/* storable_check() reads only Vary from this head. */
 	const struct http_head *varies =
 		cache_rules_ignore(rules, SPAN_LIT("Vary")) ? &no_fields : response;
 	enum storable verdict = storable(request, varies, &fresh);
@@ -301,8 +291,8 @@ enum storable cache_rules_judge(const struct cache_rules *rules, const struct ht
 		verdict = STORABLE;
 	if (verdict == STORABLE && !cookie_may(rules, response, source))
 		return STORABLE_NOT_COOKIE;
-	/* What is stale from the first moment, cannot be asked about, and may not serve so, is of
-	 * no use. */
+	/* A response is useless if it is already stale, has no validator and may not be served
+	 * stale. */
 	bool validates = http_head_find(response, HTTP_NAME_ETAG) ||
 			 http_head_find(response, HTTP_NAME_LAST_MODIFIED);
 	if (verdict == STORABLE && !validates && ret_life->swr_s <= 0 && ret_life->sie_s <= 0 &&
@@ -310,9 +300,6 @@ enum storable cache_rules_judge(const struct cache_rules *rules, const struct ht
 		return STORABLE_NOT_SAID;
 	return verdict;
 }
-
-/* ---- what is stored ----------------------------------------------------------------------------
- */
 
 static bool is_tag_field(struct span name)
 {
@@ -324,7 +311,7 @@ struct tags {
 	size_t n;
 };
 
-/* Surrogate-Key has spaces between, Cache-Tag commas; neither occurs in a tag. */
+/* Surrogate-Key separates tags by spaces, and Cache-Tag by commas. A tag contains neither. */
 static void tags_read(struct tags *tags, struct span list)
 {
 	struct span rest = list, part, tag;
@@ -339,7 +326,7 @@ static void tags_read(struct tags *tags, struct span list)
 	}
 }
 
-/* Room for every tag: a purge would miss one that was dropped. Errors: -ENOBUFS. */
+/* Allocates for every tag, because a purge would miss a dropped one. Errors: -ENOBUFS. */
 static int tags_init(struct tags *tags, const struct http_head *response, struct arena *arena)
 {
 	struct tags counted = { 0 };
@@ -359,7 +346,7 @@ bool cache_rules_share_cookies(const struct cache_rules *rules)
 	return rules->conf->set_cookie == CACHE_COOKIE_EXPLICIT;
 }
 
-/* One client's: who asked gets it, and nobody else. */
+/* True if only the client that caused the fetch may receive the header. */
 static bool is_own(const struct cache_rules *rules, const struct cache_control *control,
 		   const struct http_field *field)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rules: what a route's configuration says of caching, and the verdict on a response under it.
- * Compiled once with the configuration; then only read, by any thread.
+ * rules: applies a route's cache configuration, to decide whether and for how long a response is
+ * cached. Rules are compiled once, and are then read-only for any thread.
  */
 #pragma once
 
@@ -27,23 +27,23 @@ struct cache_rules_conf {
 	size_t n_valid;
 	const char **bypass, **no_store; /* templates: true when neither empty nor "0" */
 	size_t n_bypass, n_no_store;
-	const char **ignore; /* names of fields of the response that have no say */
+	const char **ignore; /* names of response headers to ignore */
 	size_t n_ignore;
-	const char **targets; /* names of targeted fields, the first that is there counts */
+	const char **targets; /* names of targeted headers; the first one present applies */
 	size_t n_targets;
 	bool targets_set;
-	bool requests;  /* the request's Cache-Control has a say */
+	bool requests;  /* honour the request's Cache-Control */
 	int set_cookie; /* enum cache_set_cookie */
 	uint32_t min_uses;
 	uint64_t max_object_bytes;
-	uint64_t slice_bytes;   /* 0: what is fetched is fetched whole */
-	int64_t swr_ms, sie_ms; /* where the response says neither yes nor no */
+	uint64_t slice_bytes;   /* 0: no slicing */
+	int64_t swr_ms, sie_ms; /* apply if the response neither sets nor forbids them */
 	bool sie_set;           /* false: `sie_ms` is the default */
 	int64_t pass_ms;
 	uint32_t heuristic_pct;
 	int64_t heuristic_max_ms;
 	bool heuristic_pct_set, heuristic_max_set; /* both false: the defaults */
-	bool status_field;                         /* Cache-Status */
+	bool status_field;                         /* send Cache-Status */
 	const char *const *token_headers; /* derived: every `jwt.header`; like Authorization */
 	size_t n_token_headers;
 };
@@ -51,24 +51,23 @@ struct cache_rules_conf {
 struct cache;
 struct cache_rules;
 
-/* A reference to the store is taken. The configuration is borrowed. Errors: -ENOMEM; -EINVAL with a
- * text in `reterr` (160 bytes). */
+/* Takes a reference to the store, and borrows the configuration. Errors: -ENOMEM; -EINVAL with a
+ * message in `reterr` (160 bytes). */
 int cache_rules_new(const struct cache_rules_conf *conf, struct cache *store,
 		    struct cache_rules **ret_rules, char *reterr);
-void cache_rules_free(struct cache_rules *rules); /* NULL is fine */
+void cache_rules_free(struct cache_rules *rules); /* accepts NULL */
 const struct cache_rules_conf *cache_rules_conf(const struct cache_rules *rules);
 struct cache *cache_rules_store(const struct cache_rules *rules);
 
-/* Of a request: `facts` is the subject of the variables. */
+/* `info` supplies the request's variables. */
 bool cache_rules_bypass(const struct cache_rules *rules, void *facts, struct arena *arena);
 bool cache_rules_no_store(const struct cache_rules *rules, void *facts, struct arena *arena);
 
-/* Has the response's field of this name no say? */
 bool cache_rules_ignore(const struct cache_rules *rules, struct span name);
-/* Does a status speak of one request, which the next need not be like? */
+/* True if the status is an error of one request, which the next request need not share. */
 bool cache_rules_is_of_request(uint16_t status);
-/* May the response be stored, and how long does it live? `asked_at_s`: when the origin was asked.
- */
+/* Decides whether the response may be stored, and calculates its expiry. `sent_at_s` is the time of
+ * the origin request. */
 enum storable cache_rules_judge(const struct cache_rules *rules, const struct http_head *request,
 				const struct http_head *response, int64_t asked_at_s, int64_t now_s,
 				struct reuse_life *ret_life);
@@ -79,14 +78,14 @@ int64_t cache_rules_pass_until_s(const struct cache_rules *rules, int64_t now_s)
 /* May a client receive a Set-Cookie that the origin sent to another? */
 bool cache_rules_share_cookies(const struct cache_rules *rules);
 
-/* What cache_rules_strip() has taken out of a response. */
+/* What cache_rules_strip() has removed from a response. */
 struct cache_stripped {
-	struct http_head own; /* fields for the client alone that asked */
+	struct http_head own; /* headers only for the client that caused the fetch */
 	uint32_t *tags;       /* hashes of its surrogate keys; in the arena */
 	uint16_t n_tags;
 };
-/* Takes out what is not to be stored: Age, what no-cache="…" and private="…" name, surrogate keys,
- * by configuration cookies. Errors: -ENOBUFS. */
+/* Removes what must not be stored: Age, the headers named by no-cache="…" and private="…",
+ * surrogate keys, and Set-Cookie if so configured. Errors: -ENOBUFS. */
 int cache_rules_strip(const struct cache_rules *rules, struct http_head *response,
 		      struct arena *arena, struct cache_stripped *ret_stripped);
 /* Removes the trailers that cache_rules_strip() would keep from other clients as headers. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * storable: the conditions of RFC 9111 3, each of which must hold, the cheapest first.
+ * storable: checks the conditions of RFC 9111 3, the cheapest first. All must be met.
  */
 #include "edge/cache/storable.h"
 
@@ -18,8 +18,7 @@ const char *storable_word(enum storable verdict)
 	return words[verdict];
 }
 
-/* Whose rules for caching we obey (RFC 9111 3, 5.2.2.3). 206 and 304 are parts of something else.
- */
+/* The statuses whose caching rules are implemented (RFC 9111 3, 5.2.2.3). */
 static bool is_understood(uint16_t status)
 {
 	return freshness_status_is_heuristic(status) || status == 302 || status == 303 ||
@@ -35,7 +34,7 @@ static bool status_may(const struct freshness *fresh)
 	return is_understood(fresh->status) || !must_understand;
 }
 
-/* must-understand comes with a no-store for those who do not know it (RFC 9111 5.2.2.3). */
+/* With must-understand, no-store is only for caches that lack it (RFC 9111 5.2.2.3). */
 static bool says_no_store(const struct freshness *fresh)
 {
 	return cache_control_says(&fresh->control, CACHE_NO_STORE) &&
@@ -68,7 +67,7 @@ static bool varies_by_anything(const struct http_head *response)
 	return false;
 }
 
-/* Something must say so: a time, public, or a status that allows a guess. */
+/* Storing needs a lifetime, `public`, or a heuristically cacheable status. */
 static bool is_said(const struct freshness *fresh)
 {
 	return fresh->control.times_s[CACHE_S_MAXAGE] != CACHE_UNSAID ||

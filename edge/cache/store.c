@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * store: finding, storing, purging; and a store's life.
+ * store: cache lookup, insertion, invalidation, purging and sweeping.
  */
 #include "edge/cache/store.h"
 
@@ -12,15 +12,14 @@
 #include "edge/cache/store_priv.h"
 
 enum {
-	USUAL_BYTES = 4096, /* of an object, to guess how many buckets are wanted */
+	USUAL_BYTES = 4096, /* assumed object size, for sizing the index */
 	MIN_BUCKETS = 64,
 	SWEEP_BUCKETS = 512,
-	MOMENTS_PER_S_BITS = 20, /* so that no life repeats another's */
-	GENERATION_BYTES = 32,   /* its text, at most */
+	MOMENTS_PER_S_BITS = 20, /* keeps the sequence numbers of different runs apart */
+	GENERATION_BYTES = 32,   /* maximum length of a generation's text */
 };
 
-/* ---- finding -----------------------------------------------------------------------------------
- */
+/* ---- lookup ---------------------------------------------------------------------------------- */
 
 int cache_vary(struct cache *cache, const struct cache_key *key, struct arena *arena,
 	       struct span *ret_vary)
@@ -76,7 +75,7 @@ int cache_vary_extend(struct cache *cache, const struct cache_key *key,
 	return 0;
 }
 
-/* One look: what is stored and said under this key. True: its responses vary, look again. */
+/* Finds the object and metadata of exactly this key. Returns true if its responses vary. */
 static bool look(struct cache *cache, const struct cache_key *key, int64_t now_s,
 		 struct cache_found *found)
 {
@@ -102,7 +101,7 @@ static bool look(struct cache *cache, const struct cache_key *key, int64_t now_s
 	return varies;
 }
 
-/* Written only when it changes: a hot line is read by all. */
+/* Skips needless writes to a cache line that all workers read. */
 static void touch(struct cache_object *object, int64_t now_s)
 {
 	evict_touch(&object->item.evict);
@@ -130,7 +129,7 @@ void cache_forget(struct cache *cache, struct cache_object *object)
 
 enum purge_verdict cache_judge(struct cache *cache, struct cache_object *object, int64_t now_s)
 {
-	/* Acquired: who sees that a soft purge was looked at sees what it did, too. */
+	/* Acquire: a thread that sees a soft purge as checked also sees the new `stale_at_s`. */
 	uint64_t checked = __atomic_load_n(&object->checked, __ATOMIC_ACQUIRE), position;
 
 	if (cache_is_untrue(cache, object))
@@ -147,7 +146,7 @@ enum purge_verdict cache_judge(struct cache *cache, struct cache_object *object,
 	if (verdict == PURGE_SOFT)
 		cache_object_expire(object, now_s);
 	else if (verdict == PURGE_DOUBT)
-		cache_object_expire(object, 0); /* for longer than it may ever serve stale */
+		cache_object_expire(object, 0); /* beyond any period of serving stale */
 	if (verdict != PURGE_HARD)
 		__atomic_store_n(&object->checked, position, __ATOMIC_RELEASE);
 	return verdict;
@@ -160,7 +159,7 @@ int cache_find(struct cache *cache, struct cache_key *key, const struct http_hea
 
 	*found = (struct cache_found){ .pass = false };
 	if (look(cache, key, now_s, found)) {
-		cache_object_unref(TAKE(found->object)); /* from before it varied */
+		cache_object_unref(TAKE(found->object)); /* stored before the URL varied */
 		found->pass = false;
 		int r = cache_narrow(cache, key, request, arena);
 		if (r < 0)
@@ -179,8 +178,7 @@ int cache_find(struct cache *cache, struct cache_key *key, const struct http_hea
 	return 0;
 }
 
-/* ---- storing -----------------------------------------------------------------------------------
- */
+/* ---- storing --------------------------------------------------------------------------------- */
 
 bool cache_store_unless(struct cache *cache, struct cache_object *object, int64_t now_s,
 			const bool *untrue)
@@ -204,7 +202,7 @@ bool cache_store_unless(struct cache *cache, struct cache_object *object, int64_
 	if (before)
 		cache_index_unlink(cache, before, &dropped);
 	cache_object_ref(object);
-	/* All before others see it: a sweep would take it for unused. */
+	/* This precedes linking, or a sweep would treat the object as inactive. */
 	touch(object, now_s);
 	__atomic_add_fetch(&cache->n_objects, 1, __ATOMIC_RELAXED);
 	cache_index_link(cache, shard, &object->item);
@@ -219,7 +217,7 @@ void cache_store(struct cache *cache, struct cache_object *object, int64_t now_s
 	(void)cache_store_unless(cache, object, now_s, NULL);
 }
 
-/* Another generation: what is stored under the old names is found no more, and goes in its time. */
+/* Starts a new generation. Variants under the old one become unreachable, and are evicted later. */
 static struct cache_mark *generation_renew(struct cache *cache, struct cache_shard *shard,
 					   const struct cache_key *key, struct span vary,
 					   struct cache_dropped *dropped)
@@ -252,16 +250,15 @@ void cache_invalidate(struct cache *cache, const struct cache_key *key)
 	if (mark && mark->vary_len)
 		fresh = generation_renew(cache, shard, key, cache_mark_vary(mark), &dropped);
 	pthread_mutex_unlock(&shard->lock);
-	if (!fresh) /* else its new names take the place of what is there */
+	if (!fresh) /* otherwise the new Vary record replaces the old record */
 		cache_disk_drop(cache, base);
 	cache_vary_done(cache, fresh);
 	cache_drop(cache, &dropped);
-	if (key->base_len > key->url_len) /* who asked with other values is found by other keys */
+	if (key->base_len > key->url_len) /* other header or cookie values have other keys */
 		cache_invalidate_parts(cache, key);
 }
 
-/* ---- purging and sweeping ----------------------------------------------------------------------
- */
+/* ---- purging and sweeping -------------------------------------------------------------------- */
 
 int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_number)
 {
@@ -269,7 +266,7 @@ int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_nu
 			? purge_file_add(cache->purge_file, cache->purges, purge, ret_number)
 			: purge_add(cache->purges, purge, ret_number);
 
-	/* The rest of what is on disk is looked at when it is asked for. */
+	/* Other purges are checked when a record is loaded from disk. */
 	if (r == 0 && cache->disk && purge->kind == PURGE_ALL && purge->how == PURGE_GONE)
 		r = disk_drop_older(cache->disk, *ret_number, NULL, NULL);
 	return err_pass(r);
@@ -318,7 +315,7 @@ static void bucket_sweep(struct cache *cache, struct cache_bucket *bucket, int64
 	}
 }
 
-/* Else the next who asks would get it from there. */
+/* Otherwise the next request would load the inactive object from disk. */
 static void unused_leave_disk(struct cache *cache, struct cache_dropped *dropped, int64_t now_s)
 {
 	struct evict_item *link;
@@ -361,8 +358,7 @@ void cache_stats(struct cache *cache, struct cache_stats *ret_stats)
 	pthread_mutex_unlock(&cache->evict_lock);
 }
 
-/* ---- life --------------------------------------------------------------------------------------
- */
+/* ---- life cycle ------------------------------------------------------------------------------ */
 
 static void cache_free(struct cache *cache)
 {

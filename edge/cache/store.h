@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * store: the memory that all workers share: what is stored, what is being fetched, what is known of
- * URLs whose responses vary or must not be stored. Any thread may call; nothing here waits but for
- * short locks.
+ * store: the memory cache that all workers share. It holds objects, in-flight fetches, and metadata
+ * such as Vary names and hit-for-pass marks. Any thread may call it, and waits only for short
+ * locks.
  *
- * An index in shards, each with a lock, that are chosen by the URL: all that has one URL is behind
- * one lock. Who has to go is one question for the whole store (evict.h), asked when something is
- * added, never at a hit.
+ * The index is sharded by URL, so one lock covers everything of a URL. Eviction (evict.h) is global
+ * to the store, and runs on insertion, never on a hit.
  */
 #pragma once
 
@@ -27,172 +26,165 @@ struct cache_disk_conf {
 struct cache_conf {
 	const char *name;
 	uint64_t memory_bytes;
-	int64_t inactive_ms; /* what nobody asked for so long goes; 0: it may stay */
+	int64_t inactive_ms; /* objects unused for this long are dropped; 0: never */
 	struct cache_disk_conf disk;
 };
 
-/* In memory. `now_s`: the wall time. One reference is the caller's; the last one given back waits
- * for the disk. Errors: -ENOMEM. */
+/* Creates the memory cache; `now_s` is the wall time. The caller owns one reference. Dropping the
+ * last reference waits for the disk. Errors: -ENOMEM. */
 int cache_new(const struct cache_conf *conf, int64_t now_s, struct cache **ret_cache);
-/* Begins to use the disk that conf names, the first time that it is called; before any other thread
- * knows the store. A disk that cannot be used is said, and done without. */
+/* Opens the configured disk cache on the first call, which must precede any use by other threads.
+ * If the disk is unusable, it logs an error and the store runs in memory only. */
 void cache_open_disk(struct cache *cache, const struct cache_conf *conf, int64_t now_s);
-/* To a successor: see disk_leave(). */
+/* Hands the disk over to a successor: see disk_release(). */
 void cache_leave_disk(struct cache *cache);
 struct cache *cache_ref(struct cache *cache);
-void cache_unref(struct cache *cache); /* NULL is fine */
-/* A reload. */
+void cache_unref(struct cache *cache); /* accepts NULL */
 void cache_set_conf(struct cache *cache, const struct cache_conf *conf);
 const char *cache_name(const struct cache *cache);
 
-/* What is known of a URL that is fetched in slices; said by its own key, not that of a slice. */
+/* The state of a URL that is fetched in slices. It is stored under the base key, not a slice's. */
 struct cache_slices {
-	uint64_t of;           /* which representation its slices are of (partial.h); 0: unknown */
-	int64_t whole_until_s; /* no slices of it are to be had before */
+	uint64_t of;           /* the representation of its slices (partial.h); 0: unknown */
+	int64_t whole_until_s; /* it is fetched without slicing until this time */
 };
 
-/* What is known of a key. */
 struct cache_found {
-	struct cache_object *object; /* a reference; NULL: nothing is stored */
-	bool pass;                   /* what came lately was not to be stored: do not wait for it */
+	struct cache_object *object; /* a reference; NULL on a miss */
+	bool pass; /* hit-for-pass: a recent response was uncacheable, so do not collapse */
 	struct cache_slices slices;
 };
-/* `key` goes on to its variant's where responses vary. A purged object is not found, or is stale.
- * Errors: -ENOBUFS. */
+/* Looks up `key`, and extends it to the variant's key if responses vary. A purged object is not
+ * found, or is stale. Errors: -ENOBUFS. */
 int cache_find(struct cache *cache, struct cache_key *key, const struct http_head *request,
 	       struct arena *arena, int64_t now_s, struct cache_found *ret_found);
 
-/* ---- flights: what is being fetched -------------------------------------------------------------
- */
+/* ---- in-flight fetches (request collapsing) -------------------------------------------------- */
 
 enum flight_state {
-	FLIGHT_ASKED,  /* the origin was; its head has not come */
-	FLIGHT_HEAD,   /* there is an object, which may be filling */
-	FLIGHT_PASSED, /* what came is not to be shared: each for himself */
-	FLIGHT_FAILED, /* nothing came */
-	FLIGHT_AGAIN,  /* look again: what is stored has changed */
+	FLIGHT_ASKED,  /* the response head has not arrived */
+	FLIGHT_HEAD,   /* the object exists, and may still be filling */
+	FLIGHT_PASSED, /* the response cannot be shared; each waiter fetches its own */
+	FLIGHT_FAILED, /* no response arrived */
+	FLIGHT_AGAIN,  /* the stored object has changed; repeat the lookup */
 };
 
-/* Whoever waits. It is in a list of the flight's, or a wake is on its way. */
+/* A waiting request. Either it is queued on the fetch, or its wake-up is on the way. */
 struct cache_waiter {
 	TAILQ_ENTRY(cache_waiter) link;
-	/* On the thread of the fetch, without a lock: passes the word on to its own. */
+	/* Runs on the fetch's thread, without a lock, and notifies the waiter's thread. */
 	void (*wake)(struct cache_waiter *waiter);
-	bool queued; /* the shard's lock */
+	bool queued; /* under the shard's lock */
 };
 
-struct cache_flight; /* counted */
+struct cache_flight; /* reference-counted */
 
 enum cache_join {
-	CACHE_JOIN_LEAD,    /* nobody fetches it: the caller is to */
-	CACHE_JOIN_FOLLOW,  /* somebody does */
-	CACHE_JOIN_CHANGED, /* what is stored has changed since: look again */
+	CACHE_JOIN_LEAD,    /* no fetch is running; the caller must start it */
+	CACHE_JOIN_FOLLOW,  /* another request is fetching it */
+	CACHE_JOIN_CHANGED, /* the stored object has changed; repeat the lookup */
 };
-/* `seen`: what cache_find() found. One reference is the caller's. Errors: -ENOMEM. */
+/* `seen` is what cache_find() returned. The caller owns one reference. Errors: -ENOMEM. */
 int cache_join(struct cache *cache, const struct cache_key *key, const struct cache_object *seen,
 	       struct cache_flight **ret_flight);
-/* A flight that nobody else joins: what it brings replaces what is stored. */
+/* Starts a fetch that no other request can join. Its response replaces the stored one. */
 int cache_lead(struct cache *cache, const struct cache_key *key, struct cache_flight **ret_flight);
 void cache_flight_ref(struct cache_flight *flight);
-void cache_flight_unref(struct cache_flight *flight); /* NULL is fine */
+void cache_flight_unref(struct cache_flight *flight); /* accepts NULL */
 
-/* The position of the purge log when it began. */
+/* Returns the purge log's position at the start of the fetch. */
 uint64_t cache_flight_stamp(const struct cache_flight *flight);
-/* Its place among all flights: what began later is newer, whichever lands first. */
+/* Returns the fetch's sequence number. A later start is newer, whichever finishes first. */
 uint64_t cache_flight_begun(const struct cache_flight *flight);
 
-/* The leader's: */
+/* For the leader: */
 
-/* The head is known: who waits may read. `vary`: the names that responses of this URL vary by, now
- * (empty: by none that is known); the object's key is `key`. A reference to the object is taken. */
+/* Publishes the object to the waiters, and takes a reference to it. `key` is the object's key.
+ * `vary` has the URL's current Vary names, and is empty if none are known. */
 void cache_flight_head(struct cache_flight *flight, struct cache_object *object,
 		       const struct cache_key *key, struct span vary);
-/* More of the body is there. */
+/* Wakes the waiters, because more of the body has arrived. */
 void cache_flight_more(struct cache_flight *flight);
-/* What came is not to be shared; who asks for it until then does not wait. The flight ends. */
+/* Ends the fetch with an unshareable response, and sets hit-for-pass until `until_s`. */
 void cache_flight_pass(struct cache_flight *flight, int64_t until_s);
-/* Nothing came. The flight ends. */
+/* Ends the fetch without a response. */
 void cache_flight_fail(struct cache_flight *flight, enum close_reason reason);
-/* What is stored has changed. The flight ends. */
+/* Ends the fetch, and makes the waiters repeat their lookup. */
 void cache_flight_again(struct cache_flight *flight);
-/* What there is is whole, or broken: the flight ends. What is whole is stored with `store`, if
- * nothing has made it untrue meanwhile. */
+/* Ends the fetch once the body is complete or broken. With `store`, a complete object is stored,
+ * unless it was invalidated meanwhile. */
 void cache_flight_land(struct cache_flight *flight, bool store, int64_t now_s);
-/* May so much more be held that is on its way? Half of the store's size, all flights together. */
+/* Reserves memory for the body. All fetches together may use half of the store's size. */
 bool cache_flight_reserve(struct cache_flight *flight, uint64_t bytes);
-/* It has outgrown what is kept: it goes on for those alone who have joined, and what all of them
- * have read is freed. */
+/* For a body that is too large to store: only requests that have already joined receive it, and the
+ * bytes that all of them have read are freed. */
 void cache_flight_outgrow(struct cache_flight *flight, struct cache_writer *writer);
-/* Having outgrown: true: not all who read have read all; `filler` is woken when they have, or when
- * nobody is left. */
+/* After inflight_overflow(): returns true if a reader is behind. `filler` is then woken when all
+ * readers have caught up or left. */
 bool cache_flight_pause(struct cache_flight *flight, struct cache_waiter *filler);
-/* `filler` is not to be woken any more. As cache_flight_unwait(). */
+/* Cancels the wake-up of `filler`. Returns the same as inflight_unwait(). */
 bool cache_flight_unpause(struct cache_flight *flight, struct cache_waiter *filler);
-/* How many read it. */
 uint32_t cache_flight_n_readers(struct cache_flight *flight);
 
-/* Who follows: */
+/* For followers: */
 
-/* Does it bring what our own disk holds? Once there is an object. */
+/* True if the object comes from the disk cache. Valid once the object exists. */
 bool cache_flight_is_loaded(struct cache_flight *flight);
-/* What there is; *ret_object is a reference, with FLIGHT_HEAD alone. */
+/* Returns the state. *ret_object is a reference with INFLIGHT_HEAD, and otherwise NULL. */
 enum flight_state cache_flight_look(struct cache_flight *flight, struct cache_object **ret_object,
 				    enum close_reason *ret_reason);
-/* Begins to read at `from`, if the object's beginning is still there. */
+/* Starts a reader at `from`. Returns false if the start of the body has been released. */
 bool cache_flight_read(struct cache_flight *flight, struct cache_reader *reader, uint64_t from,
 		       uint64_t end);
-/* Who began to read does no more. */
 void cache_flight_unread(struct cache_flight *flight);
-/* Waits for something that is not (state, filled) any more. False: it is not by now. */
+/* Waits for `state` or `filled` to change. Returns false if one already has. */
 bool cache_flight_wait(struct cache_flight *flight, struct cache_waiter *waiter,
 		       enum flight_state state, uint64_t filled);
-/* True: it waits no more. False: a wake is on its way. */
+/* Returns true if the wait was cancelled, and false if a wake-up is on the way. */
 bool cache_flight_unwait(struct cache_flight *flight, struct cache_waiter *waiter);
 
-/* ---- the rest -----------------------------------------------------------------------------------
- */
+/* ---- storing, invalidation and purges -------------------------------------------------------- */
 
-/* What comes for this key is not to be stored; who asks for it until then does not wait. */
+/* Sets hit-for-pass: until `until_s`, requests for this key are not collapsed. */
 void cache_mark_pass(struct cache *cache, const struct cache_key *key, int64_t until_s);
-/* The origin's slices are of this representation now: those of another are not current any more. */
+/* Sets the URL's current representation, which makes the slices of any other outdated. */
 void cache_slices_are_of(struct cache *cache, const struct cache_key *key, uint64_t of);
-/* The origin has no slices of it. */
+/* Records that the origin does not serve this URL in slices. */
 void cache_slices_refuse(struct cache *cache, const struct cache_key *key, int64_t until_s);
 
-/* Puts it in the place of what is stored under its key, if no purge meant it, and that is not
- * newer. Takes a reference. */
+/* Replaces the object under the same key, unless that is newer or a purge matches. Takes a
+ * reference. */
 void cache_store(struct cache *cache, struct cache_object *object, int64_t now_s);
-/* It is not found any more. */
+/* Removes the object from memory and disk. */
 void cache_forget(struct cache *cache, struct cache_object *object);
-/* RFC 9111 4.4: what is stored, or on its way, of this key's URL is not true any more, whatever the
- * values of its extra parts. Not its slices. */
+/* RFC 9111 4.4: invalidates the stored objects and in-flight fetches of this key's URL, for all
+ * values of the key's headers and cookies. Slices need cache_invalidate_parts(). */
 void cache_invalidate(struct cache *cache, const struct cache_key *key);
-/* Its slices. */
 void cache_invalidate_parts(struct cache *cache, const struct cache_key *key);
-/* The key of the variant that this request asks for, as far as is known. Errors: -ENOBUFS. */
+/* Extends `key` to the request's variant, by the known Vary names. Errors: -ENOBUFS. */
 int cache_narrow(struct cache *cache, struct cache_key *key, const struct http_head *request,
 		 struct arena *arena);
-/* The names that responses of this key's URL vary by, in the arena. Errors: -ENOBUFS. */
+/* Copies the Vary names of this key's URL into the arena. Errors: -ENOBUFS. */
 int cache_vary(struct cache *cache, const struct cache_key *key, struct arena *arena,
 	       struct span *ret_vary);
-/* The same now that this response has come: with those of its Vary. They begin with a generation,
- * "#7", so that what was stored before the store forgot them is not found by them again, which may
- * have been invalidated since. Errors: -ENOBUFS; also when they are too long to be kept. */
+/* Like cache_vary(), but merges the response's Vary names. The list starts with a generation, such
+ * as "#7", so that variants stored before the names were evicted are not found again: they may have
+ * been invalidated since. Errors: -ENOBUFS, also if the names are too long to store. */
 int cache_vary_extend(struct cache *cache, const struct cache_key *key,
 		      const struct http_head *response, struct arena *arena, struct span *ret_vary);
-/* How many times this key was asked for without being stored, this one counted. */
+/* Counts a miss of this key, and returns the total. */
 uint32_t cache_count_use(struct cache *cache, const struct cache_key *key);
-/* From now on it holds. Errors: as purge_add(). Whoever purges is one thread. */
+/* Applies the purge at once. Errors: as purge_add(). Only one thread may purge. */
 int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_number);
-/* Of purges that come with a number of their own (purge_sources.h). */
+/* Returns the senders of numbered purges (purge_sources.h). */
 const struct purge_sources *cache_purge_sources(const struct cache *cache);
-/* This one is applied. Errors: as purge_sources_hear(). */
+/* Records that a sender's purge was applied. Errors: as purge_sources_update(). */
 int cache_purge_hear(struct cache *cache, struct span source, uint64_t number);
 struct purge_sync;
-/* As purge_file_sync(). False: without a disk there is nothing to wait for, and no word comes. */
+/* Like purge_file_sync(). Without a disk it returns false, and no mail is posted. */
 bool cache_purge_sync(struct cache *cache, struct purge_sync *sync);
-/* Looks at a part of the index for what is purged or unused, and drops it. One thread at a time.
- * True: it came around. */
+/* Drops purged and inactive objects from the next part of the index. One thread at a time. Returns
+ * true when a full pass ends. */
 bool cache_sweep(struct cache *cache, int64_t now_s);
 
 struct cache_stats {

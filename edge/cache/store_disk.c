@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * store_disk: what a store writes to its disk: objects when they land, and what responses of a URL
- * vary by, without which nobody would find their variants after a restart. All of it is handed to
- * the disk's own threads; what they have no room for is not written, and nothing waits.
+ * store_disk: writes completed objects to the disk cache, and the Vary names that are needed to
+ * find variants after a restart. The disk's threads do the I/O. If their queue is full, the record
+ * is skipped, so nothing waits.
  */
 #include <stdio.h>
 #include <sys/stat.h>
@@ -15,11 +15,9 @@
 
 enum {
 	PATH_BYTES = 4096,
-	REWRITE_MAX_BYTES = 256 * 1024, /* a larger body is not written again for a new head */
+	/* a larger body is not rewritten when a 304 updates its head */
+	REWRITE_MAX_BYTES = 256 * 1024,
 };
-
-/* ---- opening -----------------------------------------------------------------------------------
- */
 
 static int purges_open(const struct cache_disk_conf *conf, int64_t now_s,
 		       struct purge_file **ret_file, struct purge_log **ret_log)
@@ -68,7 +66,7 @@ void cache_open_disk(struct cache *cache, const struct cache_conf *conf, int64_t
 	}
 	cache->opened = true;
 	int r = open_both(cache, &conf->disk, now_s);
-	if (r < 0) /* without the log of purges nobody knows what of it may serve */
+	if (r < 0) /* without the purge log, no record is known to be valid */
 		LOG_ERROR("cache.disk", kv_str("store", cache->name),
 			  kv_str("path", conf->disk.path), kv_err(r),
 			  kv_str("then", "the store runs in memory only"));
@@ -86,11 +84,8 @@ void cache_disk_close(struct cache *cache)
 	purge_file_close(TAKE(cache->purge_file));
 }
 
-/* ---- writing -----------------------------------------------------------------------------------
- */
-
 struct put {
-	struct cache_object *object; /* a reference; NULL: a mark */
+	struct cache_object *object; /* a reference; NULL for metadata */
 	struct buf head;
 	struct span spans[];
 };
@@ -104,7 +99,7 @@ static void put_free(struct put *put)
 
 static void on_put_done(void *arg, enum disk_put_result result)
 {
-	(void)result; /* the disk counts them */
+	(void)result; /* the disk store counts the results */
 	put_free(arg);
 }
 
@@ -162,7 +157,7 @@ void cache_disk_put(struct cache *cache, struct cache_object *object)
 	disk_put(cache->disk, &record);
 }
 
-/* What is known of a URL, which has no body. */
+/* Writes a metadata record, which has no body. */
 static void known_put(struct cache *cache, struct span key, struct span names, uint64_t stamp)
 {
 	struct put *put = calloc(1, sizeof(*put));
@@ -192,7 +187,7 @@ void cache_disk_put_vary(struct cache *cache, const struct cache_mark *mark)
 			  purge_position(cache->purges));
 }
 
-/* A key that no request has: "\n!" behind the URL. False: it has no room. */
+/* Builds a key that no request has: the URL, a newline and "!". False: it does not fit. */
 static bool untrue_key(struct span url, struct buf *ret_key)
 {
 	buf_init(ret_key, DISK_HEAD_BYTES_MAX);
@@ -201,9 +196,9 @@ static bool untrue_key(struct span url, struct buf *ret_key)
 	return !ret_key->failed;
 }
 
-/* The moment is the record's stamp, which the disk's index in memory has: nobody reads the record.
- * Moments are above the numbers of purges, for both begin at the time and there are fewer of those;
- * so it outlives a purge of all, which does no harm. */
+/* The number is the record's `seq`, which is in the in-memory index, so the record is never read.
+ * Fetch and purge numbers both start from the time, and fetch numbers grow faster. The record
+ * therefore survives a purge of everything, which is harmless. */
 void cache_disk_put_untrue(struct cache *cache, struct span url, uint64_t moment)
 {
 	struct buf key;
@@ -234,7 +229,7 @@ void cache_disk_drop(struct cache *cache, struct span key)
 {
 	const struct disk_id id = cache_record_id(key);
 
-	/* What cannot be dropped for good is older than the purge that follows. */
+	/* A record that cannot be dropped durably is still older than the purge that follows. */
 	if (cache->disk && disk_drop(cache->disk, &id, NULL, NULL) < 0)
 		LOG_WARN("cache.disk-drop", kv_str("store", cache->name));
 }

@@ -1,18 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * store_index: what stands in a store, and who has to go.
+ * store_index: the hash index of the memory cache, and eviction from it.
  *
- * An item is in the index or not (`linked`), and in the eviction's queue or not (`place`); the two
- * have locks of their own. Whoever unlinks an item owns the index's reference and gives it back
- * when the queue has forgotten the item, too.
+ * Membership of the index (`linked`) and of the eviction queue (`state`) have separate locks. The
+ * thread that unlinks an item owns the index's reference, and drops it once the item has also left
+ * the queue.
  */
 #include <stdlib.h>
 
 #include "core/base/obj.h"
 #include "edge/cache/store_priv.h"
-
-/* ---- the index ---------------------------------------------------------------------------------
- */
 
 struct cache_item *cache_index_find(const struct cache *cache, const struct cache_shard *shard,
 				    enum cache_item_kind kind, uint64_t hash, struct span key)
@@ -39,7 +36,7 @@ void cache_index_unlink(struct cache *cache, struct cache_item *item, struct cac
 	item->linked = false;
 	LIST_REMOVE(item, chain);
 	pthread_mutex_lock(&cache->evict_lock);
-	bool evicted = item->place == CACHE_ITEM_GONE; /* its reference is who evicts it's */
+	bool evicted = item->place == CACHE_ITEM_GONE; /* the evicting thread owns the reference */
 	if (item->place == CACHE_ITEM_QUEUED)
 		evict_remove(&cache->evict, &item->evict);
 	item->place = CACHE_ITEM_GONE;
@@ -48,7 +45,7 @@ void cache_index_unlink(struct cache *cache, struct cache_item *item, struct cac
 		TAILQ_INSERT_TAIL(dropped, &item->evict, link);
 }
 
-/* The index's reference. */
+/* Drops the index's reference. */
 static void item_unref(struct cache *cache, struct cache_item *item)
 {
 	if (item->kind == CACHE_ITEM_OBJECT)
@@ -67,10 +64,9 @@ void cache_drop(struct cache *cache, struct cache_dropped *dropped)
 	}
 }
 
-/* ---- who has to go -----------------------------------------------------------------------------
- */
+/* ---- eviction -------------------------------------------------------------------------------- */
 
-/* One that the queue has given up. The index's reference is ours, linked or not. */
+/* The caller owns the index's reference to an evicted item, whether or not it is still linked. */
 static void evicted_unlink(struct cache *cache, struct cache_item *item)
 {
 	uint64_t url_hash = item->kind == CACHE_ITEM_OBJECT ? cache_object_of(item)->url_hash
@@ -86,7 +82,7 @@ static void evicted_unlink(struct cache *cache, struct cache_item *item)
 	item_unref(cache, item);
 }
 
-/* Those that have to go. They may be unlinked by others meanwhile, who leave us the reference. */
+/* Collects the victims. Another thread that unlinks one meanwhile leaves the reference alone. */
 static void evicted_take(struct cache *cache, struct cache_dropped *ret_evicted)
 {
 	struct evict_item *next;

@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * vary_index: what is known of a key beside what is stored: what responses of its URL vary by,
- * until when to pass, how often it was asked for.
+ * vary_index: a cache key's metadata: its Vary names, hit-for-pass deadline, slice state and miss
+ * count.
  */
 #include <stdlib.h>
 
 #include "core/base/obj.h"
 #include "edge/cache/store_priv.h"
-
-/* ---- marks -------------------------------------------------------------------------------------
- */
 
 static void mark_release(struct slice_owner *owner)
 {
@@ -42,7 +39,7 @@ static uint64_t mark_size(const struct cache_mark *mark)
 	return sizeof(*mark) + mark->item.key_len + mark->vary_len + 16;
 }
 
-/* The mark of this key, made if there is none. NULL: no memory. */
+/* Finds or creates the key's metadata. Returns NULL without memory. */
 static struct cache_mark *mark_get(struct cache *cache, struct cache_shard *shard,
 				   const struct cache_key *key, bool *ret_is_new)
 {
@@ -60,7 +57,7 @@ static struct cache_mark *mark_get(struct cache *cache, struct cache_shard *shar
 	return mark;
 }
 
-/* Under the lock: the mark of this key, held; admitted by mark_done(). */
+/* Returns a reference, which meta_done() admits and drops. The shard's lock must be held. */
 static struct cache_mark *mark_hold(struct cache *cache, struct cache_shard *shard,
 				    const struct cache_key *key, bool *ret_is_new)
 {
@@ -93,7 +90,7 @@ void cache_mark_pass(struct cache *cache, const struct cache_key *key, int64_t u
 	mark_done(cache, mark, is_new);
 }
 
-/* The mark of the URL, whatever its responses vary by. */
+/* Returns the key without its Vary part. */
 static struct cache_key base_of(const struct cache_key *key)
 {
 	struct cache_key base = *key;
@@ -169,7 +166,7 @@ struct cache_mark *cache_vary_set(struct cache *cache, struct cache_shard *shard
 		fresh->slices = mark->slices;
 		cache_index_unlink(cache, &mark->item, dropped);
 	}
-	if (object) /* nobody would find it any more */
+	if (object) /* it would be unreachable */
 		cache_index_unlink(cache, object, dropped);
 	cache_index_link(cache, shard, &fresh->item);
 	slice_owner_ref(&fresh->item.owner);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk: what callers do: they look into the index and queue work for the store's threads.
+ * disk: the callers' side, which searches the index and queues work, and the segment table.
  */
 #include "edge/cache/disk/disk_priv.h"
 
@@ -14,7 +14,7 @@
 enum {
 	STAGING_BYTES = 1024 * 1024,
 	DROPS_MAX = 64 * 1024,
-	OP_CHARGE_BYTES = 1024, /* of a queued operation, beside its bytes: bounds their number */
+	OP_CHARGE_BYTES = 1024, /* added per queued operation, to bound their number */
 };
 
 /* clang-format off */
@@ -49,8 +49,8 @@ const char *disk_read_word(enum disk_read_result result)
 	UNREACHABLE();
 }
 
-/* A 128th of the store is lost at a time; not so small that a summary is much of a segment, not so
- * large that scanning one after a crash takes long. */
+/* Eviction frees 1/128 of the store at a time. The lower bound keeps the summary's share small, and
+ * the upper bound keeps the scan after a crash short. */
 static uint64_t segment_bytes_for(uint64_t max_bytes)
 {
 	return MIN(MAX(max_bytes / 128, 16 * MIB), 512 * MIB);
@@ -253,14 +253,14 @@ static unsigned pending_of(const struct disk_id *id)
 	return (id->bytes[0] | (unsigned)id->bytes[1] << 8) % DISK_PENDING_HEADS;
 }
 
-/* With the lock held. */
+/* The lock must be held. */
 static enum disk_put_result put_queue(struct disk *disk, struct disk_op *op)
 {
 	if (!atomic_load(&disk->is_on) || disk->leaving)
 		return DISK_PUT_OFF;
 	if (op->record.stamp < atomic_load(&disk->floor))
 		return DISK_PUT_DROPPED;
-	/* One that is larger than the bound goes alone. */
+	/* A record above the limit is accepted if the queue is empty. */
 	if (disk->queued_bytes > 0 && disk->queued_bytes + op->charge > disk->conf.max_queued_bytes)
 		return DISK_PUT_BUSY;
 	disk->queued_bytes += op->charge;
@@ -314,8 +314,8 @@ static bool cancel_pending(struct disk *disk, const struct disk_id *id)
 	return any;
 }
 
-/* What is neither in the index nor on its way needs no tombstone: disk_priv.h says why. But while
- * the store is not on, nobody knows what is on the disk. */
+/* An id that is neither indexed nor pending needs no tombstone (see disk_priv.h). While the store
+ * is not on, however, the disk's contents are unknown. */
 void disk_queue_drop(struct disk *disk, struct disk_op *op)
 {
 	const struct disk_id *id = &op->record.id;
@@ -331,7 +331,7 @@ void disk_queue_drop(struct disk *disk, struct disk_op *op)
 	pthread_cond_signal(&disk->wake_writer);
 }
 
-/* Nothing can be kept: what can be done at once is done. With the lock held. */
+/* Drops the id in memory only, when the drop cannot be queued. The lock must be held. */
 static void drop_for_now(struct disk *disk, const struct disk_id *id)
 {
 	bool any = cancel_pending(disk, id);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_append: appending. Everything is laid together in one staging buffer: many small records
- * make one write, a piece of a body is in one place when its sum is taken, and the bytes are copied
- * once more than need be, which costs less than the write itself.
+ * disk_append: appends records to the current segment through one staging buffer. Small records
+ * share a write, and each block is contiguous for its checksum. The extra copy costs less than the
+ * write.
  */
 #include "edge/cache/disk/disk_priv.h"
 
@@ -28,7 +28,7 @@ int disk_log_flush(struct disk *disk)
 	if (r < 0)
 		return err_pass(r);
 	log->n_staged = 0;
-	/* Else a drop could have to wait until a whole segment has been written. */
+	/* Starts writeback early, or a drop's sync could wait for a whole segment. */
 	if (at / WRITE_BEHIND_BYTES != log->summary.records_end / WRITE_BEHIND_BYTES)
 		(void)sync_file_range(log->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
 	return 0;
@@ -76,8 +76,7 @@ int disk_log_seal(struct disk *disk)
 	return 0;
 }
 
-/* The file is on the disk, whatever happens, before a record is: so a number that is missing in a
- * folder means that somebody took it away. */
+/* The file is durable before it gets a record, so a gap in the numbers means external deletion. */
 static int begin(struct disk *disk, uint64_t bytes)
 {
 	struct disk_log *log = &disk->log;
@@ -146,7 +145,7 @@ static int make_ready(struct disk *disk, uint64_t need)
 	return err_pass(r);
 }
 
-/* Room for so many bytes in one place. */
+/* Reserves `len` contiguous bytes in the staging buffer. */
 static int stage(struct disk *disk, size_t len, uint8_t **ret_at)
 {
 	struct disk_log *log = &disk->log;
@@ -162,10 +161,9 @@ static int stage(struct disk *disk, size_t len, uint8_t **ret_at)
 	return 0;
 }
 
-/* A place in a body that is in many spans. */
 struct body {
 	const struct span *spans;
-	size_t at; /* in the first of them */
+	size_t at; /* offset in the first span */
 };
 
 static void body_copy(struct body *body, uint8_t *to, size_t len)
@@ -202,7 +200,7 @@ static int put_body(struct disk *disk, const struct disk_record *record,
 	return 0;
 }
 
-/* Header, head, body, zeros: at the place that `entry` says. */
+/* Writes the header, head, body and padding at the position in `entry`. */
 static int put_bytes(struct disk *disk, const struct disk_record *record,
 		     const struct disk_entry *entry)
 {

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_directory: a store's folder: `lock`, `store`, and segments 00000001.seg and on.
+ * disk_directory: opens and recovers the cache directory, which holds `lock`, `store` and the
+ * segments from 00000001.seg on.
  *
- * The file `store` says by which salt the segments verify, and below which stamp nothing lives. If
- * it is missing or damaged nobody can say what was dropped, so the store begins anew. For the same
- * reason only the unbroken run of segments up to the newest counts: in one that is missing there
- * may have been tombstones for what is older.
+ * `store` has the checksum salt and the floor. If it is missing or corrupt, the drops are unknown,
+ * so the store starts empty. Only the gapless run of segments up to the newest is used, because a
+ * missing segment may have held tombstones for older records.
  */
 #include "edge/cache/disk/disk_priv.h"
 
@@ -172,7 +172,7 @@ static int segment_delete(struct disk *disk, uint32_t number)
 	return unlinkat(disk->dir_fd, name, 0) < 0 && errno != ENOENT ? err_new(-errno) : 0;
 }
 
-/* Oldest first: a run that is cut short in the middle stays a run. */
+/* Deletes the oldest first, so that an interruption leaves no gap. */
 static int numbers_delete(struct disk *disk, struct numbers *numbers, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
@@ -186,7 +186,7 @@ static int numbers_delete(struct disk *disk, struct numbers *numbers, size_t n)
 	return n > 0 ? disk_folder_sync(disk) : 0;
 }
 
-/* Positive: there is none that counts. */
+/* Returns 1 if the file is missing or invalid. */
 static int store_read(struct disk *disk)
 {
 	uint8_t bytes[DISK_STORE_BYTES];
@@ -214,8 +214,8 @@ static int store_make(struct disk *disk, struct numbers *numbers)
 	return err_pass(disk_folder_write_store(disk));
 }
 
-/* The floor is what the file says or what was said since, whichever is higher; and that is on the
- * disk before a record is passed over for it. */
+/* The floor is the higher of the file's and the one in memory. It is made durable before any record
+ * is skipped because of it. */
 static int store_open(struct disk *disk, struct numbers *numbers)
 {
 	int r = store_read(disk);
@@ -238,7 +238,7 @@ static int store_open(struct disk *disk, struct numbers *numbers)
 	return err_pass(r);
 }
 
-/* How many of the oldest do not count: they are behind a gap, or over max_bytes. */
+/* Counts the oldest segments that precede a gap or exceed max_bytes. */
 static int numbers_to_delete(struct disk *disk, const struct numbers *numbers, size_t *ret_n)
 {
 	uint64_t room = disk->conf.max_bytes - disk->conf.segment_bytes / 4;
@@ -284,7 +284,7 @@ static void load_entries(struct disk *disk, const struct disk_summary *summary, 
 	}
 }
 
-/* The newest goes on if there is room in it: many short lives shall not leave many small files. */
+/* The newest segment is resumed if it has space, so that restarts do not leave small files. */
 static bool goes_on(const struct disk *disk, const struct disk_summary *summary)
 {
 	return disk_summary_n(summary) < DISK_SEGMENT_RECORDS_MAX / 2 &&
@@ -340,7 +340,7 @@ static int segment_load(struct disk *disk, uint32_t number, bool is_newest,
 	return resume ? log_resume(disk, &fd, segment, summary) : 0;
 }
 
-/* The disk works at the next summary while this one goes into the index. */
+/* The kernel reads the next summary while the current one is indexed. */
 static void announce(const struct disk *disk, uint32_t number)
 {
 	char name[DISK_NAME_BYTES];

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_evict: the oldest segments go. Their files are deleted first and read after that, through
- * the descriptor that is still open; so the space comes back when the last of what was used has
- * been copied. The quarter of a segment that max_bytes keeps back pays for the meantime.
+ * disk_evict: evicts the oldest segments. A file is deleted first and then read through its open
+ * descriptor, so its space returns once the used records are copied. A quarter of a segment is held
+ * back from max_bytes to cover that interval.
  *
- * Records leave the index only when the folder has been synced: else a loss of power could bring
- * back a file whose records are taken to be gone.
+ * Records leave the index only after the directory is synced. Otherwise a power loss could restore
+ * a file whose records are considered gone.
  */
 #include "edge/cache/disk/disk_priv.h"
 
@@ -22,7 +22,7 @@ struct disk_victim {
 	int fd;
 };
 
-/* The oldest, if it has to go; pinned, so that its number stays readable. */
+/* Retires and returns the oldest segment if it must be evicted. The pin keeps it allocated. */
 static struct disk_segment *next_victim(struct disk *disk, uint64_t reserve, bool must)
 {
 	uint64_t room = disk->conf.max_bytes - disk->conf.segment_bytes / 4;
@@ -32,7 +32,7 @@ static struct disk_segment *next_victim(struct disk *disk, uint64_t reserve, boo
 	if (oldest && (must || disk->bytes + reserve > room)) {
 		oldest->n_pins++;
 		disk_segment_retire(disk, oldest, true);
-		/* The reserve of max_bytes stands for it from now on; but not for readers'. */
+		/* The held-back space covers it from now on, unless a reader pins it. */
 		if (oldest->n_pins == 1)
 			disk_segment_resize(disk, oldest, 0);
 		metric_add(disk->metrics, DISK_METRIC_EVICTED, 1);
@@ -103,8 +103,7 @@ void disk_evict_drop(struct disk *disk, struct disk_victims *victims)
 	victims->n = 0;
 }
 
-/* The body of a record as spans of the bytes that were read: what is between its sums. False: a sum
- * is wrong. */
+/* Splits a record's body into spans between its checksums. Returns false on a mismatch. */
 static bool body_spans(const uint8_t *bytes, const struct disk_entry *entry, uint64_t seed,
 		       struct span *spans, size_t *ret_n)
 {
@@ -120,7 +119,7 @@ static bool body_spans(const uint8_t *bytes, const struct disk_entry *entry, uin
 	return true;
 }
 
-/* Positive: it does not verify, so it is not worth a copy. */
+/* Returns 1 if the record is corrupt, and is therefore not copied. */
 static int copy_record(struct disk *disk, int fd, const struct disk_entry *from,
 		       struct disk_entry *ret_to)
 {
@@ -148,7 +147,7 @@ static int copy_record(struct disk *disk, int fd, const struct disk_entry *from,
 		.id = from->id, .stamp = from->stamp, .head = head, .body = spans, .n_body = n_spans
 	};
 	r = disk_log_put(disk, &record, from->body_bytes, ret_to);
-	MUST(r <= 0); /* the budget is of this segment */
+	MUST(r <= 0); /* the budget fits into the current segment */
 	return err_pass(r);
 }
 
@@ -156,7 +155,7 @@ struct move {
 	struct disk_entry from, to;
 };
 
-/* It is the one that is found, it was used, and there is room for it. */
+/* True if the record is the current one for its id, has been read, and fits the budget. */
 static bool deserves(struct disk *disk, const struct disk_entry *entry, uint64_t budget)
 {
 	uint64_t bytes = disk_record_bytes(entry->head_bytes, entry->body_bytes);
@@ -196,7 +195,7 @@ static int copy_used(struct disk *disk, const struct disk_victim *victim,
 	return moves->failed ? err_new(-ENOMEM) : disk_log_flush(disk);
 }
 
-/* They are in the file: so they can be found at their new places. */
+/* Points the index at the copies, which must already be in the file. */
 static void publish_moves(struct disk *disk, const struct buf *moves)
 {
 	uint64_t bytes = 0;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_file: a window of the file is read at a time when a segment is scanned, and only where a
- * header is due: bodies are jumped over.
+ * disk_file: a scan reads one window at a time where it expects a header, and skips bodies.
  */
 #include "edge/cache/disk/disk_file.h"
 
@@ -57,7 +56,7 @@ void disk_summary_fini(struct disk_summary *summary)
 	buf_fini(&summary->entries);
 }
 
-/* Positive: there is none that verifies. */
+/* Returns 1 if there is no valid trailer. */
 static int trailer_read(int fd, uint64_t salt, uint32_t segment, uint64_t file_bytes,
 			struct disk_trailer *ret_trailer)
 {
@@ -82,7 +81,7 @@ void disk_summary_announce(int fd, uint64_t salt, uint32_t segment)
 		(void)posix_fadvise(fd, (off_t)trailer.entries_at, 0, POSIX_FADV_WILLNEED);
 }
 
-/* Positive: there is no summary that verifies. */
+/* Returns 1 if there is no valid summary. */
 static int sealed_read(int fd, uint64_t salt, uint32_t segment, uint64_t file_bytes,
 		       struct disk_summary *summary)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_format: fixed places, so reading is a load and a compare; millions of entries are read when
- * a store is opened.
+ * disk_format: fixed offsets keep decoding cheap, because opening reads millions of entries.
  */
 #include "edge/cache/disk/disk_format.h"
 
@@ -15,7 +14,7 @@ static const char header_magic[4] = "mDr1", trailer_magic[8] = "mDseal1\n",
 
 enum {
 	FLAG_TOMBSTONE = 1,
-	BODY_BITS = 40, /* of an entry's lengths; 19 bits of head and the tombstone's are above */
+	BODY_BITS = 40, /* an entry's lengths: body, then head, then the tombstone bit */
 	HEAD_BITS = 19,
 };
 
@@ -235,13 +234,13 @@ bool disk_store_read(struct span bytes, struct disk_store *ret_store)
 	return true;
 }
 
-/* A header whose record ends behind the file's end is the torn last one. */
+/* A record that extends beyond the end of the file is the torn last one. */
 static bool scan_record(const struct disk_scan *scan, struct span bytes, struct disk_entry *entry)
 {
 	uint64_t head_sum;
 
 	if (memcmp(bytes.at, header_magic, sizeof(header_magic)) != 0)
-		return false; /* before the seed is made: for a long way of garbage */
+		return false; /* avoids hashing a seed for each position in garbage */
 	return disk_header_read(bytes, disk_seed(scan->salt, scan->segment, scan->at), entry,
 				&head_sum) &&
 	       disk_record_bytes(entry->head_bytes, entry->body_bytes) <=

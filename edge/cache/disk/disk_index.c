@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_index: chains of slots; slots of a shard are taken in order, so that a load writes 64
- * streams of memory and jumps about in the heads alone.
+ * disk_index: chained hashing. Each shard allocates slots in order, so loading writes 64 sequential
+ * streams, and accesses only the bucket heads randomly.
  */
 #include "edge/cache/disk/disk_index.h"
 
@@ -14,7 +14,7 @@
 enum {
 	SHARD_BITS = 6,
 	SHARE_SLACK = 512, /* ids are not spread quite evenly */
-	LOAD_BATCH = 32,   /* heads that are fetched ahead */
+	LOAD_BATCH = 32,   /* bucket heads that are prefetched together */
 };
 _Static_assert(1 << SHARD_BITS == DISK_INDEX_SHARDS, "a shard is chosen by bits");
 
@@ -28,7 +28,7 @@ struct disk_slot {
 	uint64_t lengths; /* body, head << 40, used << 63 */
 	uint32_t segment;
 	uint32_t place; /* offset / 16 */
-	uint32_t next;  /* number + 1 of the next in its chain, or of those given back */
+	uint32_t next;  /* number + 1 of the next slot in its chain or the free list */
 } __attribute__((packed, aligned(4)));
 _Static_assert(sizeof(struct disk_slot) == 36, "docs/internals/cache.md states this size");
 
@@ -77,7 +77,7 @@ int disk_index_init(struct disk_index *index, uint64_t max_records)
 			munmap(index->heads, index->heads_bytes);
 		return err_new(-ENOMEM);
 	}
-	/* Heads are jumped about in: fewer pages, fewer walks. A refusal costs time only. */
+	/* Huge pages reduce TLB misses on the heads. A failure only costs time. */
 	(void)madvise(index->heads, index->heads_bytes, MADV_HUGEPAGE);
 	for (size_t i = 0; i < DISK_INDEX_SHARDS; i++) {
 		struct disk_shard *shard = &index->shards[i];
@@ -121,7 +121,7 @@ uint64_t disk_index_count(struct disk_index *index)
 	return n;
 }
 
-/* The link that points at it, or at nothing where it would be. With the lock held. */
+/* Returns the link to the slot, or the chain's empty last link. The lock must be held. */
 static uint32_t *link_of(const struct spot *spot)
 {
 	uint32_t *link = &spot->shard->heads[spot->bucket];

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_read: a record is read in pieces, each into memory of its own that the receiver may keep.
- * Every piece is a trip to a reader thread and back by mail. The file is opened for the first piece
- * and stays open, so that it can be read to its end though it is deleted meanwhile.
+ * disk_read: reads records block by block on the reader threads. Each block has its own memory,
+ * which the receiver may keep, and returns by mail. The file stays open from the first block on, so
+ * the read can finish even if the segment is deleted.
  *
- * Who ends a read and who delivers it may meet: `phase` decides who frees it.
+ * Cancellation can race with delivery; `phase` decides which side frees the read.
  */
 #include "edge/cache/disk/disk_priv.h"
 
@@ -16,9 +16,9 @@
 #include "core/base/obj.h"
 
 enum read_phase {
-	READ_IDLE,     /* the receiver's alone */
-	READ_ASKED,    /* with the readers, or in the mailbox */
-	READ_ABANDONED /* the same, and nobody waits for it */
+	READ_IDLE,     /* owned by the receiver */
+	READ_ASKED,    /* with the reader threads, or in the mailbox */
+	READ_ABANDONED /* pending, but cancelled */
 };
 
 struct disk_read {
@@ -29,18 +29,17 @@ struct disk_read {
 	struct disk_entry entry;
 	uint64_t salt;
 	uint32_t epoch;
-	int fd; /* -1 before the first piece */
+	int fd; /* -1 before the first block */
 	struct disk_reader reader;
-	/* What is asked for, and the answer. */
+	/* The request and its result: */
 	STAILQ_ENTRY(disk_read) link;
 	struct mail mail;
-	uint64_t number; /* of the piece */
+	uint64_t number; /* of the block */
 	enum disk_read_result result;
 	struct disk_bytes *bytes; /* one reference */
 	struct span head, body;
 };
 
-/* Memory of one piece. */
 struct disk_bytes {
 	struct slice_owner owner;
 	uint8_t at[];
@@ -89,7 +88,7 @@ static void deliver(struct disk_read *read)
 		.owner = bytes ? &bytes->owner : NULL,
 	};
 
-	read->reader.fn(read->reader.arg, &piece); /* the read may be freed in it */
+	read->reader.fn(read->reader.arg, &piece); /* the callback may free the read */
 	if (bytes)
 		slice_owner_unref(&bytes->owner);
 }
@@ -115,7 +114,7 @@ void disk_read_free(struct disk_read *read)
 	}
 }
 
-/* With the lock held. */
+/* The lock must be held. */
 static void queue(struct disk *disk, struct disk_read *read)
 {
 	disk->n_reads++;
@@ -123,7 +122,7 @@ static void queue(struct disk *disk, struct disk_read *read)
 	pthread_cond_signal(&disk->wake_readers);
 }
 
-/* With the lock held: so that no segment goes between looking and pinning. */
+/* The lock must be held, so that the segment is not retired between lookup and pinning. */
 static int start(struct disk *disk, const struct disk_id *id, struct disk_read *read)
 {
 	if (!atomic_load(&disk->is_on) || disk->stopping ||
@@ -152,7 +151,7 @@ int disk_get(struct disk *disk, const struct disk_id *id, const struct disk_read
 	struct disk_found found;
 
 	if (!disk_find(disk, id, &found))
-		return DISK_GET_MISS; /* without the lock that all share */
+		return DISK_GET_MISS; /* avoids the store-wide lock */
 	struct disk_read *read = OBJ_NEW(struct disk_read, DISK_READ_KIND);
 	if (!read)
 		return err_new(-ENOMEM);
@@ -185,7 +184,7 @@ void disk_read_more(struct disk_read *read, uint64_t from)
 	if (!stopping)
 		queue(disk, read);
 	pthread_mutex_unlock(&disk->lock);
-	if (stopping) { /* no reader is left */
+	if (stopping) { /* the reader threads have stopped */
 		read->result = DISK_READ_FAILED;
 		mailbox_post(read->reader.mailbox, &read->mail);
 	}
@@ -205,7 +204,7 @@ static int segment_open(struct disk_read *read)
 	return read->fd < 0 ? err_new(-errno) : 0;
 }
 
-/* Header and head stand before the first piece. Positive: another's id has the same place. */
+/* Verifies the header and head before the first block. Returns 1 on an id collision. */
 static int head_check(struct disk_read *read, uint64_t seed, const uint8_t *at)
 {
 	const struct disk_entry *entry = &read->entry;
@@ -223,7 +222,7 @@ static int head_check(struct disk_read *read, uint64_t seed, const uint8_t *at)
 	return 0;
 }
 
-/* Reads the piece that is asked for, with the head if it is the first time. Positive: another's. */
+/* Reads the requested block, and the head with the first. Returns 1 on an id collision. */
 static int piece_read(struct disk_read *read)
 {
 	const struct disk_entry *entry = &read->entry;
@@ -261,8 +260,7 @@ static bool is_current(struct disk_read *read)
 	return is;
 }
 
-/* It is found no more, and its tombstone goes into the log, so that it stays so. Nobody waits for
- * that, so nothing is synced for it. */
+/* Unindexes the record and logs a tombstone. No caller waits for that, so it is not synced. */
 static void drop_broken(struct disk_read *read)
 {
 	struct disk *disk = read->disk;
@@ -311,7 +309,7 @@ static enum disk_read_result result_of(struct disk_read *read, int r)
 	case -ENFILE:
 		return DISK_READ_FAILED;
 	case -EIO:
-		drop_broken(read); /* else it would turn the store off again and again */
+		drop_broken(read); /* otherwise it would turn the store off repeatedly */
 		break;
 	default:
 		break;

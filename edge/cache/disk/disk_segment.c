@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_segment: which files a disk store has, and who reads from them. A file that is deleted can
- * be read as long as it is open, so a reader's pin keeps nothing but the account true: its bytes
- * are on the disk until he closes it.
+ * disk_segment: the segment table. An open file stays readable after deletion, so a reader's pin
+ * only keeps the accounting right: the bytes use disk space until the reader closes the file.
  */
 #include "edge/cache/disk/disk_priv.h"
 
@@ -62,7 +61,7 @@ void disk_segment_retire(struct disk *disk, struct disk_segment *segment, bool d
 	segment->dead = true;
 	if (!deleted)
 		disk_segment_resize(disk, segment, 0);
-	segment->n_pins++; /* one way to its end */
+	segment->n_pins++; /* so that only disk_segment_unpin() frees it */
 	disk_segment_unpin(disk, segment);
 }
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * disk_writer: the thread that opens the store, works off what was queued, and turns the store off
- * and on again.
+ * disk_writer: the thread that opens the disk cache, executes queued writes, and turns the store
+ * off after an error and on again.
  *
- * Work is taken in batches. The puts of a batch can be found when all its bytes were written; its
- * drops are confirmed after one fdatasync for all. Whatever fails ends this opening of the store;
- * drops that were not confirmed wait for the next one.
+ * Work runs in batches. A batch's puts become visible once all its bytes are written, and one
+ * fdatasync confirms its drops. Any error closes the store; unconfirmed drops wait for the
+ * reopening.
  */
 #include "edge/cache/disk/disk_priv.h"
 
@@ -21,10 +21,10 @@
 enum {
 	LOCK_RETRY_MS = 50,
 	RETRY_DOUBLINGS = 6,
-	ON_WELL_MS = 60 * 1000, /* who was on for so long tries again soon */
+	ON_WELL_MS = 60 * 1000, /* after this much uptime the retry delay is reset */
 };
 
-/* The first BATCH_OPS, or fewer with enough bytes. With the lock held. */
+/* Takes up to DISK_BATCH_OPS operations, or until BATCH_BYTES. The lock must be held. */
 static void batch_take(struct disk *disk)
 {
 	uint64_t bytes = 0;
@@ -48,7 +48,7 @@ static bool put_is_dead(struct disk *disk, const struct disk_op *op)
 	return dead || op->record.stamp < atomic_load(&disk->floor);
 }
 
-/* The file that was written to may be in a folder that is no more. */
+/* Detects a deleted directory, whose open files would still accept writes. */
 static int folder_check(const struct disk *disk)
 {
 	struct stat st;
@@ -78,8 +78,8 @@ static int put_one(struct disk *disk, struct disk_op *op)
 	return r < 0 ? err_pass(r) : 0;
 }
 
-/* What the drop could not take out of the index, because the store was not on, goes now. If readers
- * hold so much that a tombstone has no room, the store goes off: so they let go. */
+/* Also unindexes the id, in case the store was not on when the drop was queued. If pinned segments
+ * leave no space for the tombstone, the store turns off, which makes the readers release them. */
 static int drop_one(struct disk *disk, const struct disk_op *op)
 {
 	if (!op->logs)
@@ -121,7 +121,7 @@ static int batch_write(struct disk *disk)
 	return err_pass(r);
 }
 
-/* With the lock held, so that a drop comes before it or after it, and never in between. */
+/* The lock must be held, so that indexing the put is atomic with respect to drops. */
 static void publish(struct disk *disk, struct disk_op *op)
 {
 	LIST_REMOVE(op, pending);
@@ -129,7 +129,7 @@ static void publish(struct disk *disk, struct disk_op *op)
 	    (op->cancelled || op->record.stamp < atomic_load(&disk->floor)))
 		op->result = DISK_PUT_DROPPED;
 	if (op->result == DISK_PUT_STORED && !disk_segment_find(disk, op->entry.segment))
-		op->result = DISK_PUT_FULL; /* one batch went round the whole store */
+		op->result = DISK_PUT_FULL; /* the same batch has already evicted its segment */
 	if (op->result == DISK_PUT_STORED) {
 		MUST(disk_index_put(&disk->index, &op->entry));
 		metric_add(disk->metrics, DISK_METRIC_PUTS, 1);
@@ -149,7 +149,6 @@ static void op_done(struct disk_op *op, int r)
 	free(op);
 }
 
-/* The batch has succeeded. */
 static void batch_end(struct disk *disk)
 {
 	struct disk_ops done = STAILQ_HEAD_INITIALIZER(done);
@@ -173,7 +172,7 @@ static void batch_end(struct disk *disk)
 	}
 }
 
-/* Ends the puts of batch and queue, and keeps the drops, in their order, or ends them too. */
+/* Fails all pending puts. Pending drops fail too with `drops`, and otherwise keep their order. */
 static void give_up(struct disk *disk, enum disk_put_result result, bool drops)
 {
 	struct disk_ops all = STAILQ_HEAD_INITIALIZER(all), gone = STAILQ_HEAD_INITIALIZER(gone);
@@ -222,7 +221,7 @@ static void go_on(struct disk *disk, mono_t began)
 		 kv_uint("bytes", bytes), kv_int("ms", mono_diff_ms(mono_read(), began)));
 }
 
-/* Until it is to stop, or the store cannot go on. */
+/* Returns when the store is released or fails. */
 static void serve(struct disk *disk)
 {
 	pthread_mutex_lock(&disk->lock);
@@ -243,7 +242,7 @@ static void serve(struct disk *disk)
 	pthread_mutex_unlock(&disk->lock);
 }
 
-/* Puts are given up, drops are written, and the segment is sealed. */
+/* Cancels the puts, writes the drops, and seals the segment. */
 static void end_well(struct disk *disk)
 {
 	int r = 0;
@@ -266,7 +265,7 @@ static void end_well(struct disk *disk)
 		LOG_WARN("disk.end", kv_str("store", disk->conf.name), kv_err(r));
 }
 
-/* Nothing is found any more; reads that wait fail. */
+/* From now on lookups miss, and pending reads fail. */
 static void turn_off(struct disk *disk, const char *step, int r)
 {
 	pthread_mutex_lock(&disk->lock);
@@ -292,7 +291,7 @@ static void turn_off(struct disk *disk, const char *step, int r)
 			  kv_str("path", disk->conf.path), kv_err(r));
 }
 
-/* Returns earlier when it is to stop; then true. */
+/* Returns true, early, if the store is being released. */
 static bool wait_ms(struct disk *disk, int64_t ms)
 {
 	int64_t until_ns = mono_add_ms(mono_read(), ms).ns;
@@ -308,7 +307,7 @@ static bool wait_ms(struct disk *disk, int64_t ms)
 	return leaving;
 }
 
-/* One opening, from begin to end. 0: it was on, and is to stop. */
+/* Opens the store and runs it. Returns 0 if it was released without an error. */
 static int live_once(struct disk *disk, const char **ret_step, int64_t *ret_on_ms)
 {
 	mono_t began = mono_read();
@@ -330,7 +329,7 @@ static int live_once(struct disk *disk, const char **ret_step, int64_t *ret_on_m
 	return err_pass(r);
 }
 
-/* The folder may be another's now; readers go on until the store is closed. */
+/* Unlocks the directory for another process. Readers continue until the store is closed. */
 static void stand_by(struct disk *disk)
 {
 	fd_drop(&disk->lock_fd);
