@@ -148,6 +148,8 @@ void cache_vary_learn(struct cache_flight *flight, struct span vary);
 
 /* ---- store.c: under no lock ------------------------------------------------------------------ */
 
+/* Returns a sequence number above all earlier ones, including those of earlier runs. */
+uint64_t cache_moment(struct cache *cache);
 enum purge_verdict cache_judge(struct cache *cache, struct cache_object *object, int64_t now_s);
 /* Like cache_store(), unless *invalidated, which is read under the shard's lock, is true. The
  * pointer may be NULL. Returns whether the object was stored. */
@@ -164,13 +166,6 @@ void cache_disk_put_vary(struct cache *cache, const struct cache_mark *mark);
 void cache_disk_put_untrue(struct cache *cache, struct span url, uint64_t moment);
 bool cache_disk_is_untrue(struct cache *cache, const struct cache_object *object);
 void cache_disk_drop(struct cache *cache, struct span key);
-
-/* ---- store.c: invalidation ------------------------------------------------------------------- */
-
-/* Returns a sequence number above all earlier ones, including those of earlier runs. */
-uint64_t cache_moment(struct cache *cache);
-/* True if the object's URL was invalidated after its fetch began. */
-bool cache_is_untrue(const struct cache *cache, const struct cache_object *object);
 
 /* ---- encoder_thread.c ------------------------------------------------------------------------ */
 

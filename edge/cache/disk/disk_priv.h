@@ -37,7 +37,8 @@ enum disk_metric {
 };
 /* clang-format on */
 
-/* A segment file. Under disk->lock. */
+/* A segment file. Under disk->lock. An open file stays readable after deletion, so a reader's pin
+ * only keeps the accounting right: the bytes use disk space until the reader closes the file. */
 struct disk_segment {
 	UT_hash_handle hh;
 	TAILQ_ENTRY(disk_segment) link; /* oldest first */
