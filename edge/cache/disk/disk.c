@@ -25,30 +25,6 @@ static const struct metric_def metric_defs[DISK_METRIC_N] = {
 };
 /* clang-format on */
 
-const char *disk_put_word(enum disk_put_result result)
-{
-	switch (result) {
-#define X(NAME, word)                                                                              \
-	case DISK_PUT_##NAME:                                                                      \
-		return word;
-		DISK_PUT_RESULTS(X)
-#undef X
-	}
-	UNREACHABLE();
-}
-
-const char *disk_read_word(enum disk_read_result result)
-{
-	switch (result) {
-#define X(NAME, word)                                                                              \
-	case DISK_READ_##NAME:                                                                     \
-		return word;
-		DISK_READ_RESULTS(X)
-#undef X
-	}
-	UNREACHABLE();
-}
-
 /* Eviction frees 1/128 of the store at a time. The lower bound keeps the summary's share small, and
  * the upper bound keeps the scan after a crash short. */
 static uint64_t segment_bytes_for(uint64_t max_bytes)

@@ -72,22 +72,15 @@ struct disk_found {
 /* Does no I/O, and takes one short lock. */
 bool disk_find(struct disk *disk, const struct disk_id *id, struct disk_found *ret_found);
 
-/* clang-format off */
-#define DISK_PUT_RESULTS(X) \
-	X(STORED,  "stored")  /* written, and visible to lookups */ \
-	X(BUSY,    "busy")    /* the queue is full, or memory is short */ \
-	X(OFF,     "off")     /* the store is not on */ \
-	X(BIG,     "big")     /* over a fifth of the store, or the head is too large */ \
-	X(FULL,    "full")    /* no space, because readers pin segments */ \
-	X(DROPPED, "dropped") /* a drop cancelled it */ \
-	X(FAILED,  "failed")  /* the disk failed; the store is off now */
-/* clang-format on */
 enum disk_put_result {
-#define X(NAME, word) DISK_PUT_##NAME,
-	DISK_PUT_RESULTS(X)
-#undef X
+	DISK_PUT_STORED,  /* written, and visible to lookups */
+	DISK_PUT_BUSY,    /* the queue is full, or memory is short */
+	DISK_PUT_OFF,     /* the store is not on */
+	DISK_PUT_BIG,     /* over a fifth of the store, or the head is too large */
+	DISK_PUT_FULL,    /* no space, because readers pin segments */
+	DISK_PUT_DROPPED, /* a drop cancelled it */
+	DISK_PUT_FAILED,  /* the disk failed; the store is off now */
 };
-const char *disk_put_word(enum disk_put_result result);
 
 struct disk_record {
 	struct disk_id id;
@@ -115,19 +108,12 @@ int disk_drop(struct disk *disk, const struct disk_id *id, disk_drop_fn done, vo
 /* Like disk_drop(), for all present and future records with a lower sequence number. */
 int disk_drop_older(struct disk *disk, uint64_t stamp, disk_drop_fn done, void *arg);
 
-/* clang-format off */
-#define DISK_READ_RESULTS(X) \
-	X(OK,     "ok") \
-	X(GONE,   "gone")   /* its segment was deleted before the read began, or the ids collided */ \
-	X(BROKEN, "broken") /* checksum mismatch; the record is dropped */ \
-	X(FAILED, "failed") /* the store turned off, or memory or descriptors ran out */
-/* clang-format on */
 enum disk_read_result {
-#define X(NAME, word) DISK_READ_##NAME,
-	DISK_READ_RESULTS(X)
-#undef X
+	DISK_READ_OK,
+	DISK_READ_GONE,   /* its segment was deleted before the read began, or the ids collided */
+	DISK_READ_BROKEN, /* checksum mismatch; the record is dropped */
+	DISK_READ_FAILED, /* the store turned off, or memory or descriptors ran out */
 };
-const char *disk_read_word(enum disk_read_result result);
 
 struct disk_piece {
 	enum disk_read_result result; /* the other fields are valid only with DISK_READ_OK */
