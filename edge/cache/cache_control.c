@@ -31,8 +31,7 @@ void cache_control_init(struct cache_control *control)
 		control->times_s[i] = CACHE_UNSAID;
 }
 
-/* Anything but digits gives 0, which makes the response stale (RFC 9111 4.2.1). */
-static int64_t seconds_read(struct span text)
+int64_t cache_delta_seconds(struct span text)
 {
 	int64_t value = 0;
 
@@ -98,7 +97,7 @@ static void directive_take(struct cache_control *control, const struct directive
 			continue;
 		bool any = i == CACHE_MAX_STALE && !directive->has_argument;
 		time_take(control, (enum cache_time)i,
-			  any ? CACHE_FOREVER_S : seconds_read(directive->argument));
+			  any ? CACHE_FOREVER_S : cache_delta_seconds(directive->argument));
 		return;
 	}
 }

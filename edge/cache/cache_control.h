@@ -61,6 +61,8 @@ struct cache_control {
 	bool any;                       /* any directive was present, known or not */
 };
 
+/* Parses delta-seconds. Anything but digits gives 0, which means stale (RFC 9111 4.2.1). */
+int64_t cache_delta_seconds(struct span text);
 void cache_control_init(struct cache_control *control);
 /* Parses all Cache-Control headers of a message. The spans point into them. */
 void cache_control_of(const struct http_head *head, struct cache_control *ret_control);

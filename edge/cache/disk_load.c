@@ -128,14 +128,6 @@ static int object_make(struct cache_load *load, const struct cache_record *recor
 	return err_pass(r);
 }
 
-static bool is_fresh(const struct cache_load *load)
-{
-	struct reuse_life life;
-
-	cache_object_life(load->object, &life);
-	return reuse_judge(&life, loop_wall_s(load->loop), NULL) == REUSE_FRESH;
-}
-
 /* Returns false if the load has failed and been freed. */
 static bool head_take(struct cache_load *load, const struct disk_piece *piece)
 {
@@ -164,7 +156,9 @@ static bool head_take(struct cache_load *load, const struct disk_piece *piece)
 		load_fail(load, true);
 		return false;
 	}
-	load->told = is_fresh(load);
+	struct reuse_life life;
+	cache_object_life(load->object, &life);
+	load->told = reuse_judge(&life, loop_wall_s(load->loop), NULL) == REUSE_FRESH;
 	if (load->told)
 		cache_flight_head(load->flight, load->object, &load->key, SPAN_NONE);
 	return true;

@@ -18,34 +18,16 @@ struct code_mail {
 	enum coding coding;
 };
 
-/* Returns a contiguous copy of a segmented body, or NULL without memory. */
-static uint8_t *body_join(struct cache_object *object)
-{
-	struct cache_reader reader;
-	struct chain chain = { 0 };
-	uint8_t *bytes = malloc(object->length), *at = bytes;
-
-	if (!bytes)
-		return NULL;
-	cache_reader_init(&reader, object, 0, UINT64_MAX);
-	while (cache_reader_take(&reader, &chain) != CACHE_READ_END || !chain_empty(&chain)) {
-		struct span part = chain_front(&chain);
-		memcpy(at, part.at, part.len);
-		at += part.len;
-		chain_drop(&chain, part.len);
-	}
-	cache_reader_fini(&reader);
-	return bytes;
-}
-
 static int object_code(struct cache_object *object, enum coding coding,
 		       struct cache_coded **ret_coded)
 {
-	CLEANUP(free_drop) uint8_t *joined = object->bytes ? NULL : body_join(object);
+	CLEANUP(free_drop) uint8_t *joined = object->bytes ? NULL : malloc(object->length);
 	const uint8_t *bytes = object->bytes ? object->bytes : joined;
 
 	if (!bytes)
 		return err_new(-ENOMEM);
+	if (joined)
+		cache_object_copy_body(object, joined);
 	return err_pass(cache_coded_new(coding, span_of(bytes, object->length), ret_coded));
 }
 

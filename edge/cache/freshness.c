@@ -22,15 +22,8 @@ static int64_t age_of(const struct http_head *head)
 {
 	const struct http_field *field = http_head_find(head, HTTP_NAME_AGE);
 	struct span text = field ? field->value : SPAN_NONE;
-	int64_t age_s = 0;
 
-	text = span_trim(span_first(text, span_find(text, ',')));
-	for (size_t i = 0; i < text.len; i++) {
-		if (text.at[i] < '0' || text.at[i] > '9')
-			return 0;
-		age_s = MIN(age_s * 10 + (text.at[i] - '0'), CACHE_FOREVER_S);
-	}
-	return age_s;
+	return cache_delta_seconds(span_trim(span_first(text, span_find(text, ','))));
 }
 
 void freshness_read(const struct http_head *response, int64_t now_s, struct freshness *ret_fresh)

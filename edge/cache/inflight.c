@@ -73,14 +73,6 @@ static void enlist(struct cache_flight *flight)
 	flight->listed = true;
 }
 
-/* The shard's lock must be held. */
-static void unlist(struct cache_flight *flight)
-{
-	if (flight->listed)
-		LIST_REMOVE(flight, link);
-	flight->listed = false;
-}
-
 void cache_flights_spoil(struct cache_shard *shard, uint64_t url_hash)
 {
 	struct cache_flight *flight;
@@ -253,7 +245,9 @@ static void flight_end(struct cache_flight *flight, enum flight_state state,
 	struct cache_waiters woken;
 
 	pthread_mutex_lock(&flight->shard->lock);
-	unlist(flight);
+	if (flight->listed)
+		LIST_REMOVE(flight, link);
+	flight->listed = false;
 	flight->state = state;
 	flight->reason = reason;
 	waiters_take(flight, &woken);

@@ -39,8 +39,7 @@ int cache_key_target(const struct cache_key_conf *conf, const struct http_head *
 /* Returns host[:port] as in the key: lower case, no final dot or default port. Errors: -ENOBUFS. */
 int cache_key_authority(const struct http_head *request, struct arena *arena,
 			struct span *ret_authority);
-/* Extends a base key to a variant's key. `vary` is a comma-separated list of lower-case names.
- * Errors: -ENOBUFS. */
+/* Extends a base key to a variant's. `vary`: comma-separated lower-case names. Errors: -ENOBUFS. */
 int cache_key_vary(const struct cache_key *key, struct span vary, const struct http_head *request,
 		   struct arena *arena, struct cache_key *ret_key);
 /* Extends a base key by `more`, which must begin with a newline. Errors: -ENOBUFS. */
@@ -49,8 +48,7 @@ int cache_key_add(const struct cache_key *key, struct span more, struct arena *a
 /* Extends a base key to a slice's key (edge/exchange/cache/slices.h). Errors: -ENOBUFS. */
 int cache_key_slice(const struct cache_key *key, uint64_t index, struct arena *arena,
 		    struct cache_key *ret_key);
-/* Merges the names in all Vary headers and in `with`: lower case, sorted and unique. Errors:
- * -ENOBUFS. */
+/* Merges all Vary headers and `with` into sorted, unique, lower-case names. Errors: -ENOBUFS. */
 int cache_vary_names(const struct http_head *response, struct span with, struct arena *arena,
 		     struct span *ret_names);
 /* Returns only the URL part of the key, for a purge. Errors: -ENOBUFS. */

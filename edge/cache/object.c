@@ -64,11 +64,6 @@ static int body_borrow(struct cache_object *object, struct cache_object *from)
 	return err_pass(trailers_copy(object, from->trailers));
 }
 
-static size_t data_len(const struct cache_object_setup *setup, size_t head_len)
-{
-	return setup->n_tags * sizeof(uint32_t) + setup->key.len + head_len;
-}
-
 static void object_init(struct cache_object *object, const struct cache_object_setup *setup,
 			size_t head_len)
 {
@@ -104,7 +99,8 @@ static void object_init(struct cache_object *object, const struct cache_object_s
 
 int cache_object_new(const struct cache_object_setup *setup, struct cache_object **ret_object)
 {
-	size_t head_len = packed_size(setup->head), data = data_len(setup, head_len);
+	size_t head_len = packed_size(setup->head);
+	size_t data = setup->n_tags * sizeof(uint32_t) + setup->key.len + head_len;
 	bool in_one = setup->has_length && !setup->body_of && setup->length <= ONE_MAX_BYTES;
 	struct cache_object *object = malloc(sizeof(*object) + data + (in_one ? setup->length : 0));
 
@@ -196,7 +192,7 @@ static void object_clone(struct cache_object *copy, const struct cache_object *o
 	memcpy(copy->data, object->data, data);
 }
 
-static void body_copy(struct cache_object *object, uint8_t *at)
+void cache_object_copy_body(struct cache_object *object, uint8_t *at)
 {
 	struct cache_reader reader;
 	struct chain chain = { 0 };
@@ -218,7 +214,7 @@ int cache_object_compact(struct cache_object *object, struct cache_object **ret_
 	if (!copy)
 		return err_new(-ENOMEM);
 	object_clone(copy, object);
-	body_copy(object, copy->bytes);
+	cache_object_copy_body(object, copy->bytes);
 	*ret_object = copy;
 	return 0;
 }

@@ -116,6 +116,8 @@ struct span cache_object_head(const struct cache_object *object); /* packed */
 const uint32_t *cache_object_tags(const struct cache_object *object);
 /* Returns the memory that a complete object uses, including the owner of a shared body. */
 uint64_t cache_object_size(const struct cache_object *object);
+/* Copies a complete body to `at`. */
+void cache_object_copy_body(struct cache_object *object, uint8_t *at);
 /* Makes a contiguous copy of a complete, segmented object without trailers. Errors: -ENOMEM. */
 int cache_object_compact(struct cache_object *object, struct cache_object **ret_object);
 void cache_object_life(const struct cache_object *object, struct reuse_life *ret_life);

@@ -80,10 +80,8 @@ struct purge_sources *purge_log_sources(struct purge_log *log)
 	return &log->sources;
 }
 
-static int record_make(const struct purge *purge, struct record *ret_record)
+static int record_make(const struct purge *purge, struct record *record)
 {
-	struct record *record = ret_record;
-
 	*record = (struct record){ .kind = purge->kind, .how = purge->how };
 	if (purge->text.len > PURGE_MAX_BYTES)
 		return err_new(-EMSGSIZE);

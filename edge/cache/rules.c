@@ -291,8 +291,7 @@ enum storable cache_rules_judge(const struct cache_rules *rules, const struct ht
 		verdict = STORABLE;
 	if (verdict == STORABLE && !cookie_may(rules, response, source))
 		return STORABLE_NOT_COOKIE;
-	/* A response is useless if it is already stale, has no validator and may not be served
-	 * stale. */
+	/* A stale response is useless if it has no validator and may not be served stale. */
 	bool validates = http_head_find(response, HTTP_NAME_ETAG) ||
 			 http_head_find(response, HTTP_NAME_LAST_MODIFIED);
 	if (verdict == STORABLE && !validates && ret_life->swr_s <= 0 && ret_life->sie_s <= 0 &&

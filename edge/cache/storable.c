@@ -25,15 +25,6 @@ static bool is_understood(uint16_t status)
 	       status == 307 || status == 400 || status == 403 || (status >= 500 && status <= 504);
 }
 
-static bool status_may(const struct freshness *fresh)
-{
-	bool must_understand = cache_control_says(&fresh->control, CACHE_MUST_UNDERSTAND);
-
-	if (fresh->status < 200 || fresh->status == 206 || fresh->status == 304)
-		return false;
-	return is_understood(fresh->status) || !must_understand;
-}
-
 /* With must-understand, no-store is only for caches that lack it (RFC 9111 5.2.2.3). */
 static bool says_no_store(const struct freshness *fresh)
 {
@@ -81,7 +72,9 @@ enum storable storable(const struct http_head *request, const struct http_head *
 {
 	if (request->method != HTTP_METHOD_GET && request->method != HTTP_METHOD_HEAD)
 		return STORABLE_NOT_METHOD;
-	if (!status_may(fresh))
+	if (fresh->status < 200 || fresh->status == 206 || fresh->status == 304 ||
+	    (cache_control_says(&fresh->control, CACHE_MUST_UNDERSTAND) &&
+	     !is_understood(fresh->status)))
 		return STORABLE_NOT_STATUS;
 	if (says_no_store(fresh))
 		return STORABLE_NOT_NO_STORE;

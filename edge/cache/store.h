@@ -152,8 +152,7 @@ void cache_slices_are_of(struct cache *cache, const struct cache_key *key, uint6
 /* Records that the origin does not serve this URL in slices. */
 void cache_slices_refuse(struct cache *cache, const struct cache_key *key, int64_t until_s);
 
-/* Replaces the object under the same key, unless that is newer or a purge matches. Takes a
- * reference. */
+/* References and stores the object, unless a purge matches or the stored one is newer. */
 void cache_store(struct cache *cache, struct cache_object *object, int64_t now_s);
 /* Removes the object from memory and disk. */
 void cache_forget(struct cache *cache, struct cache_object *object);

@@ -60,11 +60,11 @@ static int open_both(struct cache *cache, const struct cache_disk_conf *conf, in
 
 void cache_open_disk(struct cache *cache, const struct cache_conf *conf, int64_t now_s)
 {
-	if (cache->opened || !conf->disk.set) {
-		cache->opened = true;
+	if (cache->opened)
 		return;
-	}
 	cache->opened = true;
+	if (!conf->disk.set)
+		return;
 	int r = open_both(cache, &conf->disk, now_s);
 	if (r < 0) /* without the purge log, no record is known to be valid */
 		LOG_ERROR("cache.disk", kv_str("store", cache->name),
@@ -101,6 +101,26 @@ static void on_put_done(void *arg, enum disk_put_result result)
 {
 	(void)result; /* the disk store counts the results */
 	put_free(arg);
+}
+
+/* Takes over `put`, whose head is written. */
+static void put_submit(struct cache *cache, struct put *put, struct span key, uint64_t seq,
+		       size_t n_body)
+{
+	const struct disk_record record = {
+		.id = cache_record_id(key),
+		.stamp = seq,
+		.head = buf_span(&put->head),
+		.body = put->spans,
+		.n_body = n_body,
+		.done = on_put_done,
+		.arg = put,
+	};
+
+	if (put->head.failed)
+		put_free(put);
+	else
+		disk_put(cache->disk, &record);
 }
 
 static size_t n_spans(const struct cache_object *body)
@@ -141,20 +161,9 @@ void cache_disk_put(struct cache *cache, struct cache_object *object)
 	put->object = cache_object_ref(object);
 	buf_init(&put->head, DISK_HEAD_BYTES_MAX);
 	cache_record_write(object, &put->head);
-	if (put->head.failed) {
-		put_free(put);
-		return;
-	}
-	const struct disk_record record = {
-		.id = cache_record_id(cache_item_key(&object->item)),
-		.stamp = __atomic_load_n(&object->checked, __ATOMIC_RELAXED),
-		.head = buf_span(&put->head),
-		.body = put->spans,
-		.n_body = spans_fill(body, put->spans),
-		.done = on_put_done,
-		.arg = put,
-	};
-	disk_put(cache->disk, &record);
+	put_submit(cache, put, cache_item_key(&object->item),
+		   __atomic_load_n(&object->checked, __ATOMIC_RELAXED),
+		   spans_fill(body, put->spans));
 }
 
 /* Writes a metadata record, which has no body. */
@@ -166,18 +175,7 @@ static void known_put(struct cache *cache, struct span key, struct span names, u
 		return;
 	buf_init(&put->head, DISK_HEAD_BYTES_MAX);
 	cache_record_write_vary(key, names, &put->head);
-	if (put->head.failed) {
-		put_free(put);
-		return;
-	}
-	const struct disk_record record = {
-		.id = cache_record_id(key),
-		.stamp = stamp,
-		.head = buf_span(&put->head),
-		.done = on_put_done,
-		.arg = put,
-	};
-	disk_put(cache->disk, &record);
+	put_submit(cache, put, key, stamp, 0);
 }
 
 void cache_disk_put_vary(struct cache *cache, const struct cache_mark *mark)

@@ -82,62 +82,46 @@ static void evicted_unlink(struct cache *cache, struct cache_item *item)
 	item_unref(cache, item);
 }
 
-/* Collects the victims. Another thread that unlinks one meanwhile leaves the reference alone. */
-static void evicted_take(struct cache *cache, struct cache_dropped *ret_evicted)
+/* Another thread that unlinks a victim meanwhile leaves the index's reference to this one. */
+static void evict_and_unlock(struct cache *cache)
 {
+	struct cache_dropped evicted = TAILQ_HEAD_INITIALIZER(evicted);
 	struct evict_item *next;
 
 	while ((next = evict_next(&cache->evict))) {
 		struct cache_item *item = CONTAINER_OF(next, struct cache_item, evict);
 		item->place = CACHE_ITEM_GONE;
-		TAILQ_INSERT_TAIL(ret_evicted, next, link);
+		TAILQ_INSERT_TAIL(&evicted, next, link);
 		cache->n_evicted++;
 	}
-}
-
-static void evicted_drop(struct cache *cache, struct cache_dropped *evicted)
-{
-	struct evict_item *next;
-
-	while ((next = TAILQ_FIRST(evicted))) {
-		TAILQ_REMOVE(evicted, next, link);
+	pthread_mutex_unlock(&cache->evict_lock);
+	while ((next = TAILQ_FIRST(&evicted))) {
+		TAILQ_REMOVE(&evicted, next, link);
 		evicted_unlink(cache, CONTAINER_OF(next, struct cache_item, evict));
 	}
 }
 
 void cache_admit(struct cache *cache, struct cache_item *item, uint64_t bytes)
 {
-	struct cache_dropped evicted = TAILQ_HEAD_INITIALIZER(evicted);
-
 	pthread_mutex_lock(&cache->evict_lock);
 	if (item->place == CACHE_ITEM_OUT) {
 		item->place = CACHE_ITEM_QUEUED;
 		evict_add(&cache->evict, &item->evict, item->hash, bytes);
 	}
-	evicted_take(cache, &evicted);
-	pthread_mutex_unlock(&cache->evict_lock);
-	evicted_drop(cache, &evicted);
+	evict_and_unlock(cache);
 }
 
 void cache_grew(struct cache *cache, struct cache_item *item, uint64_t bytes)
 {
-	struct cache_dropped evicted = TAILQ_HEAD_INITIALIZER(evicted);
-
 	pthread_mutex_lock(&cache->evict_lock);
 	if (item->place == CACHE_ITEM_QUEUED)
 		evict_grow(&cache->evict, &item->evict, bytes);
-	evicted_take(cache, &evicted);
-	pthread_mutex_unlock(&cache->evict_lock);
-	evicted_drop(cache, &evicted);
+	evict_and_unlock(cache);
 }
 
 void cache_set_max(struct cache *cache, uint64_t max_bytes)
 {
-	struct cache_dropped evicted = TAILQ_HEAD_INITIALIZER(evicted);
-
 	pthread_mutex_lock(&cache->evict_lock);
 	evict_set_max(&cache->evict, max_bytes);
-	evicted_take(cache, &evicted);
-	pthread_mutex_unlock(&cache->evict_lock);
-	evicted_drop(cache, &evicted);
+	evict_and_unlock(cache);
 }

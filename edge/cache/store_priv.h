@@ -136,8 +136,7 @@ void cache_drop(struct cache *cache, struct cache_dropped *dropped);
 /* ---- vary_index.c ---------------------------------------------------------------------------- */
 
 /* Sets the Vary names of this key's URL, and drops the object under its base key. The shard's lock
- * must be held. Returns a reference for cache_vary_done(), or NULL if nothing changed or memory is
- * short. */
+ * must be held. Returns a reference for cache_vary_done(), or NULL on no change or no memory. */
 struct cache_mark *cache_vary_set(struct cache *cache, struct cache_shard *shard,
 				  const struct cache_key *key, struct span vary,
 				  struct cache_dropped *dropped);

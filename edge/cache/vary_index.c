@@ -39,30 +39,19 @@ static uint64_t mark_size(const struct cache_mark *mark)
 	return sizeof(*mark) + mark->item.key_len + mark->vary_len + 16;
 }
 
-/* Finds or creates the key's metadata. Returns NULL without memory. */
-static struct cache_mark *mark_get(struct cache *cache, struct cache_shard *shard,
-				   const struct cache_key *key, bool *ret_is_new)
+/* Finds or creates the key's metadata. Returns a reference for meta_done(), or NULL without
+ * memory. The shard's lock must be held. */
+static struct cache_mark *mark_hold(struct cache *cache, struct cache_shard *shard,
+				    const struct cache_key *key, bool *ret_is_new)
 {
 	struct cache_mark *mark = cache_mark_of(
 		cache_index_find(cache, shard, CACHE_ITEM_MARK, key->hash, key->text));
 
 	*ret_is_new = false;
-	if (mark)
-		return mark;
-	mark = mark_new(key->text, key->hash, key->url_hash, SPAN_NONE);
-	if (!mark)
-		return NULL;
-	*ret_is_new = true;
-	cache_index_link(cache, shard, &mark->item);
-	return mark;
-}
-
-/* Returns a reference, which meta_done() admits and drops. The shard's lock must be held. */
-static struct cache_mark *mark_hold(struct cache *cache, struct cache_shard *shard,
-				    const struct cache_key *key, bool *ret_is_new)
-{
-	struct cache_mark *mark = mark_get(cache, shard, key, ret_is_new);
-
+	if (!mark && (mark = mark_new(key->text, key->hash, key->url_hash, SPAN_NONE))) {
+		*ret_is_new = true;
+		cache_index_link(cache, shard, &mark->item);
+	}
 	if (mark)
 		slice_owner_ref(&mark->item.owner);
 	return mark;

@@ -53,12 +53,6 @@ static int conf_complete(const struct disk_conf *from, struct disk_conf *to)
 	return 0;
 }
 
-static int metrics_make(struct disk *disk)
-{
-	return err_pass(metric_block_new_for(metric_defs, DISK_METRIC_N, "store", disk->conf.name,
-					     &disk->metrics));
-}
-
 static void locks_init(struct disk *disk)
 {
 	pthread_condattr_t attr;
@@ -108,7 +102,8 @@ static int parts_make(struct disk *disk, const struct disk_conf *conf)
 	disk->conf.name = disk->name = strdup(conf->name);
 	if (!disk->path || !disk->name)
 		return err_new(-ENOMEM);
-	r = metrics_make(disk);
+	r = metric_block_new_for(metric_defs, DISK_METRIC_N, "store", disk->conf.name,
+				 &disk->metrics);
 	if (r == 0)
 		r = disk_index_init(&disk->index, disk->conf.max_records);
 	if (r < 0)
@@ -372,11 +367,6 @@ int disk_drop_older(struct disk *disk, uint64_t stamp, disk_drop_fn done, void *
 
 /* ---- the segment table ----------------------------------------------------------------------- */
 
-static struct span key_of(const struct disk_segment *segment)
-{
-	return span_of(&segment->number, sizeof(segment->number));
-}
-
 static void show(struct disk *disk)
 {
 	metric_set(disk->metrics, DISK_METRIC_BYTES, (int64_t)disk->bytes);
@@ -391,7 +381,8 @@ struct disk_segment *disk_segment_add(struct disk *disk, uint32_t number, uint64
 		return NULL;
 	segment->number = number;
 	segment->bytes = bytes;
-	if (!TABLE_ADD(disk->segments, key_of(segment), segment)) {
+	if (!TABLE_ADD(disk->segments, span_of(&segment->number, sizeof(segment->number)),
+		       segment)) {
 		free(segment);
 		return NULL;
 	}

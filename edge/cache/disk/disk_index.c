@@ -146,11 +146,6 @@ static bool slot_is_at(const struct disk_slot *slot, const struct disk_entry *en
 	       slot->place == (uint32_t)(entry->offset / DISK_ALIGN_BYTES);
 }
 
-static bool has_free(const struct disk_index *index, const struct disk_shard *shard)
-{
-	return shard->free || shard->n_slots_used < index->share;
-}
-
 static bool put_locked(struct disk_index *index, const struct spot *spot,
 		       const struct disk_entry *entry)
 {
@@ -158,7 +153,7 @@ static bool put_locked(struct disk_index *index, const struct spot *spot,
 	uint32_t *link = link_of(spot);
 
 	if (!*link) {
-		if (!has_free(index, shard))
+		if (!shard->free && shard->n_slots_used >= index->share)
 			return false;
 		uint32_t number = shard->free;
 		if (number)
