@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * canonical: see the header. ldns knows which names of which types are lowered.
+ * canonical: canonical form of records. ldns knows which names to convert to lower case.
  */
 #include "gtm/dnssec/canonical.h"
 
@@ -10,7 +10,7 @@
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_order.h"
 
-enum { RECORD_HEAD = 11, WINDOW_BYTES = 32 }; /* the root as owner, and what rrset_wire.h counts */
+enum { RECORD_HEAD = 11, WINDOW_BYTES = 32 }; /* with the root as owner */
 
 /* RFC 4034 6.2, without HINFO and NSEC (RFC 6840 5.1). Most data has no capital letter at all. */
 static bool has_capitals(uint16_t type, struct span rdata)
@@ -58,8 +58,9 @@ struct span canon_rdata(uint16_t type, struct span rdata, struct arena *arena)
 	wire_put_u16(record + 9, (uint32_t)rdata.len);
 	memcpy(record + RECORD_HEAD, rdata.at, rdata.len);
 	if (ldns_wire2rr(&rr, record, len, &at, LDNS_SECTION_ANSWER) != LDNS_STATUS_OK)
-		return rdata; /* what ldns has read from text, it can read here; malformed data is a
-			       * fault of the zone that its builder finds */
+		/* ldns reads back what it parsed from text; the zone builder reports malformed data
+		 */
+		return rdata;
 	ldns_rr2canonical(rr);
 	struct span lowered = join(rr, rdata.len, arena);
 	ldns_rr_free(rr);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * dnskey: see the header. ldns reads both files.
+ * dnskey: reads DNSSEC key files and signs with the keys, using ldns.
  */
 #include "gtm/dnssec/dnskey.h"
 
@@ -39,9 +39,9 @@ __attribute__((format(printf, 3, 4))) static int wrong(struct reader *reader, co
 	return err_new(-EINVAL);
 }
 
-/* ---- the public half ----------------------------------------------------------------------- */
+/* ---- public key ---- */
 
-/* Comments and empty lines may stand before it. */
+/* Skips leading comments and empty lines. */
 static ldns_rr *read_record(FILE *file)
 {
 	ldns_status status = LDNS_STATUS_SYNTAX_EMPTY;
@@ -113,9 +113,8 @@ static int read_public(struct reader *reader, const char *name, const char *path
 	return err_pass(r);
 }
 
-/* ---- the private half ---------------------------------------------------------------------- */
+/* ---- private key ---- */
 
-/* Does it belong to the public one? */
 static bool is_pair(const struct dnskey *key, ldns_key *secret)
 {
 	bool same = false;
@@ -170,7 +169,7 @@ static int read_private(struct reader *reader, const char *name, const char *pat
 	return err_pass(r);
 }
 
-/* ---- a folder ------------------------------------------------------------------------------ */
+/* ---- key directory ---- */
 
 static int read_pair(struct reader *reader, const char *name, struct dnskey *key)
 {
@@ -200,7 +199,7 @@ const char *dnskey_file_prefix(struct span zone, char text[DNSKEY_PREFIX_MAX])
 	return text;
 }
 
-/* After a fault others are looked at, too. */
+/* Continues after an error, to report all invalid keys. */
 static int read_all(struct reader *reader, DIR *folder)
 {
 	char prefix[DNSKEY_PREFIX_MAX];
@@ -302,8 +301,6 @@ int dnskey_ds(const struct dnskey *key, struct span zone, uint8_t ret_rdata[DNSK
 	return err_pass(crypto_sha256(span_of(bytes, zone.len + key->rdata_len), ret_rdata + HEAD));
 }
 
-/* ---- signing ------------------------------------------------------------------------------- */
-
 int dnskey_sign(const struct dnskey *key, struct span bytes,
 		uint8_t ret_signature[DNSKEY_SIGNATURE])
 {
@@ -312,7 +309,7 @@ int dnskey_sign(const struct dnskey *key, struct span bytes,
 	ldns_buffer_new_frm_data(&input, bytes.at, bytes.len);
 	if (!ldns_buffer_status_ok(&input))
 		return err_new(-ENOMEM);
-	ldns_buffer_set_position(&input, bytes.len); /* it signs what stands before */
+	ldns_buffer_set_position(&input, bytes.len); /* ldns signs up to the position */
 	ldns_rdf *signature = ldns_sign_public_buffer(&input, key->secret);
 	free(ldns_buffer_begin(&input));
 	if (!signature || ldns_rdf_size(signature) != DNSKEY_SIGNATURE) {

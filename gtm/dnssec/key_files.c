@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * key_files: see the header. The secret is written first: a key is there when its public half is.
+ * key_files: writes key files, the private one first: a key exists once its .key file does.
  */
 #include "gtm/dnssec/key_files.h"
 
@@ -17,8 +17,6 @@
 #include "gtm/zone/zone.h"
 
 enum { MAX_BYTES = 16384, SECRET_MODE = 0640, PUBLIC_MODE = 0644, KEY_BITS = 256, HEAD = 4 };
-
-/* ---- a new one ----------------------------------------------------------------------------- */
 
 int dnskey_make(uint8_t algorithm, uint16_t flags, struct span zone, struct dnskey *ret_key)
 {
@@ -48,7 +46,7 @@ int dnskey_make(uint8_t algorithm, uint16_t flags, struct span zone, struct dnsk
 	return 0;
 }
 
-/* ---- its files ----------------------------------------------------------------------------- */
+/* ---- files ---- */
 
 static const char *const endings[] = { ".key", ".private" };
 
@@ -70,8 +68,8 @@ static int path_of(const struct place *place, const struct dnskey *key, const ch
 	return err_pass(small_file_path(place->folder, name, path));
 }
 
-/* Whoever starts as root leaves his to whom the folder belongs, who may have put a link there
- * meanwhile: the file that it names is not given away. In the sandbox they stay his. */
+/* Gives a root-owned file to the directory's owner. That user may have replaced it with a link,
+ * whose target must not change owner. In the sandbox, the file stays root's. */
 static int give_away(const char *folder, const char *path)
 {
 	struct stat owner, file;
@@ -114,7 +112,7 @@ static int save_secret(const struct place *place, const struct dnskey *key)
 	if (r < 0)
 		return err_pass(r);
 	buf_init(&text, MAX_BYTES);
-	uint8_t *room = buf_room(&text, MAX_BYTES); /* it never moves: no copy stays behind */
+	uint8_t *room = buf_room(&text, MAX_BYTES); /* never reallocated, so no copy remains */
 	print_secret(key, &text);
 	r = room && !text.failed ? state_file_create(KEY_FILE(SECRET_MODE), path, buf_span(&text))
 				 : err_new(-ENOMEM);
@@ -165,7 +163,7 @@ static int save_times(const struct place *place, const struct dnskey *key)
 	return r < 0 ? err_pass(r) : err_pass(give_away(place->folder, path));
 }
 
-/* The public half first: the secret alone is no key. */
+/* Removes the .key file first, because readers ignore a .private file on its own. */
 static int remove_files(const struct place *place, const struct dnskey *key)
 {
 	char path[SMALL_FILE_PATH_MAX];
@@ -238,7 +236,7 @@ int key_files_save(const char *folder, struct span zone, struct dnskeys *keys)
 	return err_pass(first);
 }
 
-/* ---- several servers ----------------------------------------------------------------------- */
+/* ---- locking and ownership ---- */
 
 int key_files_lock(const char *folder, int *ret_lock)
 {
@@ -270,7 +268,7 @@ static void leave_one(const struct place *place, const struct dnskey *key)
 
 	for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
 		if (path_of(place, key, endings[i], path) == 0)
-			(void)give_away(place->folder, path); /* a reload says what it misses */
+			(void)give_away(place->folder, path); /* a reload reports unreadable keys */
 	}
 }
 

@@ -1,24 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * key_roles: see the header. Of each algorithm in the zone, each set has a signature (RFC 4035
- * 2.2): by the fittest keys of that algorithm.
+ * key_roles: the best-ranked keys of each algorithm sign every RRset (RFC 4035 2.2).
  */
 #include "gtm/dnssec/key_roles.h"
 
 #include "core/base/obj.h"
 
-enum { TOGETHER_S = 60 }; /* keys that were made one after the other by the same hand */
+enum { TOGETHER_S = 60 }; /* keys created within this time count as created together */
 
 enum fitness {
 	FITNESS_NONE,
-	FITNESS_NEW,     /* not known to all yet */
-	FITNESS_RETIRED, /* it did so once */
-	FITNESS_SECOND,  /* made for the other work */
+	FITNESS_NEW,     /* not yet known to all resolvers */
+	FITNESS_RETIRED, /* past its inactive time */
+	FITNESS_SECOND,  /* a KSK, ranked for signing data */
 	FITNESS_FIRST,
 };
 
 struct moment {
-	int64_t now_s, first_s; /* the latter: since when the zone has keys */
+	int64_t now_s, first_s; /* the latter: the earliest publication of a key */
 	uint32_t spread_s;
 	bool with_deleted;
 };
@@ -28,7 +27,7 @@ static bool has_come(int64_t then_s, const struct moment *at)
 	return then_s <= at->now_s;
 }
 
-/* What ends at no time goes on. */
+/* A time of 0 is unset, and never passes. */
 static bool is_over(int64_t then_s, const struct moment *at)
 {
 	return then_s && has_come(then_s, at);
@@ -40,7 +39,7 @@ static bool is_there(const struct dnskey *key, const struct moment *at)
 	       (at->with_deleted || !is_over(key->times.delete_s, at));
 }
 
-/* A zone's first keys sign at once: nobody has kept others. */
+/* A zone's first keys sign at once, because no resolver has cached others. */
 static bool is_known(const struct dnskey *key, const struct moment *at)
 {
 	return key->published_s <= at->first_s + TOGETHER_S ||
@@ -63,8 +62,8 @@ static enum fitness for_data(const struct dnskey *key, const struct moment *at)
 	return key->flags & DNSKEY_SEP ? FITNESS_SECOND : FITNESS_FIRST;
 }
 
-/* The parent's DS leads to a key with SEP: none without it can do its work. Keys and their
- * signatures travel together, so that a new one may sign at once. */
+/* The parent's DS points to a SEP key, so other keys are a last resort. The DNSKEY RRset is sent
+ * with its signatures, so a new key may sign it at once. */
 static enum fitness for_keys(const struct dnskey *key, const struct moment *at)
 {
 	if (!may_sign(key, at) || key->flags & DNSKEY_REVOKED)
@@ -76,7 +75,6 @@ static enum fitness for_keys(const struct dnskey *key, const struct moment *at)
 
 typedef enum fitness (*fitness_fn)(const struct dnskey *key, const struct moment *at);
 
-/* Is it among the fittest of its algorithm? */
 static bool is_chosen(const struct dnskeys *keys, const struct dnskey *key, fitness_fn fitness,
 		      const struct moment *at)
 {
@@ -121,7 +119,7 @@ static bool can_sign(const struct dnskeys *keys, const struct moment *at)
 	return false;
 }
 
-/* INT64_MAX: none has a secret. */
+/* Returns INT64_MAX if there is no private key. */
 static int64_t first_begins_s(const struct dnskeys *keys)
 {
 	int64_t first_s = INT64_MAX;
@@ -134,8 +132,8 @@ static int64_t first_begins_s(const struct dnskeys *keys)
 	return first_s;
 }
 
-/* When all keys begin later, the clock is behind, or was ahead when they were made: then the first
- * of them has begun. False: no key can sign the data. */
+/* If all keys start in the future, the clock is behind, or was ahead when they were created; the
+ * earliest start then counts as now. Returns false if no key can sign data. */
 static bool find_moment(const struct dnskeys *keys, int64_t now_s, uint32_t spread_s,
 			struct moment *ret_at)
 {
@@ -158,7 +156,7 @@ bool key_roles_assign(struct dnskeys *keys, int64_t now_s, uint32_t spread_s)
 		struct dnskey *key = &keys->keys[i];
 		key->is_published = is_there(key, &at);
 		key->signs_data = is_chosen(keys, key, for_data, &at);
-		/* Who is revoked says so itself (RFC 5011 2.1). */
+		/* A revoked key signs its own revocation (RFC 5011 2.1). */
 		key->signs_keys = key->flags & DNSKEY_REVOKED ? may_sign(key, &at)
 							      : is_chosen(keys, key, for_keys, &at);
 		key->is_for_parent = is_for_parent(key, &at);

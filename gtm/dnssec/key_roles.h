@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * key_roles: which keys of a zone are published at a moment, and which of them signs what. Two
- * rules stand above the times of the files:
- *
- * - No key signs data before every resolver can know it: somebody who has kept the keys of an hour
- *   ago would find the signature bogus.
- * - Whoever signed last goes on until another can: a zone is late rather than bogus.
+ * key_roles: decides which DNSSEC keys are published and which sign at a given time. Two rules
+ * override the times in the key files:
+ *  - No key signs data until cached DNSKEY RRsets without it have expired: its signatures would
+ *    be bogus for those resolvers.
+ *  - The last signing key continues until another can sign: a late rollover beats a bogus zone.
  */
 #pragma once
 
 #include "gtm/dnssec/dnskey.h"
 
-/* `spread_s`: how long after its publication a key is known to all. Sets what struct dnskey says of
- * its roles. False: no key can sign; all stays as it was. */
+/* Sets each key's roles. `spread_s` is the time from publication until all resolvers know a key.
+ * Returns false and changes nothing if no key can sign. */
 bool key_roles_assign(struct dnskeys *keys, int64_t now_s, uint32_t spread_s);
-/* To be said of keys that were read again, before their roles: others than those `before` cannot
- * have been published before `seen_s`, whatever their files say. */
+/* Call after reading the keys again, before key_roles_assign(). A key that is not in `before`
+ * counts as published no earlier than `seen_s`, regardless of its files. */
 void key_roles_follow(struct dnskeys *keys, const struct dnskeys *before, int64_t seen_s);
-/* The next moment at which they may be others; INT64_MAX: never. */
+/* Returns the next time at which roles may change, or INT64_MAX. */
 int64_t key_roles_next_s(const struct dnskeys *keys, int64_t now_s, uint32_t spread_s);
-/* When a key that could sign data is known to all; 0: it is, or it signs in any case. */
+/* Returns when a key that waits to sign data is known to all resolvers, or 0 if it does not wait.
+ */
 int64_t key_roles_waits_until_s(const struct dnskeys *keys, const struct dnskey *key, int64_t now_s,
 				uint32_t spread_s);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * key_rollover: see the header.
+ * key_rollover: schedules the creation, retirement and removal of KSKs and ZSKs.
  */
 #include "gtm/dnssec/key_rollover.h"
 
@@ -9,8 +9,6 @@
 #include "gtm/dnssec/key_files.h"
 
 enum { FLAG_ZONE = 256 };
-
-/* ---- keys by their work -------------------------------------------------------------------- */
 
 static bool is_of(const struct dnskey *key, uint16_t sep)
 {
@@ -39,7 +37,7 @@ static struct dnskey *find_newest(const struct dnskeys *keys, uint16_t sep)
 	return newest;
 }
 
-/* Has each older one an end? */
+/* True if every older key of the same kind has an inactive time. */
 static bool is_settled(const struct dnskeys *keys, const struct dnskey *newest)
 {
 	for (size_t i = 0; i < keys->n; i++) {
@@ -62,7 +60,7 @@ static void retime(struct dnskey *key, int64_t *time_s, int64_t value_s)
 
 /* ---- successors ---------------------------------------------------------------------------- */
 
-/* INT64_MAX: never. */
+/* Returns INT64_MAX for never. */
 static int64_t ends_s(const struct key_policy *policy, const struct dnskey *key)
 {
 	int64_t life_s = key->flags & DNSKEY_SEP ? policy->ksk_lifetime_s : policy->zsk_lifetime_s;
@@ -72,7 +70,7 @@ static int64_t ends_s(const struct key_policy *policy, const struct dnskey *key)
 	return life_s ? began_s(key) + life_s : INT64_MAX;
 }
 
-/* When a successor has to be published, so that it can sign when this one ends. */
+/* Returns when a successor must be published in order to sign when this key retires. */
 static int64_t followed_at_s(const struct key_policy *policy, const struct dnskey *key)
 {
 	return key->algorithm == policy->algorithm ? ends_s(policy, key) - policy->key_spread_s : 0;
@@ -94,13 +92,13 @@ static int add(const struct key_policy *policy, struct span zone, uint16_t sep,
 	return 0;
 }
 
-/* The parent hears of a key when all can follow its DS: then everybody has seen its signatures. */
+/* The CDS is published only once all resolvers have seen the key's signatures. */
 static int add_successor(const struct key_policy *policy, struct span zone, uint16_t sep,
 			 const struct dnskey *last, struct dnskeys *keys, int64_t now_s)
 {
 	struct key_times times = { .publish_s = now_s, .activate_s = now_s };
 
-	/* One of a new algorithm signs as soon as it is seen (RFC 4035 2.2). */
+	/* A key of a new algorithm signs as soon as it is published (RFC 4035 2.2). */
 	if (last && last->algorithm == policy->algorithm)
 		times.activate_s = MAX(now_s + policy->key_spread_s, ends_s(policy, last));
 	if (sep)
@@ -108,9 +106,9 @@ static int add_successor(const struct key_policy *policy, struct span zone, uint
 	return err_pass(add(policy, zone, sep, &times, keys));
 }
 
-/* ---- ends ---------------------------------------------------------------------------------- */
+/* ---- retirement ---- */
 
-/* Somebody may have set a later end. An earlier one only said that a successor is wanted. */
+/* Keeps a later time that an operator has set. An earlier one only requested a successor. */
 static void end(const struct key_policy *policy, struct dnskey *key, int64_t inactive_s)
 {
 	struct key_times *times = &key->times;
@@ -120,7 +118,8 @@ static void end(const struct key_policy *policy, struct dnskey *key, int64_t ina
 	       MAX(times->delete_s, times->inactive_s + policy->zone_spread_s));
 }
 
-/* When the first of those that are newer signs (ZSK), or has its DS at the parent; 0: none has. */
+/* Returns when the first newer key signs (ZSK) or has its DS at the parent (KSK); 0 if none does.
+ */
 static int64_t followed_s(const struct dnskeys *keys, const struct dnskey *key)
 {
 	uint16_t sep = key->flags & DNSKEY_SEP;
@@ -149,7 +148,7 @@ static void end_older(const struct key_policy *policy, const struct dnskeys *key
 		retime(key, &times->sync_delete_s, newest->times.sync_publish_s);
 	if (at_s) {
 		end(policy, key, at_s + policy->ds_spread_s);
-	} else { /* the parent leads to it still */
+	} else { /* the parent's DS still points to this key */
 		retime(key, &times->inactive_s, 0);
 		retime(key, &times->delete_s, 0);
 	}
@@ -182,9 +181,8 @@ static int apply_to(const struct key_policy *policy, struct span zone, uint16_t 
 	return 0;
 }
 
-/* Keys for data have the algorithm of the key that signs them, which changes no faster than the
- * parent's DS: servers of one folder that disagree on it would else answer each other's key with a
- * new one. */
+/* A ZSK takes the KSK's algorithm, which changes no faster than the parent's DS. Otherwise, servers
+ * that share a directory but disagree on the algorithm would keep replacing each other's keys. */
 static struct key_policy with_present_algorithm(const struct key_policy *policy,
 						const struct dnskeys *keys)
 {
@@ -196,8 +194,8 @@ static struct key_policy with_present_algorithm(const struct key_policy *policy,
 	return present;
 }
 
-/* One key does all from now on. A young one has its time first: a server of the same folder that
- * has the other policy still makes a new one for each that ends. */
+/* Retires the ZSKs after a change to a CSK. A new ZSK gets a minimum lifetime, because a server
+ * that shares the directory and still has the old policy replaces each retired one. */
 static void end_data_keys(const struct key_policy *policy, struct dnskeys *keys, int64_t now_s)
 {
 	for (size_t i = 0; i < keys->n; i++) {

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * key_rollover: the life of a zone's keys by itself: its first ones, and successors when their time
- * has come. Data's key is followed by one that was published before (RFC 7583 3.2.1); that which
- * the parent's DS leads to by one that signs beside it until the parent has changed (3.3.1).
+ * key_rollover: automatic DNSSEC key generation and rollover. A ZSK rolls by pre-publication (RFC
+ * 7583 3.2.1). A new KSK signs beside the old one until the parent's DS has changed (3.3.1).
  *
- * All that it decides stands in the keys' times: who applies it again, or on another server, comes
- * to the same, and a key without a successor never ends.
+ * Every decision is stored in the keys' times, so a second run or another server reaches the same
+ * result. A key without a successor is never retired.
  */
 #pragma once
 
@@ -13,19 +12,18 @@
 
 struct key_policy {
 	uint8_t algorithm;
-	bool is_split; /* one key signs the keys, another the data; else one does all */
-	int64_t ksk_lifetime_s,
-		zsk_lifetime_s; /* 0: for ever; the first is also that of one for all */
-	/* How long until all have seen a change of the keys, of any other record, of the parent's
-	 * DS: what resolvers may keep, and the way to all servers of the zone. */
+	bool is_split;                          /* a KSK and a ZSK; otherwise one CSK */
+	int64_t ksk_lifetime_s, zsk_lifetime_s; /* 0: unlimited; a CSK uses the first */
+	/* Propagation delays for a change of the keys, of any other record, and of the parent's DS:
+	 * the time in resolvers' caches plus the time to reach all of the zone's servers. */
 	uint32_t key_spread_s, zone_spread_s, ds_spread_s;
 };
 
-/* Adds keys, sets times and removes what nobody needs any more, as each key's `change` says.
- * Errors: -ENOMEM, -EIO. */
+/* Adds, retimes and removes keys, and records that in each key's `change`. Errors: -ENOMEM, -EIO,
+ * -ENOSPC (more than DNSKEYS_MAX keys). */
 int key_policy_apply(const struct key_policy *policy, struct span zone, struct dnskeys *keys,
 		     int64_t now_s);
-/* When there may be something to do again, if nobody changes the keys; INT64_MAX: never. */
+/* Returns the time of the next step if the keys stay unchanged, or INT64_MAX. */
 int64_t key_policy_next_s(const struct key_policy *policy, const struct dnskeys *keys);
-/* The key whose DS the parent has to publish before anything goes on; NULL: nobody waits for it. */
+/* Returns the key whose DS the parent must publish for the rollover to continue, or NULL. */
 const struct dnskey *key_policy_awaits_ds(const struct dnskeys *keys, int64_t now_s);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * key_times: see the header. "Activate: 20270131120000", in UTC.
+ * key_times: parses and writes lines such as "Activate: 20270131120000", in UTC.
  */
 #include "gtm/dnssec/key_times.h"
 
@@ -24,7 +24,7 @@ static const struct {
 	{ SPAN_LIT("SyncDelete:"), offsetof(struct key_times, sync_delete_s) },
 };
 
-/* ARRAY_LEN(lines): it is another line. */
+/* Returns ARRAY_LEN(lines) for any other line. */
 static size_t find_line(struct span line)
 {
 	size_t i = 0;
@@ -81,7 +81,7 @@ void key_times_write(struct span text, const struct key_times *times, struct buf
 		if (line.len == 0 || find_line(line) < ARRAY_LEN(lines))
 			continue;
 		if (span_starts(line, SPAN_LIT("Private-key-format: v1.2")))
-			line = SPAN_LIT("Private-key-format: v1.3"); /* the one that has times */
+			line = SPAN_LIT("Private-key-format: v1.3"); /* v1.2 has no times */
 		buf_add(out, line);
 		buf_add_byte(out, '\n');
 	}

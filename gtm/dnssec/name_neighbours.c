@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * name_neighbours: see the header. Capitals are no octets of their own in this order: '[' follows
- * on '@'.
+ * name_neighbours: adjacent names. Canonical order has no capitals, so '[' follows '@'.
  */
 #include "gtm/dnssec/name_neighbours.h"
 
@@ -24,7 +23,7 @@ static bool has_room(struct span labels, size_t apex_len)
 	return labels.at[0] < MAX_LABEL && labels.len + apex_len < ZONE_MAX_NAME;
 }
 
-/* The same with the first label cut or grown to `len` and its last octet another. */
+/* Copies the name with its first label resized to `len` and ending in `last`. */
 static size_t write(struct span labels, size_t len, uint8_t last, uint8_t *to)
 {
 	size_t rest_at = (size_t)labels.at[0] + 1;
@@ -61,7 +60,6 @@ size_t near_next(struct span labels, size_t apex_len, uint8_t next[ZONE_MAX_NAME
 	return labels.len + 2;
 }
 
-/* Of the first label, without the zeros at its end. */
 static size_t stem_len(struct span labels)
 {
 	size_t len = labels.len ? labels.at[0] : 0;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * nsec_chain: the chain of NSEC or NSEC3: each name that is ours says which types it has and which
- * name is next (RFC 4035 2.3, 5155 7.1). NSEC3 has no salt, no more iterations and no opt-out (RFC
- * 9276). Where what is between names is denied when somebody asks (online_denial.h), a name says no
- * more than what it has: next to it is the next name that could be.
+ * nsec_chain: builds the NSEC or NSEC3 chain, which gives each authoritative name's types and the
+ * next name (RFC 4035 2.3, 5155 7.1). NSEC3 uses no salt, extra iterations or opt-out (RFC 9276).
+ * With online denial (online_denial.h), the next name is the immediate successor, so that the
+ * record reveals no other name.
  */
 #include "gtm/dnssec/canonical.h"
 #include "gtm/dnssec/name_neighbours.h"
@@ -12,7 +12,7 @@
 enum { MAX_MAPS = CANON_MAX_TYPES * 34, N_MORE_TYPES = 5 };
 
 struct denier {
-	struct span key, types; /* of the name; the maps */
+	struct span key, types; /* the name's sort key and type bitmaps */
 	uint8_t hash[NSEC3_HASH];
 };
 
@@ -21,13 +21,13 @@ struct chain {
 	struct denier *deniers; /* owned */
 	size_t n, cap;
 	struct arena maps;
-	struct span last; /* the key before: to see what is missing on the way to the next */
+	struct span last; /* the previous key, to detect empty non-terminals */
 	bool is_hashed, is_online;
 };
 
-/* ---- which names, and what they have ------------------------------------------------------- */
+/* ---- names and their types ---- */
 
-/* At a cut only what the parent says is ours. */
+/* At a delegation, only NS and DS are listed. */
 static size_t read_types(const struct chain *chain, const struct name_walk *name,
 			 uint16_t types[CANON_MAX_TYPES])
 {
@@ -96,7 +96,7 @@ static int add_denier(struct chain *chain, struct span key, uint16_t *types, siz
 	return 0;
 }
 
-/* Empty non-terminals have an NSEC3, and an NSEC where no other speaks of them (RFC 5155 7.1). */
+/* An empty non-terminal gets an NSEC3 (RFC 5155 7.1), or with online denial an NSEC. */
 static int add_parents(struct chain *chain, struct span key)
 {
 	uint16_t types[] = { DNS_TYPE_RRSIG, DNS_TYPE_NSEC };
@@ -127,7 +127,7 @@ static int collect(struct chain *chain, const struct zone_item *items, size_t n_
 	return err_pass(r);
 }
 
-/* ---- the records --------------------------------------------------------------------------- */
+/* ---- records ---- */
 
 static int by_hash(const void *left, const void *right)
 {
@@ -136,7 +136,7 @@ static int by_hash(const void *left, const void *right)
 	return memcmp(a->hash, b->hash, NSEC3_HASH);
 }
 
-/* Whether it is there or not. */
+/* Writes the immediate successor, which need not exist. */
 static size_t next_name_of(const struct signing *signing, struct span key,
 			   uint8_t next[ZONE_MAX_NAME])
 {

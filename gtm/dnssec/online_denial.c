@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * online_denial: see the header. Places lie in a table; a denial has its own among the few that
- * follow on its hash, and takes that of the one among them which was used longest ago. So none goes
- * that an answer under way has asked for: it asks for fewer than there are.
+ * online_denial: signs and caches denials. A denial takes the least recently used of the
+ * ONLINE_WINDOW slots after its hash. One response needs fewer, so it never evicts its own.
  */
 #include "gtm/dnssec/online_denial.h"
 
@@ -17,13 +16,13 @@
 enum {
 	N_PLACES = 1024,
 	NODE_BYTES = 2048,
-	MAX_TYPES = 256, /* bytes of type maps */
-	BURST_PART = 10, /* of a second's worth may come at once */
+	MAX_TYPES = 256, /* bytes of type bitmaps */
+	BURST_PART = 10, /* the burst is the rate per second divided by this */
 };
 
 struct place {
 	uint64_t hash; /* 0: free */
-	uint64_t used; /* counts what was asked for */
+	uint64_t used; /* n_lookups at the last use */
 	int64_t made_s;
 };
 
@@ -34,13 +33,11 @@ struct online {
 	int64_t full_at_ns[ONLINE_N_WAYS];
 	uint64_t n_asked;
 	struct place places[N_PLACES];
-	uint8_t *nodes; /* owned; NODE_BYTES for each place */
+	uint8_t *nodes; /* owned; NODE_BYTES per slot */
 	struct buf scratch;
 };
 
 #define ONLINE_KIND OBJ_KIND('o', 'n', 'l', 'n')
-
-/* ---- the table ------------------------------------------------------------------------------ */
 
 int online_new(const struct online_conf *conf, struct online **ret_online)
 {
@@ -77,7 +74,7 @@ enum sign_online online_style(const struct online *online, const struct zone *zo
 	return signer ? signer->online : SIGN_AHEAD;
 }
 
-/* Its own place, or the one that it may have. */
+/* Returns the slot with this hash, or the one to evict. */
 static struct place *find_place(struct online *online, uint64_t hash)
 {
 	struct place *oldest = NULL;
@@ -92,13 +89,13 @@ static struct place *find_place(struct online *online, uint64_t hash)
 	return oldest;
 }
 
-/* ---- making one ----------------------------------------------------------------------------- */
+/* ---- signing ---- */
 
 struct denial {
 	const struct zone_signer *signer;
 	const struct zone *zone;
 	uint8_t owner[ZONE_MAX_NAME], rdata[ZONE_MAX_NAME + MAX_TYPES];
-	size_t owner_len, rdata_len; /* the owner without the zone's name */
+	size_t owner_len, rdata_len; /* the owner is relative to the apex */
 	uint32_t ttl_s;
 };
 
@@ -126,8 +123,8 @@ static void add_record(struct rr_image *image, uint32_t ttl_s, struct span rdata
 	image->n_records++;
 }
 
-/* By each key that is due, as far as there is room behind `signatures`: one is enough for who
- * validates (RFC 6840 5.11), and there is room for three of the longest names. */
+/* Signs with each applicable key while space remains. A validator needs only one signature (RFC
+ * 6840 5.11), and three fit even with the longest names. */
 static int sign(struct online *online, const struct denial *denial, int64_t wall_s,
 		struct rr_image *signatures, const uint8_t *end)
 {
@@ -174,9 +171,9 @@ static int write_node(struct online *online, const struct denial *denial, int64_
 			     put_set((struct rr_image *)(void *)at, DNS_TYPE_RRSIG), end));
 }
 
-/* ---- what it says --------------------------------------------------------------------------- */
+/* ---- NSEC contents ---- */
 
-/* Of a name that is there for this record alone. */
+/* Adds the types of a name that exists only for this record. */
 static void add_types(struct denial *denial, bool is_name)
 {
 	uint16_t types[] = { DNS_TYPE_RRSIG, DNS_TYPE_NSEC, DNS_TYPE_NXNAME };
@@ -185,7 +182,7 @@ static void add_types(struct denial *denial, bool is_name)
 		canon_type_maps(types, is_name ? 3 : 2, denial->rdata + denial->rdata_len);
 }
 
-/* The maps of a name that is there, out of its own record. */
+/* Returns the type bitmaps from an existing name's NSEC. */
 static struct span types_of(const struct zone_node *node)
 {
 	const struct rr_image *nsec = zone_node_set(node, DNS_TYPE_NSEC);
@@ -195,7 +192,7 @@ static struct span types_of(const struct zone_node *node)
 	return span_from(rdata, wire_name_len(rdata));
 }
 
-/* From the name that is really before it, with all that it has. */
+/* Uses the real predecessor as the owner, with all its types. */
 static bool say_last(struct denial *denial, const struct zone_node *last)
 {
 	struct span types = types_of(last);
@@ -209,7 +206,7 @@ static bool say_last(struct denial *denial, const struct zone_node *last)
 	return true;
 }
 
-/* Nobody has the owner, and nobody is between it and `last`. */
+/* True if the owner does not exist, and no name lies between `last` and it. */
 static bool owner_follows(const struct denial *denial, const struct zone_node *last)
 {
 	struct span owner = span_of(denial->owner, denial->owner_len);
@@ -218,8 +215,8 @@ static bool owner_follows(const struct denial *denial, const struct zone_node *l
 	return owner.len && zone_denier(denial->zone, owner, &is_there) == last && !is_there;
 }
 
-/* False: there is none to be made up. A real one tells the asker a name: it shall be one that he
- * knew. */
+/* Returns false if no owner can be synthesized. A real owner reveals a name, so it should be one
+ * that the client already knows. */
 static bool make_owner(struct denial *denial, struct span labels, const struct zone_node *last)
 {
 	size_t apex_len = zone_name(denial->zone).len;
@@ -230,14 +227,13 @@ static bool make_owner(struct denial *denial, struct span labels, const struct z
 	denial->owner_len = near_below_stem(labels, apex_len, denial->owner);
 	if (!owner_follows(denial, last))
 		return false;
-	/* A stem with nothing below it may be a cut or a DNAME. */
+	/* A stem with nothing below it may be a delegation or a DNAME. */
 	struct span stem = wire_parent(span_of(denial->owner, denial->owner_len));
 	return last->name_len > stem.len && span_ends(span_of(last->name, last->name_len), stem);
 }
 
-/* From a name that nobody has to one behind all that could be below. Names of all bytes can be
- * asked for: where there is none before it, or somebody has it, the zone itself says who is last.
- */
+/* Covers the range from a nonexistent predecessor to the end of the name's subtree. A query may
+ * contain any bytes: if there is no such predecessor, the real one is used. */
 static bool say_gap(struct denial *denial, struct span labels)
 {
 	size_t apex_len = zone_name(denial->zone).len;
@@ -264,11 +260,11 @@ static bool say_name(struct denial *denial, struct span labels)
 	return true;
 }
 
-/* ---- asking --------------------------------------------------------------------------------- */
+/* ---- lookup ---- */
 
 typedef bool (*say_fn)(struct denial *denial, struct span labels);
 
-/* Whoever has other keys began later. */
+/* Includes the signer's start time, which changes with the keys. */
 static uint64_t hash_of(const struct denial *denial, struct span labels, say_fn say)
 {
 	struct {

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * online_denial: denials that are signed when somebody asks, for names that are not there. They
- * speak of the asker's name alone, so nobody can list a zone by them (RFC 4470, 9824). What names
- * that are there have is signed ahead, as in any zone (nsec_chain.c).
- *
- * One worker's: it keeps what it has made for who asks again, in a fixed piece of memory, and makes
- * only so many in a second.
+ * online_denial: signs NSEC records for nonexistent names at query time. They concern only the
+ * queried name, which prevents zone walking (RFC 4470, 9824). Existing names are signed in advance
+ * (nsec_chain.c). Each worker has its own instance, with a fixed-size cache and a rate limit.
  */
 #pragma once
 
@@ -15,35 +12,34 @@
 struct online;
 
 struct online_conf {
-	/* Who has signed the zone, for as long as the zone is there; NULL: nobody here. */
+	/* Returns the zone's signer, which lives as long as the zone, or NULL if not signed here.
+	 */
 	const struct zone_signer *(*signer_of)(const struct zone *zone);
-	double rate_per_s; /* of signed denials, for each enum online_way */
+	double rate_per_s; /* new denials, per enum online_transport */
 };
-/* For zones of one configuration alone: what it keeps is true for those. Errors: -ENOMEM. */
+/* The cache is valid for the zones of one configuration only. Errors: -ENOMEM. */
 int online_new(const struct online_conf *conf, struct online **ret_online);
-void online_free(struct online *online); /* NULL is fine */
+void online_free(struct online *online); /* accepts NULL */
 
-/* How the zone denies; SIGN_AHEAD also without an `online`. */
+/* Returns the zone's denial mode, or SIGN_AHEAD if `online` is NULL. */
 enum sign_online online_style(const struct online *online, const struct zone *zone);
 
 enum online_way { ONLINE_UDP, ONLINE_OTHERS, ONLINE_N_WAYS };
 struct online_ask {
 	const struct zone *zone;
-	struct span labels; /* of a name that is not there */
+	struct span labels; /* of the nonexistent name */
 	enum online_way way;
 	mono_t now;
 	int64_t wall_s;
 };
 enum { ONLINE_KEPT = 32 };
-/* A node with an NSEC and its signatures, good until ONLINE_KEPT others were asked for.
- * online_gap(): nothing is at the name, nor below it. online_name(): it is there and has nothing
- * but the mark that it is not (RFC 9824 3.1). `*ret_is_new`: it had to be signed. NULL: there are
- * too many in this second, or OpenSSL refuses. */
+/* Both return a node with an NSEC and its RRSIGs, valid for the next ONLINE_WINDOW lookups; NULL if
+ * the rate limit is exceeded or OpenSSL fails. online_gap() denies the name and all below it.
+ * online_name() gives the name only the NXNAME marker (RFC 9824 3.1). *ret_is_new: a cache miss. */
 const struct zone_node *online_gap(struct online *online, const struct online_ask *ask,
 				   bool *ret_is_new);
 const struct zone_node *online_name(struct online *online, const struct online_ask *ask,
 				    bool *ret_is_new);
-/* Does the denial of a gap at `labels` say that this other name is there? It lies between two
- * names, and those are taken for true. So it is, too, where the other's own gap would have the same
- * owner. */
+/* True if the NSEC that covers `labels` implies that `other` exists, as its owner or next name, or
+ * if the NSEC that covers `other` would have the same owner. */
 bool online_gap_claims(const struct zone *zone, struct span labels, struct span other);

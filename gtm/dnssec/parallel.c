@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * parallel: see the header.
+ * parallel: threads claim batches of indexes from an atomic counter.
  */
 #include "gtm/dnssec/parallel.h"
 
@@ -14,7 +14,7 @@
 
 enum {
 	MAX_THREADS = 32,
-	PER_THREAD = 256, /* below that another thread costs more than it brings */
+	PER_THREAD = 256, /* fewer items do not repay the cost of a thread */
 	PER_GRAB = 32,
 };
 

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * parallel: much work of one kind by as many threads as there are processors, at the caller's
- * priority. Who calls waits.
+ * parallel: a blocking parallel for loop, with up to one thread per CPU at the caller's priority.
  */
 #pragma once
 
 #include "core/base/arena.h"
 #include "core/base/buf.h"
 
-struct crew_scratch { /* a thread's own; the arena is emptied before each call */
+struct crew_scratch { /* per thread; the arena is emptied before each call */
 	struct arena arena;
 	struct buf bytes;
 };
-/* Does the i-th; negative: -errno, and nobody begins another. */
+/* Processes item i. After a negative errno, no further item starts. */
 typedef int (*crew_fn)(void *arg, size_t i, struct crew_scratch *scratch);
 
-/* All of 0 to n - 1, in any order; the first error. -ECANCELED: `stop` (NULL: none) became true. */
+/* Runs 0 to n - 1 in any order. Errors: from `fn`; -ECANCELED if the optional `stop` becomes true.
+ */
 int crew_run(size_t n, crew_fn fn, void *arg, const _Atomic bool *stop);

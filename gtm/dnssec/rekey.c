@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rekey: see the header. All records that no signer has made go into a new builder.
+ * rekey: copies all records that the signer did not generate into a new builder, and signs them.
  */
 #include "gtm/dnssec/rekey.h"
 
@@ -13,7 +13,7 @@ struct rekeying {
 	const struct dnskeys *before;
 };
 
-/* A zone's file may have keys, CDS and CDNSKEY, too. */
+/* The zone file may have its own DNSKEY, CDS and CDNSKEY records. */
 static bool is_made_by_us(uint16_t type, struct span rdata, void *arg)
 {
 	const struct rekeying *rekeying = arg;

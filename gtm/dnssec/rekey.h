@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rekey: a zone as it is served, signed by other keys: its file may have been changed since, and
- * nobody has said yet that it is ready.
+ * rekey: signs the zone in memory with new keys. The zone file is not read again, because it may
+ * contain edits that are not ready for a reload.
  */
 #pragma once
 
@@ -9,11 +9,11 @@
 #include "gtm/zone/zone_load.h"
 
 struct rekey_source {
-	const struct dnskeys *before;        /* the keys that are in the zone */
-	const struct zone_steer_name *steer; /* its steered names, as zone_load() had them */
+	const struct dnskeys *before;        /* the keys now in the zone */
+	const struct zone_steer_name *steer; /* as passed to zone_load() */
 	size_t n_steer;
 };
-/* With its plain zone. Signatures of the old one that stay right are kept. Blocks. Errors: as
- * zone_sign(); -EINVAL: the zone cannot be signed so, which is logged. */
+/* Includes the static zone, and reuses signatures that remain valid. Blocks. Errors: those of
+ * zone_sign(); -EINVAL (logged) if the zone cannot be signed this way. */
 int zone_rekey(const struct zone *zone, const struct rekey_source *source,
 	       const struct zone_signer *signer, struct zone **ret_zone);

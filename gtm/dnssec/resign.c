@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * resign: see the header. A new signature is as long as the old one, so the zone's memory is copied
- * whole and written over where it has to be.
+ * resign: signatures keep their length, so they are renewed in place in a copy of the zone.
  */
 #include "gtm/dnssec/resign.h"
 
@@ -11,8 +10,6 @@
 #include "gtm/zone/zone_build.h"
 
 enum { YEAR_2026_S = 1767225600, SERIAL_FROM_END = 20 };
-
-/* ---- a set's data -------------------------------------------------------------------------- */
 
 struct span *resign_read_set(struct span zone, const struct rr_image *set,
 			     struct crew_scratch *scratch, size_t *ret_n)
@@ -37,8 +34,6 @@ struct span *resign_read_set(struct span zone, const struct rr_image *set,
 	return rdata;
 }
 
-/* ---- one signature ------------------------------------------------------------------------- */
-
 const struct dnskey *resign_key(const struct dnskeys *keys, const uint8_t *rrsig)
 {
 	for (size_t i = 0; i < keys->n; i++) {
@@ -60,7 +55,7 @@ int resign_set(const struct zone_signer *signer, struct span zone, struct span n
 	uint8_t made[RRSIG_MAX];
 	size_t len;
 
-	MUST(key); /* it has made the old one */
+	MUST(key); /* the key made the old signature */
 	rrset.rdata = resign_read_set(zone, set, scratch, &rrset.n);
 	if (!rrset.rdata)
 		return err_new(-ENOMEM);
@@ -71,7 +66,7 @@ int resign_set(const struct zone_signer *signer, struct span zone, struct span n
 	return err_pass(r);
 }
 
-/* ---- all of a zone ------------------------------------------------------------------------- */
+/* ---- a whole zone ---- */
 
 static int64_t good_until_s(const uint8_t *rrsig, int64_t now_s)
 {
@@ -135,13 +130,13 @@ int64_t zone_signed_until(const struct zone *zone, int64_t now_s)
 struct again {
 	const struct zone_node *node;
 	const struct rr_image *set;
-	size_t rrsig_at; /* in the zone's memory */
+	size_t rrsig_at; /* offset in zone->nodes */
 };
 
 struct resigning {
 	struct zone *zone;
 	const struct zone_signer *signer;
-	struct buf list; /* of struct again */
+	struct buf list; /* of struct renewal */
 };
 
 static int sign_again(void *arg, size_t i, struct crew_scratch *scratch)
@@ -156,7 +151,7 @@ static int sign_again(void *arg, size_t i, struct crew_scratch *scratch)
 				   zone->nodes + again->rrsig_at, scratch));
 }
 
-/* In both of its SOA records: the second is the one of denials. */
+/* The zone has a second SOA record, for negative answers. */
 static void set_serial(struct zone *zone, uint32_t serial)
 {
 	const struct zone_node *nodes[] = { zone_first(zone), zone_denial(zone) };
@@ -169,7 +164,7 @@ static void set_serial(struct zone *zone, uint32_t serial)
 	zone->serial = serial;
 }
 
-/* Keys may change in the second in which the zone was signed. */
+/* Keys may change within the second in which the zone was signed. */
 static uint32_t next_serial(const struct zone *zone, const struct zone_signer *signer)
 {
 	uint32_t serial = signer->first_serial + (uint32_t)(signer->now_s - YEAR_2026_S);

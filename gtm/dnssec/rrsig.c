@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rrsig: see the header.
+ * rrsig: builds RRSIG records and the data that they sign.
  */
 #include "gtm/dnssec/rrsig.h"
 
@@ -16,7 +16,7 @@ bool rrsig_is_due(const struct dnskey *key, uint16_t type)
 	return is_key ? key->signs_keys : key->signs_data;
 }
 
-/* Without the root and a wildcard's "*" (RFC 4034 3.1.3). */
+/* Excludes the root and a wildcard's "*" (RFC 4034 3.1.3). */
 static uint8_t count_labels(struct span name)
 {
 	uint8_t n = 0;

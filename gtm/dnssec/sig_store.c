@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sig_store: see the header. The file is a line that says what it is, entries of one size in the
- * order of their hashes, and a hash of all that.
+ * sig_store: the file has a format line, fixed-size entries sorted by ID, and a SHA-256 checksum.
  */
 #include "gtm/dnssec/sig_store.h"
 
@@ -30,7 +29,7 @@ enum {
 
 struct ledger {
 	uint32_t kind;
-	struct buf bytes; /* owned; the file's */
+	struct buf bytes; /* owned; the file's contents */
 	const uint8_t *entries;
 	size_t n;
 };
@@ -41,8 +40,6 @@ static int by_id(const void *a, const void *b)
 {
 	return memcmp(a, b, RRSIG_ID);
 }
-
-/* ---- reading ------------------------------------------------------------------------------- */
 
 static bool is_whole(struct span file)
 {
@@ -99,8 +96,6 @@ bool ledger_find(const struct ledger *ledger, const struct ledger_wish *wish, st
 	return true;
 }
 
-/* ---- writing ------------------------------------------------------------------------------- */
-
 struct writer {
 	const struct zone *zone;
 	const struct dnskeys *keys;
@@ -117,7 +112,7 @@ static int add_entry(struct writer *writer, const struct signature_walk *walk)
 			     .type = walk->set->type,
 			     .ttl_s = wire_get_u32(walk->rrsig + RRSIG_TTL_AT) };
 
-	if (!key) /* another has made it */
+	if (!key) /* made by another signer */
 		return 0;
 	arena_empty(&writer->scratch.arena);
 	set.rdata = resign_read_set(apex, walk->set, &writer->scratch, &set.n);
@@ -156,8 +151,6 @@ int ledger_write(const struct zone *zone, const struct dnskeys *keys, struct buf
 	buf_add(out, span_of(hash, sizeof(hash)));
 	return r == 0 && out->failed ? err_new(-ENOMEM) : err_pass(r);
 }
-
-/* ---- files --------------------------------------------------------------------------------- */
 
 static uint64_t file_version(struct span start)
 {

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sig_store: the signatures of a zone in a file, so that a process that starts again does not make
- * them anew. One is found by what it signs, of which the file has no word but a hash: the key, the
- * name and all data of the set. So a file that is old, or of another zone, has nothing that fits;
- * and one that was spoiled is not opened.
+ * sig_store: saves a zone's signatures to a file, so that a restart need not sign again. An entry
+ * is identified only by a hash of the key, the name and the RRset's data, so stale entries and
+ * those of another zone never match. A corrupt file is rejected.
  */
 #pragma once
 
@@ -13,13 +12,13 @@
 /* Immutable; any thread. */
 struct ledger;
 
-/* What was kept of the zone in that folder. NULL: nothing that is any good, which is told. */
+/* Loads the zone's file. Returns NULL if it is missing or unusable; the latter is logged. */
 struct ledger *ledger_recall(const char *folder, struct span zone);
-/* Takes the bytes of a file. Errors: -ENOMEM, -EBADMSG: it is none, or not whole. */
+/* Takes ownership of a file's bytes. Errors: -ENOMEM, -EBADMSG (invalid or truncated). */
 int ledger_open(struct buf *bytes, struct ledger **ret_ledger);
-void ledger_free(struct ledger *ledger); /* NULL is fine */
+void ledger_free(struct ledger *ledger); /* accepts NULL */
 
-/* The signature of the set by that key, if it is good at now_s and until until_s. */
+/* Selects the key's signature of the RRset, if it is valid from now_s to until_s. */
 struct ledger_wish {
 	const struct dnskey *key;
 	struct span zone;
@@ -29,8 +28,8 @@ struct ledger_wish {
 bool ledger_find(const struct ledger *ledger, const struct ledger_wish *wish, struct buf *scratch,
 		 struct rrsig_made *ret_made);
 
-/* Writes all signatures of the zone by these keys, in the place of those that were kept. What fails
- * is told: the next start takes longer. */
+/* Replaces the file with the signatures by `keys`. A failure is logged, and slows the next start.
+ */
 void ledger_keep(const char *folder, const struct zone *zone, const struct dnskeys *keys);
-/* The same to `out`. Errors: -ENOMEM, -EIO. */
+/* Writes the file's contents to `out`. Errors: -ENOMEM, -EIO. */
 int ledger_write(const struct zone *zone, const struct dnskeys *keys, struct buf *out);

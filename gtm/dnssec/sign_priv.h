@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sign_priv: a zone that is being signed; for gtm/dnssec/ alone. zone_sign.c says what happens,
- * nsec_chain.c makes the chain, sign_rrsets.c the signatures.
+ * sign_priv: the state of a zone being signed, for zone_sign.c, nsec_chain.c and sign_rrsets.c.
  */
 #pragma once
 
@@ -13,18 +12,18 @@ struct signing {
 	struct zone_builder *builder;
 	const struct zone_signer *signer;
 	struct zone_faults *faults;
-	uint64_t old_keys;     /* a bit for each that may have signed signer->old */
+	uint64_t old_keys;     /* one bit per key that may have signed signer->old */
 	uint32_t denial_ttl_s; /* RFC 9077 */
-	bool has_cds;          /* the file says what the parent shall have */
+	bool has_cds;          /* the zone file has its own CDS or CDNSKEY */
 };
 
-/* Names in their order, without glue and what else is hidden by a cut or a DNAME. */
+/* Iterates over names in canonical order, except those occluded by a delegation or a DNAME. */
 struct name_walk {
 	const struct zone_item *items;
 	size_t n_items, next;
-	struct span hider; /* a key */
+	struct span hider; /* sort key of the last delegation or DNAME */
 	bool hides;
-	/* The name it is at: */
+	/* The current name: */
 	const struct zone_item *run;
 	size_t n_run;
 	bool is_cut;
@@ -35,7 +34,7 @@ static inline struct name_walk name_walk(const struct zone_item *items, size_t n
 }
 bool name_walk_next(struct name_walk *walk);
 
-/* The name of an item; its length. */
+/* Converts a sort key to a full name, and returns its length. */
 size_t sign_name_of(const struct signing *signing, struct span key, uint8_t name[ZONE_MAX_NAME]);
 
 /* Both add to the builder. Errors: -ENOMEM, -EIO. */

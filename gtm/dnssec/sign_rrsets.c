@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sign_rrsets: the signatures. First all that has to be signed is listed, then threads take from
- * the list (parallel.c), then the records are added, by one thread again.
+ * sign_rrsets: lists a zone's RRsets, signs them in parallel, then adds the RRSIGs on one thread.
  */
 #include "gtm/dnssec/canonical.h"
 #include "gtm/dnssec/resign.h"
@@ -9,10 +8,10 @@
 #include "gtm/dnssec/sign_priv.h"
 
 struct job {
-	size_t first, n; /* of the set, in the list of items */
+	size_t first, n; /* the RRset's range in the items */
 	const struct dnskey *key;
 	struct rrsig_made made;
-	bool is_new; /* it was none that we had */
+	bool is_new; /* not reused */
 };
 
 struct jobs {
@@ -21,8 +20,6 @@ struct jobs {
 	struct job *list; /* owned */
 	size_t n, cap;
 };
-
-/* ---- what is signed by whom ---------------------------------------------------------------- */
 
 static int add_job(struct jobs *jobs, const struct job *job)
 {
@@ -67,9 +64,9 @@ static int list_name(struct jobs *jobs, const struct name_walk *name)
 	return err_pass(r);
 }
 
-/* ---- one signature ------------------------------------------------------------------------- */
+/* ---- signing ---- */
 
-/* The set of a job, but for its data; `name` holds the name. */
+/* Returns the task's RRset without RDATA. `name` is storage for the owner. */
 static struct rrset set_of(const struct jobs *jobs, const struct job *job,
 			   uint8_t name[ZONE_MAX_NAME])
 {
@@ -82,7 +79,7 @@ static struct rrset set_of(const struct jobs *jobs, const struct job *job,
 	return set;
 }
 
-/* One that was made before, if it is good still. */
+/* Reuses a signature from the old zone or the store, if it is valid long enough. */
 static bool find_signature(const struct jobs *jobs, struct job *job, const struct rrset *set,
 			   struct crew_scratch *scratch)
 {
@@ -185,7 +182,7 @@ int sign_add_signatures(struct signing *signing)
 		r = crew_run(jobs.n, sign_one, &jobs, signing->signer->stop);
 	for (size_t i = 0; r == 0 && i < jobs.n; i++) {
 		r = add_signature(&jobs, &jobs.list[i]);
-		jobs.items = zone_builder_items(signing->builder); /* they may have moved */
+		jobs.items = zone_builder_items(signing->builder); /* adding may reallocate them */
 	}
 	if (signing->signer->ret_n_made)
 		*signing->signer->ret_n_made = count_new(&jobs);

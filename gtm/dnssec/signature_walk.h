@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * signature_walk: each signature of a zone in turn: first all nodes', then those of the denial.
- *
- *     struct signature_walk walk = signature_walk(zone);
- *     while (signature_walk_next(&walk))
- *             …
+ * signature_walk: iterates over a zone's signatures.
  */
 #pragma once
 
@@ -12,16 +8,16 @@
 
 struct signature_walk {
 	const struct zone *zone;
-	/* The signature: its data, what it covers, whose that is. */
+	/* The current RRSIG's RDATA, the RRset that it covers, and their node. */
 	const uint8_t *rrsig;
 	const struct rr_image *set;
 	const struct zone_node *node;
-	/* For signature_walk.c: */
+	/* Private: */
 	const struct rr_image *image;
-	unsigned n_left; /* images of the node */
-	size_t at;       /* of the next record in the image */
+	unsigned n_left; /* RRsets in the node */
+	size_t at;       /* offset of the next record */
 };
 
 struct signature_walk signature_walk(const struct zone *zone);
-/* False: there is none. */
+/* Advances to the first or next RRSIG. The negative SOA's come last. Returns false at the end. */
 bool signature_walk_next(struct signature_walk *walk);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steered_sig_cache: see the header.
+ * steered_sig_cache: a hash table of RRSIGs and NSEC nodes for steered names, keyed by content.
  */
 #include "gtm/dnssec/steered_sig_cache.h"
 
@@ -16,14 +16,14 @@ enum { MAX_ADDRESS = 16 };
 
 struct entry {
 	UT_hash_handle hh;
-	const void *made; /* an image of signatures, or a node */
+	const void *made; /* an RRSIG RRset, or a node */
 };
 
 struct sign_book {
 	struct snapshot snapshot;
 	uint32_t kind;
 	int64_t now_s;
-	struct arena pages; /* all that was made, and the keys of the table */
+	struct arena pages; /* entries, their keys and values */
 	struct entry *entries;
 	struct crew_scratch scratch;
 };
@@ -66,8 +66,6 @@ int64_t sign_book_began_s(const struct sign_book *book)
 	return book->now_s;
 }
 
-/* ---- what was made before ------------------------------------------------------------------ */
-
 static const void *find(struct sign_book *book, struct span key)
 {
 	const struct entry *entry;
@@ -87,7 +85,7 @@ static int keep(struct sign_book *book, struct span key, const void *made)
 	return TABLE_ADD(book->entries, own_key, entry) ? 0 : err_new(-ENOMEM);
 }
 
-/* ---- signatures of addresses --------------------------------------------------------------- */
+/* ---- address RRsets ---- */
 
 static int make_signatures(struct sign_book *book, const struct sign_whom *whom,
 			   const struct rrset *set, const struct rr_image **ret_signatures)
@@ -126,7 +124,7 @@ static int make_signatures(struct sign_book *book, const struct sign_whom *whom,
 	return r < 0 ? err_pass(r) : kept ? 0 : err_new(-ENOMEM);
 }
 
-/* Who signs belongs to what something is known by: a zone may get other keys. */
+/* The signing keys are part of the cache key, because a zone's keys may change. */
 static void add_signers(struct buf *key, const struct dnskeys *keys, uint16_t type)
 {
 	for (size_t i = 0; i < keys->n; i++) {
@@ -137,8 +135,6 @@ static void add_signers(struct buf *key, const struct dnskeys *keys, uint16_t ty
 	}
 }
 
-/* What a set is known by: its type, its TTL, its signers, its addresses in their order, its name.
- */
 static struct span key_of(const struct sign_whom *whom, const struct rrset *set, struct buf *key)
 {
 	buf_empty(key);
@@ -180,8 +176,8 @@ int sign_book_set(struct sign_book *book, const struct sign_whom *whom,
 
 /* ---- denials ------------------------------------------------------------------------------- */
 
-/* Takes the types out of the first map, which has RRSIG as well and so keeps its length. False:
- * they are not there. */
+/* Clears the types in the first bitmap, whose RRSIG bit preserves its length. True if one was set.
+ */
 static bool clear_types(struct rr_image *set, struct sign_lack lacks)
 {
 	enum { A_BYTE = 0, A_BIT = 0x40, AAAA_BYTE = 3, AAAA_BIT = 0x08, HASH_AT = 5 };
@@ -192,7 +188,7 @@ static bool clear_types(struct rr_image *set, struct sign_lack lacks)
 		map = rdata + wire_name_len(span_of(rdata, ZONE_MAX_NAME));
 	else
 		map = rdata + HASH_AT + rdata[4] + 1 + rdata[HASH_AT + rdata[4]];
-	map += 2; /* its window and length */
+	map += 2; /* skips the window number and length */
 	if (lacks.a) {
 		changed = map[A_BYTE] & A_BIT;
 		map[A_BYTE] &= (uint8_t)~A_BIT;
@@ -224,7 +220,7 @@ static int sign_denial(struct sign_book *book, const struct sign_whom *whom,
 	return err_pass(r);
 }
 
-/* A node that has the denial alone, with its signatures. */
+/* Builds a node with only the NSEC or NSEC3 and its signatures. */
 static int make_denier(struct sign_book *book, const struct sign_whom *whom,
 		       const struct zone_node *from, struct sign_lack lacks,
 		       const struct zone_node **ret_denier)
@@ -251,7 +247,6 @@ static int make_denier(struct sign_book *book, const struct sign_whom *whom,
 	return err_pass(r);
 }
 
-/* What a denial is known by: what is missing, the zone's own, its signers, its name. */
 static struct span key_of_denial(const struct sign_whom *whom, struct sign_lack lacks,
 				 const struct zone_node *from, struct buf *key)
 {

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_sign: see the header.
+ * zone_sign: checks that a zone can be signed, adds its keys, and runs the signing steps.
  */
 #include "gtm/dnssec/zone_sign.h"
 
 #include "core/base/hash.h"
 #include "gtm/dnssec/sign_priv.h"
 
-enum { MINIMUM_BYTES = 4, BEFORE_S = 3600 /* clocks of resolvers may be late */ };
+enum { MINIMUM_BYTES = 4, BEFORE_S = 3600 /* resolvers' clocks may be behind */ };
 
-/* Not all end at once, so that not all have to be made again at once. */
+/* Expiry times are jittered, so that renewals do not all fall due together. */
 struct rrsig_by zone_signer_by(const struct zone_signer *signer, const struct dnskey *key,
 			       struct span zone, struct span name)
 {
@@ -23,8 +23,6 @@ struct rrsig_by zone_signer_by(const struct zone_signer *signer, const struct dn
 			  (uint32_t)(hash_fixed(name, 0) % spread_s),
 	};
 }
-
-/* ---- names --------------------------------------------------------------------------------- */
 
 static size_t run_len(const struct zone_item *items, size_t n)
 {
@@ -69,9 +67,7 @@ size_t sign_name_of(const struct signing *signing, struct span key, uint8_t name
 	return len + apex.len;
 }
 
-/* ---- the apex ------------------------------------------------------------------------------ */
-
-/* Our signatures and those of others cannot both be right. */
+/* Existing DNSSEC records would conflict with the generated ones. */
 static void check_unsigned(struct signing *signing, const struct zone_item *items, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
@@ -99,7 +95,7 @@ static void check_ttls(struct signing *signing, const struct zone_item *items, s
 	}
 }
 
-/* False: there is none that could be read, which the builder says. */
+/* Returns false without a usable SOA, which the builder reports. */
 static bool read_apex(struct signing *signing, const struct zone_item *items, size_t n)
 {
 	bool has_soa = false;
@@ -127,9 +123,7 @@ static int add_to_apex(const struct signing *signing, uint16_t type, struct span
 	return err_pass(zone_builder_add(signing->builder, &record));
 }
 
-/* What the parent shall have: a registrar that looks for it needs nobody to type it (RFC 7344,
- * 8078).
- */
+/* CDS and CDNSKEY let a registrar update the DS automatically (RFC 7344, 8078). */
 static int add_for_parent(const struct signing *signing, const struct dnskey *key)
 {
 	uint8_t ds[DNSKEY_DS];
@@ -158,7 +152,7 @@ static int add_keys(const struct signing *signing)
 	return err_pass(r);
 }
 
-/* Signatures name their key by its tag, and another may have the same. */
+/* An RRSIG identifies its key by tag, and tags can collide. */
 static bool has_key_alone(const struct rr_image *set, const struct dnskey *key)
 {
 	bool has = false;

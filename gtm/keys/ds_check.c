@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ds_check: see the header. All resolvers have to know the DS: parents' servers change one after
- * the other.
+ * ds_check: every resolver must return the DS, because a parent's servers update one by one.
  */
 #include "gtm/keys/ds_check.h"
 
@@ -13,11 +12,11 @@
 
 enum { MAX_PERIOD_S = 60, DS_TIMEOUT_MS = 2000 };
 
-/* Whether one key's DS is known. */
+/* The queries for one key's DS. */
 struct inquiry {
 	LIST_ENTRY(inquiry) link;
 	struct parents *parents;
-	const struct gtm_zone_conf *zone; /* borrowed from the plan */
+	const struct gtm_zone_conf *zone; /* borrowed from the configuration */
 	uint16_t tag;
 	uint8_t ds[DNSKEY_DS];
 	size_t n_left;
@@ -28,15 +27,13 @@ struct parents {
 	uint32_t kind;
 	struct loop *loop;
 	struct loop_timer timer;
-	struct gtm_plan *plan;       /* a reference; NULL: none yet */
+	struct gtm_plan *plan;       /* a reference; initially NULL */
 	struct resolver **resolvers; /* owned */
 	size_t n_resolvers;
 	LIST_HEAD(, inquiry) inquiries;
 };
 
 #define PARENTS_KIND OBJ_KIND('p', 'r', 'n', 't')
-
-/* ---- one question -------------------------------------------------------------------------- */
 
 static void end_inquiry(struct inquiry *inquiry)
 {
@@ -72,7 +69,7 @@ static void ask(struct parents *parents, const struct gtm_zone_conf *zone, const
 	struct inquiry *inquiry = calloc(1, sizeof(*inquiry));
 
 	if (!inquiry)
-		return; /* the next time */
+		return; /* retried at the next poll */
 	*inquiry = (struct inquiry){ .parents = parents, .zone = zone, .tag = key->tag };
 	inquiry->is_known = dnskey_ds(key, name, inquiry->ds) == 0;
 	LIST_INSERT_HEAD(&parents->inquiries, inquiry, link);
@@ -85,8 +82,6 @@ static void ask(struct parents *parents, const struct gtm_zone_conf *zone, const
 	if (inquiry->n_left == 0)
 		end_inquiry(inquiry);
 }
-
-/* ---- all zones ----------------------------------------------------------------------------- */
 
 static bool is_asked(const struct parents *parents, const struct gtm_zone_conf *zone)
 {
@@ -125,7 +120,7 @@ static void forget(struct parents *parents)
 
 	loop_timer_stop(&parents->timer);
 	for (size_t i = 0; i < parents->n_resolvers; i++)
-		resolver_free(parents->resolvers[i]); /* its questions, too */
+		resolver_free(parents->resolvers[i]); /* cancels its queries */
 	free(TAKE(parents->resolvers));
 	parents->n_resolvers = 0;
 	LIST_FOREACH_SAFE (inquiry, &parents->inquiries, link, next)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ds_check: asks resolvers whether parent zones have the DS that the change of a key waits for, so
- * that nobody has to say it. The control thread's.
+ * ds_check: polls resolvers for the parent's DS record that a KSK rollover waits for, so that no
+ * operator has to confirm it. Control thread only.
  */
 #pragma once
 
@@ -11,7 +11,7 @@ struct parents;
 
 /* Errors: -ENOMEM. */
 int parents_new(struct loop *loop, struct parents **ret_parents);
-void parents_free(struct parents *parents); /* NULL is fine */
-/* From now on for the zones of this plan, by its `ds_resolvers`. Errors: -ENOMEM: nobody is asked
- * until the next plan. */
+void parents_free(struct parents *parents); /* accepts NULL */
+/* Switches to the zones and `ds_resolvers` of `config`. After -ENOMEM, polling stops until the next
+ * call. */
 int parents_watch(struct parents *parents, struct gtm_plan *plan);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * resign_timer: see the header. At each look a zone is copied if half of the life of one of its
- * signatures is over; then those that would follow within the next sixteenth are made anew as well.
+ * resign_timer: a pass re-signs a copy of a zone once any signature is past half of its validity.
+ * It also renews those that would fall due within the next sixteenth.
  */
 #include "gtm/keys/resign_timer.h"
 
@@ -17,26 +17,25 @@ struct refresher {
 	uint32_t kind;
 	struct refresher_setup setup;
 	struct loop_timer timer;
-	struct gtm_plan *plan; /* a reference; NULL: none yet */
+	struct gtm_plan *plan; /* a reference; initially NULL */
 	bool is_looking;
-	int64_t *until_s;        /* owned; of each of the plan's zones; NULL: not known yet */
-	int64_t signatures_at_s; /* since 1970; before, keys alone are looked at */
+	int64_t *until_s;        /* owned; earliest expiry per zone; NULL: unknown */
+	int64_t signatures_at_s; /* Unix time; earlier passes check only the keys */
 };
 
 #define REFRESHER_KIND OBJ_KIND('r', 'f', 's', 'h')
 
-/* One look at all zones. */
 struct look {
 	struct errand errand;
 	struct refresher *refresher;
 	struct gtm_plan *plan;  /* a reference */
-	struct zone_set *zones; /* likewise: the plan's when it began */
+	struct zone_set *zones; /* a reference; the zones at the start of the pass */
 	const _Atomic bool *ending;
 	int64_t now_s;
-	bool is_first;        /* of this plan */
-	bool with_signatures; /* all of them are read then */
+	bool is_first;        /* for this configuration */
+	bool with_signatures; /* scan all signatures too */
 	struct zone **fresh;  /* owned, with the zones */
-	int64_t *until_s;     /* owned; of each, with_signatures */
+	int64_t *until_s;     /* owned; per zone, set if with_signatures */
 };
 
 int64_t refresh_period_s(uint32_t validity_s)
@@ -59,7 +58,7 @@ int64_t refresh_until_s(int64_t now_s, uint32_t validity_s)
 	return now_s + validity_s / 2 + validity_s / 16;
 }
 
-/* ---- on the other thread -------------------------------------------------------------------- */
+/* ---- pool thread ---- */
 
 static void refresh_signatures(const struct look *look, const struct zone *zone,
 			       struct zone **ret_fresh)
@@ -81,7 +80,7 @@ static void refresh_signatures(const struct look *look, const struct zone *zone,
 			  kv_str("then", "this is retried"));
 }
 
-/* What of the zone is due is made anew: *ret_fresh is another then. */
+/* Sets *ret_updated to a new zone if keys or signatures were due. */
 static void refresh_zone(const struct look *look, size_t i, struct zone **ret_fresh)
 {
 	const struct zone *zone = zone_set_at(look->zones, i);
@@ -93,7 +92,7 @@ static void refresh_zone(const struct look *look, size_t i, struct zone **ret_fr
 		refresh_signatures(look, zone, ret_fresh);
 }
 
-/* For the next process, if there are others than those that it would find. */
+/* Saves the signatures for the next process, if any are new. */
 static void keep_signatures(const struct look *look, size_t i)
 {
 	const struct zone *zone = look->fresh[i];
@@ -126,9 +125,9 @@ static void run_look(struct errand *errand)
 	}
 }
 
-/* ---- on the control's ----------------------------------------------------------------------- */
+/* ---- control thread ---- */
 
-/* Of all signed zones the shortest; INT64_MAX: none is. */
+/* Returns the shortest period of all signed zones, or INT64_MAX. */
 static int64_t signatures_period_s(const struct zone_set *zones)
 {
 	int64_t shortest_s = INT64_MAX;
@@ -141,7 +140,6 @@ static int64_t signatures_period_s(const struct zone_set *zones)
 	return shortest_s;
 }
 
-/* Until the next look. */
 static int64_t next_wait_s(struct refresher *refresher, const struct look *look)
 {
 	const struct gtm_plan *plan = refresher->plan;

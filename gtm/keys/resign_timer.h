@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * resign_timer: looks after the keys of zones, and their signatures: they are made anew long before
- * they end, on the thread of the control's errands, so that whoever answers or steers does not wait
- * for it. All functions are the control thread's.
- *
- * refresh_zone() in resign_timer.c is where it is decided what of a zone is due, and next_wait_s()
- * says when to look again: whatever else has its time in a zone's signing belongs there.
+ * resign_timer: periodically advances key rollovers and renews signatures long before they expire.
+ * The work runs on a thread pool, so it delays neither answers nor steering. Call all functions on
+ * the control thread. New timed signing work belongs in maintain_zone() and next_wait_s().
  */
 #pragma once
 
@@ -17,30 +14,30 @@ struct refresher;
 struct refresher_setup {
 	struct loop *loop;
 	struct errands *toil;
-	const _Atomic bool *ending; /* the process: it gives up what it is at */
-	/* After each look. The i-th zone of the plan is another now: fresh[i], which is moved;
-	 * NULL: it stays as it is. */
+	const _Atomic bool *ending; /* the process is stopping: abandon the work */
+	/* Called after each pass. Takes ownership of updated[i], which replaces zone i unless NULL.
+	 */
 	void (*on_look)(const struct gtm_plan *plan, struct zone **fresh, void *arg);
 	void *arg;
 };
 
 /* Errors: -ENOMEM. */
 int refresher_new(const struct refresher_setup *setup, struct refresher **ret_refresher);
-/* From now on it looks after the zones of this plan alone: at once, and then again and again. */
+/* Switches to the zones of `config`, and starts a pass at once. */
 void refresher_watch(struct refresher *refresher, struct gtm_plan *plan);
-/* When the first signature of the plan's i-th zone ends, as it was last seen: to find out takes
- * long. INT64_MAX: it has none, or was not looked at yet. */
+/* Returns the earliest signature expiry in zone i as of the last scan, because scanning is slow.
+ * Returns INT64_MAX if the zone is unsigned or not yet scanned. */
 int64_t refresher_signed_until(const struct refresher *refresher, size_t i);
-/* After the errands' mailbox was closed. NULL is fine. */
+/* Call after closing the thread pool's mailbox. Accepts NULL. */
 void refresher_free(struct refresher *refresher);
 
-/* ---- the times, for tests ------------------------------------------------------------------- */
+/* ---- timing, exported for tests ---- */
 
-/* How often it looks: a failure can be repeated many times before anything ends. */
+/* The scan interval, short enough for many retries before a signature expires. */
 int64_t refresh_period_s(uint32_t validity_s);
-/* Have signatures to be looked at? Also when the clock was set back since that was planned. */
+/* True if a scan is due, or the clock was set back after it was scheduled. */
 bool refresh_is_time(int64_t next_s, int64_t now_s, int64_t period_s);
-/* Half of the life of what ends first is over. */
+/* True if the earliest signature has less than half of its validity left. */
 bool refresh_is_due(int64_t first_ends_s, int64_t now_s, uint32_t validity_s);
-/* Then what ends before that is made anew. */
+/* A renewal covers the signatures that expire before the returned time. */
 int64_t refresh_until_s(int64_t now_s, uint32_t validity_s);

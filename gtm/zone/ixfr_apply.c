@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ixfr_apply: see the header. What many versions have changed is summed up first; then one walk
- * over the file leaves out what is gone.
+ * ixfr_apply: merges the changes of all versions, then applies them in one pass over the file.
  */
 #include "gtm/zone/ixfr_apply.h"
 
@@ -13,13 +12,13 @@
 struct change {
 	UT_hash_handle hh;
 	struct span line;
-	bool is_new;    /* else it is gone... */
-	bool was_there; /* ...from the file */
+	bool is_new;    /* otherwise removed */
+	bool was_there; /* found in the file */
 };
 
 struct patch {
-	struct change *changes; /* in the order in which they came */
-	struct arena memory;    /* of them */
+	struct change *changes; /* in order of arrival */
+	struct arena memory;
 };
 
 static int add_change(struct patch *patch, struct span line, bool is_new)
@@ -33,7 +32,7 @@ static int add_change(struct patch *patch, struct span line, bool is_new)
 	return TABLE_ADD(patch->changes, line, change) ? 0 : err_new(-ENOMEM);
 }
 
-/* What one version has added another may have removed again, and the other way round. */
+/* An addition and a removal of the same line cancel out. */
 static int sum_up(struct patch *patch, struct span line, bool is_new)
 {
 	struct change *before;

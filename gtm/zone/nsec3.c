@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * nsec3: see the header.
+ * nsec3: NSEC3 parameters, iterated SHA-1 and base32hex labels.
  */
 #include "gtm/zone/nsec3.h"
 

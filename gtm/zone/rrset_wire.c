@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rrset_wire: copying one into an answer, and the one of a single address.
+ * rrset_wire: copies an RRset into an answer, and builds single-address RRsets.
  */
 #include "gtm/zone/rrset_wire.h"
 

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rrset_wire_build: from the records of a set to its image.
- *
- * A name is compressed by the longest of its ends that stands in the zone's name already, or in the
- * data of this set before it. Only types of RFC 1035 are (RFC 3597 4): a resolver that does not
- * know a type could not read it.
+ * rrset_wire_build: encodes an RRset with name compression. A name points to its longest suffix
+ * that occurs in the apex or in earlier RDATA of the RRset. Only RFC 1035 types are compressed (RFC
+ * 3597 4), because a resolver cannot decompress a type that it does not know.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -12,8 +10,8 @@
 #include "gtm/zone/wire.h"
 
 enum {
-	MAX_BYTES = 65535 - 512, /* a packet with its question and a chain of CNAMEs before */
-	MAX_SEEN = 32,           /* names of one set that others may point to */
+	MAX_BYTES = 65535 - 512, /* leaves space for the question and a CNAME chain */
+	MAX_SEEN = 32,           /* compression targets per RRset */
 	MAX_TARGET = IMAGE_MAX_POINTER / 2,
 };
 
@@ -51,7 +49,7 @@ bool image_wants_addresses(uint16_t type)
 	return shape && shape->addresses;
 }
 
-/* What of this set others may point to: the part of a name that was written out. */
+/* A compression target: the first `written` bytes of the name are uncompressed. */
 struct seen {
 	struct span name;
 	size_t at, written;
@@ -60,14 +58,14 @@ struct seen {
 struct maker {
 	const struct image_source *source;
 	struct buf *out;
-	size_t start; /* of the records in `out` */
+	size_t start; /* offset of the records in `out` */
 	struct seen seen[MAX_SEEN];
 	size_t n_seen;
-	struct buf names; /* of struct image_name */
+	struct buf names; /* of struct rrset_name */
 };
 
 struct end {
-	size_t skip; /* bytes of the name that have to be written */
+	size_t skip; /* bytes of the name before the suffix */
 	size_t at;
 	bool from_zone;
 };
@@ -101,7 +99,7 @@ static bool find_in_seen(const struct maker *maker, struct span end, size_t *ret
 	return false;
 }
 
-/* The longest end that stands somewhere; skip == the name's length: none. */
+/* Finds the longest suffix to point to. Without one, skip is the name's length. */
 static struct end find_end(const struct maker *maker, struct span name)
 {
 	for (struct span end = name; end.len > 1; end = wire_parent(end)) {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rrset_wire_read: see the header. The set is put behind the zone's name as into an answer, so that
- * all its pointers lead somewhere.
+ * rrset_wire_read: places the RRset after the apex, as in an answer, so that its pointers resolve.
  */
 #include "gtm/zone/rrset_wire_read.h"
 

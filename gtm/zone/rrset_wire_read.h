@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rrset_wire_read: the records of a set one after the other, with the names in their data written
- * out: for who gives them away, not for who answers.
+ * rrset_wire_read: iterates over an RRset's records and decompresses their names. It serves
+ * transfers and signing, not queries.
  */
 #pragma once
 
@@ -11,14 +11,14 @@ enum { IMAGE_READ_ROOM = 65535 + 512 };
 
 struct image_reader {
 	const struct rr_image *set;
-	uint8_t *packet;  /* borrowed; with the set in it as in an answer */
-	size_t start, at; /* of the set, and in it */
+	uint8_t *packet;  /* borrowed; holds the RRset as in an answer */
+	size_t start, at; /* the RRset's offset, and the position within it */
 	size_t next_name;
 };
 
-/* `zone`: its name. `packet` has room for IMAGE_QUESTION_AT, that name and the set: at most
- * IMAGE_READ_ROOM bytes. */
+/* `zone` is the apex. `packet` needs space for WIRE_QUESTION_AT bytes, the apex and the RRset: at
+ * most RRSET_READ_BYTES. */
 void image_read_begin(struct image_reader *reader, struct span zone, const struct rr_image *set,
 		      uint8_t *packet);
-/* The data of the next record into `rdata` (65535 bytes); its length. False: there is none. */
+/* Copies the next RDATA to `rdata` (65535 bytes). Returns false at the end. */
 bool image_read_next(struct image_reader *reader, uint8_t *rdata, size_t *ret_len);

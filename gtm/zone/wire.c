@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * wire: see the header.
+ * wire: reads names and records in DNS messages.
  */
 #include "gtm/zone/wire.h"
 
@@ -65,7 +65,7 @@ size_t wire_read_name(struct span packet, size_t at, uint8_t name[WIRE_MAX_NAME]
 {
 	size_t len = wire_copy_name(packet, at, name);
 
-	for (size_t i = 0; i < len; i++) /* no length is a letter */
+	for (size_t i = 0; i < len; i++) /* no length byte is a letter */
 		name[i] = wire_lower(name[i]);
 	return len;
 }

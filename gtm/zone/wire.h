@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * wire: the few things that everybody who writes DNS packets does (RFC 1035 4.1). Names are in wire
- * form: labels with their lengths, the root's zero at the end. Any thread.
+ * wire: helpers to read and write DNS messages (RFC 1035 4.1). Names are in wire form: labels with
+ * length bytes, ending with the root's zero. Any thread.
  */
 #pragma once
 
@@ -32,7 +32,7 @@ static inline uint32_t wire_get_u32(const uint8_t *at)
 	return (uint32_t)wire_get_u16(at) << 16 | wire_get_u16(at + 2);
 }
 
-/* A message with one question, of class IN, and nothing else; its length. */
+/* Writes a message with only one question, of class IN, and returns its length. */
 static inline size_t wire_put_query(uint8_t *at, uint16_t id, uint16_t flags, struct span name,
 				    uint16_t type)
 {
@@ -48,7 +48,7 @@ static inline size_t wire_put_query(uint8_t *at, uint16_t id, uint16_t flags, st
 	return len;
 }
 
-/* IMAGE_RECORD_HEAD bytes: a record of class IN whose owner is the question. */
+/* Writes the WIRE_RECORD_HEAD bytes of an IN record whose owner is the question's name. */
 static inline void wire_put_head(uint8_t *at, uint16_t type, uint32_t ttl_s, size_t rdata_len)
 {
 	wire_put_u16(at, WIRE_POINTER | IMAGE_QUESTION_AT);
@@ -63,25 +63,25 @@ static inline uint8_t wire_lower(uint8_t byte)
 	return byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte + 32) : byte;
 }
 
-/* The name without its first label; the root has none to lose. */
+/* Removes the first label. `name` must not be the root. */
 static inline struct span wire_parent(struct span name)
 {
 	return span_from(name, (size_t)name.at[0] + 1);
 }
 
-/* Is `name` the apex or below it? Both in lower case. */
+/* True if `name` is at or below `apex`. Both must be in lower case. */
 bool wire_is_below(struct span name, struct span apex);
-/* The length of the name, not compressed, at the front of `bytes`; 0: none is there. */
+/* Returns the length of the uncompressed name at the start of `bytes`, or 0 if it is invalid. */
 size_t wire_name_len(struct span bytes);
-/* Past a name that may end with a pointer, wherever that leads. */
+/* Does not follow or check a final compression pointer. */
 void wire_skip_name(struct cursor *c);
-/* A name at `at` in a packet, its pointers followed (they lead backwards alone), in lower case; its
- * length, 0 when it is none. */
+/* Decompresses the name at offset `at` into lower case. Pointers must lead backwards. Returns the
+ * length, or 0 if the name is invalid. */
 size_t wire_read_name(struct span packet, size_t at, uint8_t name[WIRE_MAX_NAME]);
-/* The same as it is written there. */
+/* Like wire_read_name(), but preserves case. */
 size_t wire_copy_name(struct span packet, size_t at, uint8_t name[WIRE_MAX_NAME]);
-/* Does a message answer with a record of that type and data? */
+/* True if the answer section has a record with this type and RDATA. */
 bool wire_answers(struct span message, uint16_t type, struct span rdata);
-/* Where the end of that name stands that begins behind its first `skip` bytes; the name is there:
- * wire_read_name() has read it, or we wrote it. */
+/* Returns the offset of the suffix `skip` bytes into the name at `at`. The name must be valid:
+ * checked by wire_read_name(), or written by this server. */
 size_t wire_find_end(const uint8_t *packet, size_t at, size_t skip);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone: look-up. The table is open addressing; a slot holds enough of the hash that a node is
- * touched only when it is the right one.
+ * zone: name lookup by open addressing. A slot's hash tag avoids reading the wrong node.
  */
 #include "gtm/zone/zone.h"
 
@@ -51,7 +50,7 @@ const struct zone_node *zone_find(const struct zone *zone, struct span labels, u
 	return NULL;
 }
 
-/* The nearest name above that is there: the apex at last. */
+/* Returns the closest existing ancestor, which may be the apex. */
 static const struct zone_node *find_encloser(const struct zone *zone, struct span labels)
 {
 	while ((labels = wire_parent(labels)).len > 0) {
@@ -62,7 +61,7 @@ static const struct zone_node *find_encloser(const struct zone *zone, struct spa
 	return zone_first(zone);
 }
 
-/* What hides a hidden node: the highest cut or DNAME above it. */
+/* Returns the highest delegation or DNAME above an occluded node. */
 static const struct zone_node *find_hider(const struct zone *zone, const struct zone_node *node)
 {
 	while (node->flags & ZONE_HIDDEN)
@@ -114,8 +113,6 @@ const struct zone_node *zone_exact(const struct zone *zone, struct span name)
 
 	return zone_find(zone, labels, zone_hash(labels));
 }
-
-/* ---- nodes --------------------------------------------------------------------------------- */
 
 struct span zone_node_name(const struct zone *zone, const struct zone_node *node,
 			   uint8_t name[ZONE_MAX_NAME])

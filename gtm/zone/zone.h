@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone: what we are authoritative for, ready to be answered: an immutable snapshot of all zones.
- * Names are in wire form, lower case. Built by the control thread, read by every worker.
+ * zone: authoritative zone data, as an immutable snapshot that the control thread builds and all
+ * workers read. Names are in wire form, lower case.
  *
- * A zone is one run of nodes in canonical order (RFC 4034 6.1), a node is its labels and its record
- * sets as images, one behind the other, and a table of hashes says where a node begins: two cache
- * lines answer for a name. docs/internals/dns.md draws it.
+ * A zone is one block of nodes in canonical order (RFC 4034 6.1). A node holds a name's labels and
+ * then its RRsets. A hash table locates nodes, so a lookup reads two cache lines
+ * (docs/internals/dns.md).
  */
 #pragma once
 
@@ -14,7 +14,7 @@
 
 enum { ZONE_MAX_NAME = 255, ZONE_NO_STEER = -1 };
 
-enum { /* types that code asks for (RFC 1035, 3596, 4034, 6672) */
+enum { /* the types that the code refers to (RFC 1035, 3596, 4034, 6672) */
        DNS_TYPE_A = 1,
        DNS_TYPE_NS = 2,
        DNS_TYPE_CNAME = 5,
@@ -32,7 +32,7 @@ enum { /* types that code asks for (RFC 1035, 3596, 4034, 6672) */
        DNS_TYPE_CDS = 59,
        DNS_TYPE_CDNSKEY = 60,
        DNS_TYPE_HTTPS = 65,
-       DNS_TYPE_NXNAME = 128, /* in an NSEC: the name is not there (RFC 9824) */
+       DNS_TYPE_NXNAME = 128, /* in an NSEC: the name does not exist (RFC 9824) */
        DNS_TYPE_TSIG = 250,
        DNS_TYPE_IXFR = 251,
        DNS_TYPE_AXFR = 252,
@@ -40,25 +40,25 @@ enum { /* types that code asks for (RFC 1035, 3596, 4034, 6672) */
 };
 
 enum zone_node_flag {
-	ZONE_CUT = 1,      /* NS below the zone's name: a delegation */
+	ZONE_CUT = 1,      /* a delegation: NS below the apex */
 	ZONE_DNAME = 2,    /* names below it are redirected (RFC 6672) */
-	ZONE_HIDDEN = 4,   /* below one of these: glue, at most */
-	ZONE_WILDCARD = 8, /* "*" below it stands for names that are not there */
-	ZONE_HASH = 16,    /* no name: what an NSEC3 is called (RFC 5155 7.2.8) */
+	ZONE_HIDDEN = 4,   /* occluded by a delegation or DNAME; usable only as glue */
+	ZONE_WILDCARD = 8, /* has a "*" child */
+	ZONE_HASH = 16,    /* an NSEC3 owner, which queries cannot find (RFC 5155 7.2.8) */
 };
 
 struct zone_node {
 	uint8_t flags;
 	uint8_t name_len;
-	uint16_t n_sets; /* images, with those of signatures; 0: an empty non-terminal */
-	int32_t steer;   /* index of the steered name; ZONE_NO_STEER: a plain one */
-	uint8_t name[];  /* the labels in front of the zone's name */
+	uint16_t n_sets; /* including RRSIG RRsets; 0: an empty non-terminal */
+	int32_t steer;   /* index of the steered name, or ZONE_NO_STEER */
+	uint8_t name[];  /* labels relative to the apex */
 };
 
 struct zone;
 struct zone_set; /* all zones; a snapshot */
 
-/* The zone whose apex is the longest end of this name; NULL: not ours. */
+/* Returns the zone whose apex is the longest suffix of `name`, or NULL. */
 const struct zone *zone_set_find(const struct zone_set *set, struct span name);
 struct snapshot *zone_set_snapshot(struct zone_set *set);
 struct zone_set *zone_set_of(struct snapshot *snapshot);
@@ -66,25 +66,25 @@ size_t zone_set_n_zones(const struct zone_set *set);
 const struct zone *zone_set_at(const struct zone_set *set, size_t i);
 
 struct span zone_name(const struct zone *zone);
-/* What other name servers have of it, who cannot steer: itself where no name is steered. */
+/* Returns the version for secondaries, which cannot steer; `zone` itself if no name is steered. */
 const struct zone *zone_plain(const struct zone *zone);
 uint32_t zone_serial(const struct zone *zone);
-/* They are counted modulo 2^32 (RFC 1982). */
+/* Serial number arithmetic (RFC 1982). */
 static inline bool zone_serial_is_newer(uint32_t serial, uint32_t other)
 {
 	return (int32_t)(serial - other) > 0;
 }
-/* In all that they say, also in their signatures. */
+/* Compares all records, including signatures. */
 bool zone_is_same(const struct zone *a, const struct zone *b);
-size_t zone_index(const struct zone *zone); /* in each set that it is in */
+size_t zone_index(const struct zone *zone); /* the same in every set that holds it */
 size_t zone_n_nodes(const struct zone *zone);
 
-/* ---- finding a name, in steps that a batch takes together --------------------------------------
- * Each step asks memory for what the next one reads. `name` ends with the zone's apex. */
+/* Lookup has three steps, so that a batch of queries can overlap its cache misses. Each step
+ * prefetches what the next one reads. `name` must end with the apex. */
 
 struct zone_seek {
 	const struct zone *zone;
-	struct span labels; /* in front of the zone's name */
+	struct span labels; /* relative to the apex */
 	uint64_t hash;
 };
 struct zone_seek zone_seek(const struct zone *zone, struct span name);
@@ -92,26 +92,26 @@ void zone_seek_node(const struct zone_seek *seek);
 
 enum zone_outcome {
 	ZONE_FOUND = 0,
-	ZONE_FOUND_WILDCARD = 1, /* the node is the "*" that stands for it (RFC 4592) */
+	ZONE_FOUND_WILDCARD = 1, /* the node is the matching "*" (RFC 4592) */
 	ZONE_REFERRAL = 2,       /* at or below a cut: the node is the cut */
 	ZONE_REDIRECT = 3,       /* below a DNAME: the node is its owner */
 	ZONE_NXDOMAIN = 4,       /* the node is the closest encloser (RFC 4592 3.3.1) */
 };
-/* Never leaves *ret_node NULL. */
+/* Always sets *ret_node to a node. */
 int zone_lookup(const struct zone_seek *seek, const struct zone_node **ret_node);
 
 /* ---- nodes --------------------------------------------------------------------------------- */
 
-/* The exact name, whatever it is. NULL: none. */
+/* Returns the node of exactly this name, even if it is occluded, or NULL. */
 const struct zone_node *zone_exact(const struct zone *zone, struct span name);
-/* What image_name.node says; not 0. */
+/* `at` is a nonzero rrset_name.node. */
 const struct zone_node *zone_node_at(const struct zone *zone, uint32_t at);
-/* A node that has the SOA alone, with the TTL of a denial (RFC 2308 5), and its signatures. */
+/* Returns a node with only the SOA and its RRSIGs, with the negative TTL (RFC 2308 5). */
 const struct zone_node *zone_denial(const struct zone *zone);
-/* All in canonical order: the apex first, each node's successor, NULL behind the last. */
+/* These iterate in canonical order, from the apex. NULL follows the last node. */
 const struct zone_node *zone_first(const struct zone *zone);
 const struct zone_node *zone_next(const struct zone *zone, const struct zone_node *node);
-/* With the zone's, written to `name`. */
+/* Writes the full name, including the apex, to `name`. */
 struct span zone_node_name(const struct zone *zone, const struct zone_node *node,
 			   uint8_t name[ZONE_MAX_NAME]);
 
@@ -120,28 +120,27 @@ static inline const struct rr_image *zone_node_images(const struct zone_node *no
 	return (const struct rr_image *)(const void *)((const uint8_t *)node +
 						       image_align(sizeof(*node) + node->name_len));
 }
-/* NULL: none. */
+/* Returns NULL if the node lacks the type. */
 const struct rr_image *zone_node_set(const struct zone_node *node, uint16_t type);
-/* The signatures of a set of that node; NULL: it is not signed. */
+/* Returns the RRSIGs of one of the node's RRsets, or NULL if it is unsigned. */
 const struct rr_image *zone_node_signatures(const struct zone_node *node,
 					    const struct rr_image *set);
 
-/* ---- denial in a signed zone (RFC 4035 3.1.3, 5155 7.2) ---------------------------------------
- */
+/* ---- authenticated denial (RFC 4035 3.1.3, 5155 7.2) ---- */
 
-/* DNS_TYPE_NSEC or DNS_TYPE_NSEC3; 0: the zone is not signed, and nothing can be proved. */
+/* Returns DNS_TYPE_NSEC, DNS_TYPE_NSEC3, or 0 for an unsigned zone. */
 uint16_t zone_denial_type(const struct zone *zone);
-/* The node whose NSEC or NSEC3 speaks of the name with these labels: its own (*ret_own), else the
- * one that covers it. NULL: the zone is not signed, or the name would be too long. */
+/* Returns the node whose NSEC or NSEC3 matches (*ret_exact) or covers the name. Returns NULL if the
+ * zone is unsigned or the name is too long. */
 const struct zone_node *zone_denier(const struct zone *zone, struct span labels, bool *ret_own);
-/* The node of that name, or of that NSEC3. NULL: none. */
+/* Returns the node with this name, which may be an NSEC3 owner, or NULL. */
 const struct zone_node *zone_signed_node(const struct zone *zone, struct span labels);
 
 /* ---- building ------------------------------------------------------------------------------ */
 
 struct zone_builder;
 
-struct zone_place { /* where a record stands, for those who hear of faults */
+struct zone_place { /* a record's source location, for messages */
 	uint32_t line;
 	uint16_t file;
 };
@@ -149,51 +148,48 @@ struct zone_record {
 	struct span name; /* wire form, lower case */
 	uint16_t type;
 	uint32_t ttl_s;
-	struct span rdata; /* wire form, names written out */
+	struct span rdata; /* wire form, uncompressed */
 	struct zone_place place;
 };
 struct zone_steered {
 	int32_t index; /* the node's `steer` */
-	/* What it may ever have: a signed zone says so. */
+	/* The types that the name can ever have, for its NSEC bitmap. */
 	bool has_a, has_aaaa, has_https;
 };
 /* `why` is valid during the call. */
 typedef void (*zone_fault_fn)(struct zone_place place, const char *why, void *arg);
 
-/* `apex` in wire form, lower case, copied. */
+/* Copies `apex`, which is in wire form, lower case. */
 int zone_builder_new(struct span apex, struct zone_builder **ret_builder);
-void zone_builder_free(struct zone_builder *builder); /* NULL is fine */
-/* Copies. Errors: -ENOMEM, -ERANGE (the name is not in the zone). */
+void zone_builder_free(struct zone_builder *builder); /* accepts NULL */
+/* Copies the record. Errors: -ENOMEM, -ERANGE (the name is not in the zone). */
 int zone_builder_add(struct zone_builder *builder, const struct zone_record *record);
-/* A name that is steered: A and AAAA are not in the file. */
+/* Marks a name as steered: its A and AAAA records do not come from the file. */
 int zone_builder_steer(struct zone_builder *builder, struct span name,
 		       const struct zone_steered *steered);
-/* Who signs the zone: called by zone_builder_finish() when all else is there and in order, adds
- * records. Errors: negative, passed on. */
+/* zone_builder_finish() calls this to add DNSSEC records after all others, and forwards its error.
+ */
 struct zone_faults;
 typedef int (*zone_sign_fn)(struct zone_builder *builder, struct zone_faults *faults,
 			    const void *signer);
 void zone_builder_sign_by(struct zone_builder *builder, zone_sign_fn sign, const void *signer);
-/* Makes the zone. -EINVAL: it is none; `fault` has heard of all that is wrong. The builder is
- * spent. */
+/* Builds the zone and frees the builder. Returns -EINVAL after reporting each error to `on_error`.
+ */
 int zone_builder_finish(struct zone_builder *builder, zone_fault_fn fault, void *arg,
 			struct zone **ret_zone);
-void zone_free(struct zone *zone); /* NULL is fine; for one that is in no set */
-/* A zone that is ours, but that we do not have: nothing may be looked for in it. Errors: -ENOMEM.
- */
+void zone_free(struct zone *zone); /* accepts NULL; the zone must not be in a set */
+/* A placeholder for a configured zone without data. It allows no lookups. Errors: -ENOMEM. */
 int zone_new_absent(struct span apex, struct zone **ret_zone);
 bool zone_is_absent(const struct zone *zone);
-/* What its maker wants to find with the zone, and with its copies, from then on: a reference is
- * moved. Before anybody else sees the zone. */
+/* Attaches data to the zone and its later copies, and takes the reference. Call before publishing.
+ */
 void zone_attach(struct zone *zone, struct snapshot *what);
-struct snapshot *zone_attached(const struct zone *zone); /* borrowed; NULL: nothing */
-/* One that is the caller's to change, before anybody sees it, without the zone's plain one. Errors:
- * -ENOMEM. */
+struct snapshot *zone_attached(const struct zone *zone); /* borrowed; may be NULL */
+/* Makes a copy, without the static zone, to modify before publishing. Errors: -ENOMEM. */
 int zone_copy(const struct zone *zone, struct zone **ret_copy);
 
-/* Makes what zone_plain() is from now on, once: all of the zone, with `records` in the place of
- * steering, and signed by `sign` (NULL: as it is). Before anybody else sees the zone. What is wrong
- * with it is told as by zone_builder_finish(), with its errors. */
+/* Builds zone_static(): the zone with `records` instead of steering, signed by the optional `sign`.
+ * Call once, before publishing the zone. Reports errors like zone_builder_finish(). */
 struct zone_plain_source {
 	const struct zone_record *records;
 	size_t n_records;
@@ -203,17 +199,17 @@ struct zone_plain_source {
 	void *arg;
 };
 int zone_make_plain(struct zone *zone, const struct zone_plain_source *source);
-/* The same with one that was made already: moved. */
+/* Takes ownership of a static zone that is already built. */
 void zone_give_plain(struct zone *zone, struct zone *plain);
 
 int zone_set_new(struct zone_set **ret_set);
-/* Moved, also on failure. -EEXIST: there is one of that name. */
+/* Takes ownership, even on failure. Returns -EEXIST for a duplicate apex. */
 int zone_set_add(struct zone_set *set, struct zone *zone);
-/* Both sets have the i-th zone of `from`. Errors: as zone_set_add(). */
+/* Adds zone i of `from`, which both sets then share. Fails like zone_set_add(). */
 int zone_set_share(struct zone_set *set, const struct zone_set *from, size_t i);
 
-/* From text ("www.example.com", with or without the last dot) to wire form in lower case; returns
- * the length, or 0 when it is no name. */
+/* Converts "www.example.com", with an optional final dot, to lower-case wire form. Returns the
+ * length, or 0 if the name is invalid. */
 size_t zone_name_from_text(const char *text, uint8_t name[ZONE_MAX_NAME]);
-/* For people; escapes what is not printable. */
+/* Escapes unprintable bytes. */
 const char *zone_name_to_text(struct span name, char *text, size_t text_len);

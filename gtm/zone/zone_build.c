@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_build: takes records in any order, and puts them in order.
+ * zone_build: collects and sorts a zone's records, and creates, copies and frees zones.
  */
 #include "gtm/zone/zone_build.h"
 
@@ -17,9 +17,9 @@ struct zone_builder {
 	struct zone *zone;
 	struct zone_item *items; /* owned */
 	size_t n_items, cap;
-	uint8_t last_name[ZONE_MAX_NAME]; /* a file names an owner many times in a row */
+	uint8_t last_name[ZONE_MAX_NAME]; /* consecutive records often share an owner */
 	size_t last_name_len;
-	zone_sign_fn sign; /* NULL: nobody does */
+	zone_sign_fn sign; /* may be NULL */
 	const void *signer;
 	zone_fault_fn warn; /* may be NULL */
 };
@@ -115,7 +115,7 @@ static void *copy_of(const void *bytes, size_t len)
 	return copy ? memcpy(copy, bytes, len) : NULL;
 }
 
-/* Everything in it is counted from its start: no pointer has to be mended. */
+/* A zone holds only offsets, so the copy needs no relocation. */
 int zone_copy(const struct zone *zone, struct zone **ret_copy)
 {
 	struct zone *copy = OBJ_NEW(struct zone, ZONE_KIND);
@@ -154,7 +154,7 @@ static int make_room(struct zone_builder *builder)
 	return 0;
 }
 
-/* The key of the name, or that of the item before, whose name is the same. */
+/* Shares the previous item's sort key if the name is the same. */
 static int set_key(struct zone_builder *builder, struct span name, struct zone_item *item)
 {
 	uint8_t key[ZONE_KEY_MAX];
@@ -211,9 +211,9 @@ int zone_builder_steer(struct zone_builder *builder, struct span name,
 	return err_pass(zone_builder_add(builder, &record));
 }
 
-/* ---- order --------------------------------------------------------------------------------- */
+/* ---- sorting ---- */
 
-/* A set's type, and behind it its signatures', which say in their first bytes what they cover. */
+/* Ranks by type. An RRSIG follows the type that it covers, which its first two bytes give. */
 static uint32_t rank_of(const struct zone_item *item)
 {
 	bool signature = item->type == DNS_TYPE_RRSIG && item->rdata_len >= 2;
@@ -237,7 +237,7 @@ static int in_order(const void *left, const void *right)
 	return zone_key_compare(zone_item_rdata(a), zone_item_rdata(b));
 }
 
-/* The number of sorted items that belong to the same record set as the first. */
+/* Counts the sorted items that belong to the same RRset as the first. */
 static size_t set_len(const struct zone_item *items, size_t n)
 {
 	size_t len = 1;
@@ -300,7 +300,7 @@ const struct zone_item *zone_builder_sort(struct zone_builder *builder, size_t *
 		len = set_len(builder->items + i, builder->n_items - i);
 		unify_case(builder->items + i, len);
 	}
-	builder->last_name_len = 0; /* the last item is another now */
+	builder->last_name_len = 0; /* sorting changed the last item */
 	*ret_n = builder->n_items;
 	return builder->items;
 }
@@ -315,7 +315,7 @@ struct span zone_builder_apex(const struct zone_builder *builder)
 	return zone_name(builder->zone);
 }
 
-/* ---- the end ------------------------------------------------------------------------------- */
+/* ---- finishing ---- */
 
 void zone_fault(struct zone_faults *faults, const struct zone_item *item, const char *why)
 {

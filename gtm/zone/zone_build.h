@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_build: what the builder of a zone hands from one step to the next; for those who build zones
- * and gtm/dnssec/ alone.
+ * zone_build: the interface between the steps that build a zone; also for gtm/dnssec/.
  *
- *     records in any order -> sorted: canonical order, then type, signatures behind what they sign
- *     -> nodes and images (zone_nodes.c) -> the table, and what leads from node to node
- *
- * Who signs a zone (gtm/dnssec/) does it between the first two steps: there every set stands
- * together.
+ * Records are sorted by name (canonically) and type, with RRSIGs after the RRset that they cover.
+ * zone_nodes.c then builds the nodes, the hash table and the links between nodes. Signing happens
+ * between sorting and building, when each RRset's records are adjacent.
  */
 #pragma once
 
@@ -15,10 +12,10 @@
 #include "gtm/zone/zone_order.h"
 #include "gtm/zone/zone_priv.h"
 
-enum { ZONE_STEERED = 0 }; /* a type that no record has: the data is a struct zone_steered */
+enum { ZONE_STEERED = 0 }; /* a pseudo-type whose data is a struct zone_steered */
 
 struct zone_item {
-	uint64_t first; /* of the key: settles most comparisons */
+	uint64_t first; /* the key's first bytes, which decide most comparisons */
 	const uint8_t *key, *rdata;
 	uint32_t ttl_s;
 	struct zone_place place;
@@ -36,19 +33,18 @@ static inline struct span zone_item_rdata(const struct zone_item *item)
 	return span_of(item->rdata, item->rdata_len);
 }
 
-/* What was added so far, in order; borrowed until the next is added. */
+/* Sorts and returns the items, which are valid until the next addition. */
 const struct zone_item *zone_builder_sort(struct zone_builder *builder, size_t *ret_n);
-/* As they stand. */
+/* Returns the items without sorting them. */
 const struct zone_item *zone_builder_items(const struct zone_builder *builder);
 struct span zone_builder_apex(const struct zone_builder *builder);
 
-/* zone_builder_finish() reports warnings to `warn`, with the same `arg` as faults. */
+/* zone_builder_finish() reports warnings to `warn`, with the same `arg` as errors. */
 void zone_builder_warn_by(struct zone_builder *builder, zone_fault_fn warn);
 
-/* What a signer makes, whoever it was. */
+/* True for the types that only a signer generates. */
 bool zone_type_is_made(uint16_t type);
-/* Adds the records of another zone, but for steering and for what is left out; NULL: nothing is.
- * Errors: -ENOMEM. */
+/* Adds another zone's records, without steering. The filter is optional. Errors: -ENOMEM. */
 typedef bool (*zone_leave_out_fn)(uint16_t type, struct span rdata, void *arg);
 int zone_builder_add_zone(struct zone_builder *builder, const struct zone *zone,
 			  zone_leave_out_fn leave_out, void *arg);
@@ -60,10 +56,10 @@ struct zone_faults {
 };
 void zone_fault(struct zone_faults *faults, const struct zone_item *item, const char *why);
 
-/* Makes zone->nodes of sorted items. Errors: -ENOMEM; what is wrong with the zone is a fault. */
+/* Builds zone->nodes from sorted items. Reports invalid data to `errors`. Errors: -ENOMEM. */
 int zone_nodes_make(struct zone *zone, const struct zone_item *items, size_t n_items,
 		    struct zone_faults *faults);
-/* Makes zone->slots, and what depends on finding other nodes. Errors: -ENOMEM. */
+/* Builds zone->slots and the links between nodes. Errors: -ENOMEM. */
 int zone_table_make(struct zone *zone);
-/* Makes zone->chain, if it is signed. Errors: -ENOMEM. */
+/* Builds zone->chain if the zone is signed. Errors: -ENOMEM. */
 int zone_chain_make(struct zone *zone);

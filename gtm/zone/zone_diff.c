@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_diff: see the header. Both zones lie in canonical order, so one walk over both finds what
- * differs. A set is told whole, with its signatures, when anything in it is another.
+ * zone_diff: compares two zones in one pass, since both are in canonical order. If any record of an
+ * RRset or of its signatures differs, that whole RRset is listed.
  */
 #include "gtm/zone/zone_diff.h"
 
@@ -20,8 +20,6 @@ struct differ {
 	struct zone_diff *diff;
 	uint8_t packet[IMAGE_READ_ROOM], rdata[UINT16_MAX];
 };
-
-/* ---- packed records ------------------------------------------------------------------------- */
 
 static void pack_set(struct differ *differ, const struct zone *zone, const struct zone_node *node,
 		     const struct rr_image *set, struct buf *out)
@@ -56,15 +54,13 @@ bool packed_record_next(struct span *packed, struct packed_record *ret_record)
 	return true;
 }
 
-/* ---- from node to node ---------------------------------------------------------------------- */
-
 static bool same(const struct rr_image *a, const struct rr_image *b)
 {
 	return a == b || (a && b && a->type == b->type &&
 			  span_eq(span_of(a->bytes, a->len), span_of(b->bytes, b->len)));
 }
 
-/* The SOA has its place already. */
+/* Skips the SOA, which is packed first. */
 static void pack(struct differ *differ, const struct zone *zone, const struct zone_node *node,
 		 const struct rr_image *set, struct buf *out)
 {
@@ -72,7 +68,7 @@ static void pack(struct differ *differ, const struct zone *zone, const struct zo
 		pack_set(differ, zone, node, set, out);
 }
 
-/* What `node` has and `other`, the same name in another version (NULL: none), has not. */
+/* Packs what `node` has and `other` lacks. `other` is the name in the other version, or NULL. */
 static void pack_missing(struct differ *differ, const struct zone *zone,
 			 const struct zone_node *node, const struct zone_node *other,
 			 struct buf *out)

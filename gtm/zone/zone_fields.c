@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_fields: see the header. add_*() converts the current token; read_*() takes as many tokens as
- * its field has. Quotes are allowed around any token.
+ * zone_fields: parses RDATA fields. add_*() converts the current token; read_*() takes as many
+ * tokens as its field has. Quotes are allowed around any token.
  */
 #include "gtm/zone/zone_fields.h"
 

@@ -17,7 +17,6 @@ struct field_parser {
 	char message[512]; /* the error, or after success a warning */
 };
 
-/* Parses a field and appends it to `out`. */
 bool field_read(struct field_parser *parser, const struct zone_field *field);
 /* Parses the next token as the number called `name`, and appends nothing. */
 bool field_number(struct field_parser *parser, const char *name, uint64_t max, uint64_t *ret_value);

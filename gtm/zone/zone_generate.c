@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_generate: see the header.
+ * zone_generate: parses $GENERATE ranges and expands its templates.
  */
 #include "gtm/zone/zone_generate.h"
 
@@ -100,7 +100,7 @@ static bool write_number(int64_t value, const struct form *form, struct buf *out
 	}
 }
 
-/* Behind a dollar; how much of the text it took, 0: it is wrong. */
+/* `rest` follows a dollar sign. Returns the bytes consumed, including the sign, or 0 if invalid. */
 static size_t write_dollar(struct span rest, uint32_t number, struct buf *out)
 {
 	struct form form = { .base = 'd' };

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_lenient: see the header. ldns is given a whole record whose owner is the root; its fields
- * are wire form already and are strung together.
+ * zone_lenient: passes ldns a whole record owned by the root, and joins the resulting fields.
  */
 #include "gtm/zone/zone_lenient.h"
 
@@ -42,15 +41,15 @@ static bool fits(struct span number, size_t n_bytes)
 	return span_to_u64(number, (UINT64_C(1) << 8 * n_bytes) - 1, &value);
 }
 
-/* False: the word is `prefix` and no number of two bytes. */
+/* False if the word is `prefix` followed by anything but a 16-bit number. */
 static bool fits_behind(struct span prefix, struct span word)
 {
 	return !span_ieq(span_first(word, prefix.len), prefix) ||
 	       fits(span_from(word, prefix.len), 2);
 }
 
-/* ldns cuts a number to its field and fills half a byte up, and says nothing. A word is a field;
- * the last has all that are left. */
+/* ldns silently truncates numbers and pads odd hex digits. Each word is one field, and the last
+ * field takes all remaining words. */
 static bool was_changed(const ldns_rr *rr, struct span text)
 {
 	size_t n_fields = ldns_rr_rd_count(rr), n_digits = 0;
@@ -68,11 +67,11 @@ static bool was_changed(const ldns_rr *rr, struct span text)
 		if (type == LDNS_RDF_TYPE_HEX)
 			n_digits += word.len;
 	}
-	/* One alone is how RFC 8078 4 wrote the CDS that takes all away. */
+	/* A single digit is how RFC 8078 4 wrote the CDS that deletes the DS. */
 	return n_digits > 1 && n_digits % 2;
 }
 
-/* RFC 4398 2.1: 0 is none. */
+/* RFC 4398 2.1: type 0 is reserved. */
 static bool begins_with_cert_type(struct span text)
 {
 	struct span word;
@@ -82,7 +81,7 @@ static bool begins_with_cert_type(struct span text)
 	       (isalpha(word.at[0]) || (span_to_u64(word, UINT16_MAX, &number) && number > 0));
 }
 
-/* RFC 4025 3.1. To ldns a blank ends a word here, also in quotes. */
+/* RFC 4025 3.1. Here, ldns ends a word at a blank, even in quotes. */
 static bool ends_with_ipsec_key(const char *text)
 {
 	ldns_rdf *key = NULL;
@@ -135,7 +134,7 @@ int zone_lenient_read(struct span type, struct span text, struct span origin, st
 	buf_init(&record, SIZE_MAX);
 	buf_add_str(&record, head);
 	buf_add(&record, type);
-	/* ldns takes a blank behind a last quoted field for more text. */
+	/* ldns treats a blank after a final quoted field as more text. */
 	for (struct span rest = text, word; zone_text_word(&rest, &word);) {
 		buf_add_byte(&record, ' ');
 		buf_add(&record, word);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_lexer: see the header. Most entries are one plain line and are lent as they lie in the file;
- * only those with parentheses or comments are written anew.
+ * zone_lexer: tokenizes zone files. Only entries with parentheses, quotes or comments are copied.
  */
 #include "gtm/zone/zone_lexer.h"
 
@@ -37,7 +36,7 @@ struct join {
 	size_t at; /* in text->rest */
 	unsigned depth;
 	uint32_t n_lines;  /* joined so far */
-	size_t first_line; /* where the first of them ends */
+	size_t first_line; /* where the first line ends */
 	const char *why;
 };
 
@@ -89,7 +88,7 @@ static void join_line_end(struct join *join)
 	join->at++;
 }
 
-/* One step: a special byte with what belongs to it, or the plain ones before the next. */
+/* Consumes one byte, escape, quoted string or comment. */
 static void join_step(struct join *join)
 {
 	struct span rest = join->text->rest;
@@ -113,8 +112,7 @@ static void join_step(struct join *join)
 	}
 }
 
-/* What comes behind the entry: the next line. What opened and never closed has taken all that is
- * left: then the line after its first. */
+/* Moves to the line after the entry, or after its first line if a parenthesis was never closed. */
 static void go_on(struct join *join)
 {
 	struct zone_text *text = join->text;
@@ -150,7 +148,6 @@ static int join_entry(struct zone_text *text, struct zone_entry *entry, const ch
 	return ZONE_TEXT_ENTRY;
 }
 
-/* Are there only blanks? */
 static bool is_empty(struct span text)
 {
 	for (size_t i = 0; i < text.len; i++) {
@@ -293,7 +290,7 @@ bool zone_text_seconds(struct span word, uint32_t *ret_seconds)
 
 /* ---- names --------------------------------------------------------------------------------- */
 
-/* The byte that an escape stands for; how much of the text it took, 0: it is none. */
+/* Decodes one escape. Returns the bytes consumed, or 0 if it is invalid. */
 static size_t read_escape(struct span text, uint8_t *ret_byte)
 {
 	unsigned value = 0;
@@ -329,12 +326,11 @@ bool zone_text_unescape(struct span text, struct buf *out)
 
 static const char name_too_long[] = "a name of at most 255 bytes, including the origin";
 
-/* Reads labels up to the end or to the dot that ends the name. Returns as zone_text_parse_name().
- */
+/* Reads labels up to the end or the final dot. Returns like zone_text_parse_name(). */
 static const char *read_labels(struct span word, uint8_t name[WIRE_MAX_NAME], size_t *len,
 			       bool *absolute)
 {
-	size_t label = 0; /* where its length stands */
+	size_t label = 0; /* offset of the current label's length byte */
 
 	*len = 1;
 	*absolute = false;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_lexer: the text of a zone file (RFC 1035 5.1) cut into entries and words: lines joined by
- * parentheses, comments gone, quotes and escapes left as they are. Any thread.
+ * zone_lexer: splits a zone file (RFC 1035 5.1) into entries and words. It joins lines in
+ * parentheses, removes comments, and preserves quotes and escapes. Any thread.
  */
 #pragma once
 
@@ -9,8 +9,8 @@
 
 struct zone_text {
 	struct span rest;
-	uint32_t line;     /* of what comes next; the first is 1 */
-	struct buf joined; /* an entry that is not one piece of the file */
+	uint32_t line;     /* the next line to read, counted from 1 */
+	struct buf joined; /* holds an entry that is not contiguous in the file */
 };
 
 struct zone_entry {
@@ -25,12 +25,12 @@ void zone_text_fini(struct zone_text *text);
 enum zone_text_outcome {
 	ZONE_TEXT_ENTRY = 0, /* borrowed until the next call */
 	ZONE_TEXT_END = 1,
-	ZONE_TEXT_WRONG = 2, /* *ret_why (static) says what; the next call goes on behind it */
+	ZONE_TEXT_WRONG = 2, /* *ret_why is a static message; the next call continues */
 };
 /* Errors: -ENOMEM. */
 int zone_text_next(struct zone_text *text, struct zone_entry *ret_entry, const char **ret_why);
 
-/* Cuts the next word off; one in quotes keeps them. False: there is none. */
+/* Cuts off the next word, including its quotes. Returns false at the end. */
 bool zone_text_word(struct span *rest, struct span *ret_word);
 /* Cuts off the next token of record data, without its quotes. Unlike a word, a token also ends at a
  * quote: "a""b" is two tokens. False: there is none. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_load: entries into records, directives into what they change. After a fault it goes on to
- * find the rest, up to a limit. $GENERATE and $INCLUDE can multiply a small file, so a dry run
- * first follows only the directives and refuses an oversized zone before any record is built.
+ * zone_load: parses a zone file's records and directives, and reports up to MAX_ERRORS errors.
+ * $GENERATE and $INCLUDE can multiply a small file, so a dry run first follows only the directives
+ * and refuses an oversized zone before any record is built.
  */
 #include "gtm/zone/zone_load.h"
 
@@ -57,7 +57,7 @@ struct loader {
 		char *path;
 		dev_t device;
 		ino_t inode;
-	} * files; /* owned; what zone_place.file counts */
+	} * files; /* owned; indexed by zone_place.file */
 	size_t n_files;
 	unsigned depth;                   /* of $INCLUDE */
 	size_t open_files[MAX_DEPTH + 1]; /* in `files`, by depth */
@@ -70,7 +70,7 @@ struct loader {
 		stray_soa; /* the last $ORIGIN without a final dot; the first SOA below the apex */
 	bool has_apex_soa;
 	const struct zone_entry *entry; /* the record that is being read; else NULL */
-	uint32_t ttl_s, last_ttl_s;     /* the default; of the record before */
+	uint32_t ttl_s, last_ttl_s;     /* the default TTL; the previous record's */
 	bool has_ttl, has_last_ttl, has_soa;
 	bool is_ttl_settled;     /* $TTL was seen, or its absence was reported */
 	bool has_warned_of_text; /* in the current $GENERATE */
@@ -235,7 +235,8 @@ static const char *misread_line(const struct zone_entry *entry)
 	return NULL;
 }
 
-/* TTL and class in either order (RFC 1035 5.1), then the type; false: it was said what is wrong. */
+/* Reads TTL and class in either order (RFC 1035 5.1), then the type. False: an error was reported.
+ */
 static bool read_head(struct loader *loader, struct span *rest, struct record_head *head)
 {
 	char shown[ZONE_TEXT_SHOWN];
@@ -307,7 +308,6 @@ static void note_soa(struct loader *loader)
 					    : (struct misplaced){ loader->place, loader->owner };
 }
 
-/* For a zone whose only SOA is below the apex. */
 static void report_stray_soa(struct loader *loader)
 {
 	char name[ZONE_MAX_NAME + 1], apex[ZONE_MAX_NAME + 1];
@@ -351,7 +351,7 @@ static int add_record(struct loader *loader, uint32_t ttl_s)
 }
 
 /* In $GENERATE, BIND takes quotes around the data as grouping, and \" inside them as a quote.
- * Returns the data without that layer, in `room`. */
+ * Returns the data without that layer, in `scratch`. */
 static struct span ungroup(struct loader *loader, struct span type, struct span data,
 			   struct buf *room)
 {
@@ -382,7 +382,7 @@ static struct span ungroup(struct loader *loader, struct span type, struct span 
 	return buf_span(room);
 }
 
-/* `room` is scratch space for a record from $GENERATE, and NULL for any other. */
+/* `scratch` is for a record from $GENERATE, and NULL for any other. */
 static int read_record(struct loader *loader, struct span rest, bool has_owner, struct buf *room)
 {
 	struct record_head head = { 0 };
@@ -434,7 +434,7 @@ static void warn_of_rest(struct loader *loader, const char *directive, struct sp
 		     directive, zone_text_show(word, shown));
 }
 
-/* A relative path is one beside the file that names it. */
+/* A relative path starts from the directory of the including file. */
 static int include_path(const struct loader *loader, struct span word, char *path, size_t room)
 {
 	const char *from = loader->files[loader->place.file].path;
@@ -465,7 +465,7 @@ static bool is_being_read(const struct loader *loader, const char *path)
 	return false;
 }
 
-/* Origin and owner are what they were once the file has ended (RFC 1035 5.1). */
+/* The origin and owner are restored after the included file (RFC 1035 5.1). */
 static int include(struct loader *loader, struct span rest)
 {
 	const struct name origin = loader->origin, owner = loader->owner;
@@ -775,15 +775,15 @@ int zone_load(const struct zone_source *source, struct buf *errors, struct zone 
 	CLEANUP(loader_drop) struct loader *dry_run = loader_new(source, errors);
 	CLEANUP(loader_drop) struct loader *loader = loader_new(source, errors);
 
-	/* ldns takes and frees 64 KiB for each record: glibc shall not give the top of the heap
-	 * back to the kernel each time (seven eighths of the time that a large zone took). */
+	/* ldns allocates and frees 64 KiB per record. Without this, glibc trims the heap each time,
+	 * which took seven eighths of a large zone's load time. */
 	mallopt(M_TRIM_THRESHOLD, KEPT_HEAP_BYTES);
 	if (!dry_run || !loader)
 		return err_new(-ENOMEM);
 	loader->included = source->included;
 	loader->warnings = source->warnings;
 	dry_run->is_dry_run = true;
-	(void)read_file(dry_run, source->path); /* load() meets any other error again */
+	(void)read_file(dry_run, source->path); /* load_zone() reports any other error */
 	if (dry_run->is_oversized)
 		return err_new(-EINVAL);
 	return err_pass(load(loader, source, ret_zone));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_load: reads a zone file (RFC 1035 5) with $ORIGIN, $TTL, $INCLUDE and $GENERATE. Control
- * thread or pool: it blocks.
+ * zone_load: reads a zone file (RFC 1035 5) with $ORIGIN, $TTL, $INCLUDE and $GENERATE. It blocks,
+ * so call it on the control thread or a thread pool.
  */
 #pragma once
 
@@ -16,15 +16,15 @@ struct zone_source {
 	const char *path, *origin;
 	const struct zone_steer_name *steer;
 	size_t n_steer;
-	zone_sign_fn sign; /* NULL: the zone stays as it is */
+	zone_sign_fn sign; /* NULL: do not sign */
 	const void *signer;
-	const _Atomic bool *stop; /* becomes true when nobody waits any more; NULL: never */
+	const _Atomic bool *stop; /* optional; true cancels the load */
 	/* Optional outputs, which are appended to even if the load fails. */
 	struct buf
 		*included; /* each $INCLUDE path, readable or not, with a NUL; paths may repeat */
 	struct buf *warnings; /* lines of "file:line: text" */
 };
 
-/* Every fault is appended to `errors` as "file:line: text"; with any, -EINVAL. -ENOENT and other
- * -errno: the file cannot be read (it is said there too). -ENOMEM, -ECANCELED. */
+/* Errors: -EINVAL, with "file:line: text" lines appended to `errors`; -ENOENT or another -errno if
+ * the file is unreadable (also appended); -ENOMEM; -ECANCELED. */
 int zone_load(const struct zone_source *source, struct buf *errors, struct zone **ret_zone);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_name: names as people write them in a configuration: labels of letters, digits, '-', '_',
- * '*' and '/' (RFC 2317), parted by dots. These characters may also be escaped as in a zone file.
+ * zone_name: converts domain names in the configuration. Labels consist of letters, digits, '-',
+ * '_', '*' and '/' (RFC 2317), which may also be escaped as in a zone file.
  */
 #include <ctype.h>
 #include <stdio.h>
@@ -31,7 +31,7 @@ static uint8_t take_byte(struct span *label)
 	return (uint8_t)byte;
 }
 
-/* 0: no label. */
+/* Returns the bytes written, or 0 if the label is invalid. */
 static size_t add_label(struct span label, uint8_t *at, size_t room)
 {
 	size_t len = 0;

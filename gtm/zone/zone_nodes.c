@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_nodes: from sorted records to nodes, in one pass: each run of one name becomes a node, each
- * run of one type in it an image. In canonical order a name follows directly on what is above it,
- * so names that are only on the way to others are seen as they are missed; they become empty nodes,
- * so that they are NODATA and not NXDOMAIN (RFC 8020).
+ * zone_nodes: validates sorted records, and builds a zone's nodes and then its hash table. In
+ * canonical order, ancestors precede a name, so one pass detects the missing ones. They become
+ * empty non-terminals, which answer NODATA instead of NXDOMAIN (RFC 8020).
  */
 #include <stdio.h>
 
@@ -15,13 +14,12 @@ struct pass {
 	struct zone *zone;
 	struct zone_faults *faults;
 	struct buf out;          /* becomes zone->nodes */
-	struct span last, hider; /* keys; hider: of the last cut or DNAME */
+	struct span last, hider; /* sort keys: the previous name; the last cut or DNAME */
 	bool hides;
-	struct span rdata[MAX_RECORDS]; /* of the set under way */
+	struct span rdata[MAX_RECORDS]; /* of the current RRset */
 };
 
-/* ---- what may not be (RFC 1034 3.6.2, 2181 5.2 and 10.1, 6672 2.4)
- * -------------------------------- */
+/* ---- validation (RFC 1034 3.6.2, 2181 5.2 and 10.1, 6672 2.4) ---- */
 
 static const struct zone_item *find_type(const struct zone_item *run, size_t n, uint16_t type)
 {
@@ -136,9 +134,9 @@ static void check_apex(struct pass *pass, const struct zone_item *run, size_t n)
 			   "expected SHA-1 and at most 100 iterations (RFC 9276)");
 }
 
-/* ---- sets ---------------------------------------------------------------------------------- */
+/* ---- RRsets and nodes ---- */
 
-/* Items of one type, and of signatures those that cover one type. */
+/* Counts the leading items of one type; for RRSIGs, those that cover one type. */
 static size_t set_run(const struct zone_item *items, size_t n)
 {
 	size_t len = 1;
@@ -150,7 +148,7 @@ static size_t set_run(const struct zone_item *items, size_t n)
 	return len;
 }
 
-/* Equal records are one (RFC 2181 5), and all have the least TTL (RFC 2181 5.2). */
+/* Removes duplicates (RFC 2181 5), and gives all records the lowest TTL (RFC 2181 5.2). */
 static int make_set(struct pass *pass, const struct zone_item *items, size_t n, uint32_t max_ttl_s)
 {
 	struct image_source source = { .type = items[0].type,
@@ -176,9 +174,7 @@ static int make_set(struct pass *pass, const struct zone_item *items, size_t n, 
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
-/* ---- nodes --------------------------------------------------------------------------------- */
-
-/* The node's place in `out`. */
+/* Returns the node's offset in `out`. */
 static size_t begin_node(struct pass *pass, struct span key, uint8_t flags)
 {
 	uint8_t labels[ZONE_MAX_NAME];
@@ -196,7 +192,7 @@ static size_t begin_node(struct pass *pass, struct span key, uint8_t flags)
 	return at;
 }
 
-/* Names above this one that are not there: those that are, are above (or are) the last as well. */
+/* Adds empty non-terminals. Any existing ancestor is the previous name or one of its ancestors. */
 static void make_parents(struct pass *pass, struct span key)
 {
 	for (size_t len = 1; len < key.len; len++) {
@@ -251,7 +247,7 @@ static int make_node(struct pass *pass, const struct zone_item *run, size_t n)
 	return 0;
 }
 
-/* RFC 2308 5: a denial lives for the lesser of the SOA's TTL and its MINIMUM. */
+/* RFC 2308 5: the negative TTL is the lesser of the SOA's TTL and its MINIMUM. */
 static int make_denial(struct pass *pass, const struct zone_item *run, size_t n)
 {
 	const struct zone_item *soa = find_type(run, n, DNS_TYPE_SOA);
@@ -262,7 +258,7 @@ static int make_denial(struct pass *pass, const struct zone_item *run, size_t n)
 	uint16_t n_sets = 0;
 
 	begin_node(pass, SPAN_NONE, 0);
-	pass->zone->n_nodes--; /* it is no name of its own */
+	pass->zone->n_nodes--; /* this node is not a name */
 	for (size_t i = (size_t)(soa - run), len; r == 0 && i < n && n_sets < 2; i += len) {
 		len = set_run(run + i, n - i);
 		if (n_sets && run[i].type != DNS_TYPE_RRSIG)
@@ -293,7 +289,7 @@ static int run_pass(struct pass *pass, const struct zone_item *items, size_t n_i
 	size_t n_apex = n_items ? name_run(items, n_items) : 0;
 	int r = 0;
 
-	buf_add(&pass->out, span_of("\0\0\0", ZONE_UNIT)); /* no node is at 0 */
+	buf_add(&pass->out, span_of("\0\0\0", ZONE_UNIT)); /* reserves offset 0 */
 	check_apex(pass, items, n_apex);
 	for (size_t i = 0, len; r == 0 && i < n_items; i += len) {
 		len = name_run(items + i, n_items - i);

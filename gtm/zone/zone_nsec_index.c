@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_nsec_index: who denies names and types in a signed zone: all nodes that have an NSEC, or all
- * that have an NSEC3, in their order. The first bytes of their keys lie side by side, so that a
- * search touches a node only when these are equal.
+ * zone_nsec_index: finds the NSEC or NSEC3 record that matches or covers a name, by binary search.
+ * The first bytes of the sort keys form an array, so a search reads a node only on a tie.
  */
 #include "gtm/zone/zone_build.h"
 
-/* Which kind of chain, by what its apex has; 0: it is not signed. */
+/* Returns 0 for an unsigned zone. */
 static uint16_t type_of_chain(struct zone *zone)
 {
 	const struct zone_node *apex = zone_first(zone);
@@ -48,7 +47,6 @@ int zone_chain_make(struct zone *zone)
 	return 0;
 }
 
-/* Does the i-th of the chain stand behind the key? */
 static int compare(const struct zone *zone, size_t i, uint64_t first, struct span key)
 {
 	uint8_t own[ZONE_KEY_MAX];
@@ -79,7 +77,8 @@ static const struct zone_node *find(const struct zone *zone, struct span labels,
 		else
 			to = middle;
 	}
-	return zone_node_at(zone, chain->at[(from ? from : chain->n) - 1]); /* it is a ring */
+	/* the chain wraps around */
+	return zone_node_at(zone, chain->at[(from ? from : chain->n) - 1]);
 }
 
 const struct zone_node *zone_denier(const struct zone *zone, struct span labels, bool *ret_own)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_order: see the header.
+ * zone_order: converts between names and canonical sort keys.
  */
 #include "gtm/zone/zone_order.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_priv: how a zone lies in memory. For zone.c and those who build it alone.
+ * zone_priv: a zone's memory layout. Only for zone.c and the code that builds zones.
  */
 #pragma once
 
@@ -11,42 +11,41 @@
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
 
-enum { ZONE_UNIT = 4 }; /* bytes; nodes are counted in them, from the start of `nodes` */
+enum { ZONE_UNIT = 4 }; /* bytes per unit of a node's offset in `nodes` */
 
 struct zone_slot {
 	uint32_t tag; /* the upper half of the hash */
-	uint32_t at;  /* of the node; 0: free */
+	uint32_t at;  /* the node's offset; 0: free */
 };
 
 struct zone_chain {      /* zone_nsec_index.c */
 	uint16_t type;   /* DNS_TYPE_NSEC or DNS_TYPE_NSEC3; 0: none */
-	uint64_t *first; /* owned; of each node's key */
-	uint32_t *at;    /* owned; the nodes */
+	uint64_t *first; /* owned; the first bytes of each node's sort key */
+	uint32_t *at;    /* owned; node offsets */
 	size_t n;
 	struct nsec3_params params;
 };
 
 struct zone {
 	uint32_t kind;
-	_Atomic uint32_t n_sets; /* that have it; 0: it is still its maker's */
+	_Atomic uint32_t n_sets; /* sets that hold it; 0: its creator still owns it */
 	struct zone_slot *slots; /* owned; mask + 1 of them, a power of two, at most half full */
 	size_t mask;
-	uint8_t *nodes; /* owned; in canonical order, the first at ZONE_UNIT, then the denial */
+	uint8_t *nodes; /* owned; in canonical order from ZONE_UNIT, then the negative SOA */
 	size_t len, denial_at;
 	size_t n_nodes;
 	struct zone_chain chain;
-	struct zone *plain;        /* owned; NULL: itself */
-	struct snapshot *attached; /* a reference; NULL: none */
+	struct zone *plain;        /* owned; NULL: the zone itself */
+	struct snapshot *attached; /* a reference, or NULL */
 	uint32_t serial;
-	uint32_t index; /* in each set that it is in */
+	uint32_t index; /* the same in every set that holds it */
 	uint8_t apex_len;
 	uint8_t apex[ZONE_MAX_NAME];
 };
 
 #define ZONE_KIND OBJ_KIND('z', 'o', 'n', 'e')
 
-/* The labels in front of the zone's name are what nodes are found by, keyed with this process's
- * secret: a stranger who may add names to a zone cannot choose which collide. */
+/* The hash uses a per-process secret, so an attacker that can add names cannot force collisions. */
 static inline uint64_t zone_hash(struct span labels)
 {
 	return hash_keyed(labels);
@@ -57,9 +56,8 @@ static inline uint32_t zone_node_offset(const struct zone *zone, const struct zo
 	return (uint32_t)((size_t)((const uint8_t *)node - zone->nodes) / ZONE_UNIT);
 }
 
-/* Memory for what queries jump about in, in pages of 2 MiB where it fills most of one: a small page
- * that the processor has forgotten takes some 30 ns to find, half of what we do for an answer. Not
- * cleared; free(). NULL: none. */
+/* Allocates randomly accessed memory, in 2 MiB pages where it fills most of one: a TLB miss costs
+ * about 30 ns, half the time of an answer. Not zeroed; release with free(). May return NULL. */
 void *zone_room(size_t len);
 
 const struct zone_node *zone_find(const struct zone *zone, struct span labels, uint64_t hash);

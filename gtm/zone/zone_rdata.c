@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_rdata: see the header. The fields of the type (zone_types.c) are parsed one by one
- * (zone_fields.c). Invalid text gets a second chance in zone_lenient.c.
+ * zone_rdata: parses the fields of a record's type (zone_types.c) one by one (zone_fields.c).
+ * Invalid text gets a second chance in zone_lenient.c.
  */
 #include "gtm/zone/zone_rdata.h"
 
@@ -173,7 +173,7 @@ const char *zone_type_text(uint16_t type, char text[ZONE_TYPE_TEXT])
 {
 	const ldns_rr_descriptor *known = ldns_rr_descript(type);
 
-	switch (type) { /* no record has these, so ldns describes none */
+	switch (type) { /* ldns has no descriptors for query-only types */
 	case DNS_TYPE_IXFR:
 		return "IXFR";
 	case DNS_TYPE_AXFR:

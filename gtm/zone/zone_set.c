@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_set: all zones, found by name. Of a name's ends only those are looked for whose length some
- * apex has; where just one has it, that is the one, or none.
+ * zone_set: finds the zone for a name. A suffix is looked up only if some apex has its length, and
+ * is hashed only if several do.
  */
 #include "gtm/zone/zone_priv.h"
 
@@ -14,7 +14,7 @@ struct zone_set {
 	size_t n_zones, cap;
 	uint32_t *slots; /* owned; index + 1 into `zones`, 0: free; at most half full */
 	size_t mask;
-	uint32_t by_length[ZONE_MAX_NAME + 1]; /* likewise; SEVERAL: `slots` know which */
+	uint32_t by_length[ZONE_MAX_NAME + 1]; /* index + 1 by apex length; SEVERAL: see `slots` */
 };
 
 #define SET_KIND OBJ_KIND('z', 's', 'e', 't')
@@ -103,7 +103,7 @@ static int add(struct zone_set *set, struct zone *zone)
 		return err_pass(r);
 	if (atomic_fetch_add_explicit(&zone->n_sets, 1, memory_order_relaxed) == 0)
 		zone->index = (uint32_t)set->n_zones;
-	MUST(zone->index == set->n_zones); /* query_stats.c counts on it */
+	MUST(zone->index == set->n_zones); /* query_stats.c relies on this */
 	set->zones[set->n_zones] = zone;
 	put(set, set->n_zones++);
 	uint32_t *only = &set->by_length[zone->apex_len];

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_static: a zone for name servers that cannot steer. It is built anew from the records of the
- * other, so that all that is said of a name there, also who denies what, is true for what they
- * answer.
+ * zone_static: the version of a zone for secondaries, which cannot steer. It is rebuilt from the
+ * zone's records, so that its NSEC records and signatures match the static answers.
  */
 #include "gtm/zone/zone_build.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_svcb: see the header. A value is decoded twice: first as a character string, then as a
- * comma-separated list. That is why a comma inside an ALPN ID is written \\, in a zone file.
+ * zone_svcb: parses SVCB and HTTPS parameters (RFC 9460 2.1, 7, appendix A). A value is decoded as
+ * a string and then as a comma-separated list, so a comma inside an ALPN ID is written \\,.
  */
 #include "gtm/zone/zone_svcb.h"
 

@@ -36,14 +36,12 @@ static void mark_wildcard(struct zone *zone, const struct zone_node *node)
 	((struct zone_node *)(void *)(zone->nodes + parent_at))->flags |= ZONE_WILDCARD;
 }
 
-/* ---- links --------------------------------------------------------------------------------- */
-
 static bool has_address(const struct zone_node *node)
 {
 	return zone_node_set(node, DNS_TYPE_A) || zone_node_set(node, DNS_TYPE_AAAA);
 }
 
-/* The image is laid out behind the zone's name as in an answer, so that its names can be read. */
+/* The RRset is placed after the apex, as in an answer, so that its names can be read. */
 static void link_image(struct zone *zone, const struct rr_image *image, struct buf *scratch)
 {
 	struct image_name *names = (void *)(zone->nodes + offset_of(zone, image_names(image)));

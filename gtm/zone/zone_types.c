@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_types: see the header. A new type whose fields are of existing kinds needs only a row here.
+ * zone_types: the table of record types. A new type with existing field kinds needs only a row.
  */
 #include "gtm/zone/zone_types.h"
 
