@@ -29,3 +29,19 @@ int64_t zone_signed_until(const struct zone *zone, int64_t now_s);
  * 2026, which grows with either, even across a restart. Blocks and fails like zone_sign(). */
 int zone_resign(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
 		struct zone **ret_zone);
+
+struct signature_walk {
+	const struct zone *zone;
+	/* The current RRSIG's RDATA, the RRset that it covers, and their node. */
+	const uint8_t *rrsig;
+	const struct rr_image *set;
+	const struct zone_node *node;
+	/* Private: */
+	const struct rr_image *image;
+	unsigned n_left; /* RRsets in the node */
+	size_t at;       /* offset of the next record */
+};
+
+struct signature_walk signature_walk(const struct zone *zone);
+/* Advances to the first or next RRSIG. The negative SOA's come last. Returns false at the end. */
+bool signature_walk_next(struct signature_walk *walk);

@@ -13,7 +13,6 @@
 #include "core/log/log.h"
 #include "core/state/state_file.h"
 #include "gtm/dnssec/resign.h"
-#include "gtm/dnssec/signature_walk.h"
 #include "gtm/zone/wire.h"
 
 #define FIRST_LINE SPAN_LIT("meridian signatures 1\n")

@@ -16,7 +16,6 @@
 #include "core/base/obj.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_lexer.h"
-#include "gtm/zone/zone_svcb.h"
 
 enum { BITMAP_BYTES = 65536 / 8, WINDOW_BYTES = 32 };
 

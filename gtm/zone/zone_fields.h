@@ -18,6 +18,8 @@ struct field_parser {
 };
 
 bool field_read(struct field_parser *parser, const struct zone_field *field);
+/* Parses the remaining SVCB parameters, and appends them in key order (zone_svcb.c). */
+bool zone_svcb_read(struct field_parser *parser);
 /* Parses the next token as the number called `name`, and appends nothing. */
 bool field_number(struct field_parser *parser, const char *name, uint64_t max, uint64_t *ret_value);
 
