@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * resign: renews a built zone's signatures before they expire, and finds those a reload can reuse.
+ * resign: renews a built zone's signatures before they expire or when its keys change.
  */
 #pragma once
 
 #include "gtm/dnssec/parallel.h"
 #include "gtm/dnssec/zone_sign.h"
+#include "gtm/zone/zone_load.h"
 
 /* Returns the RRset's canonical RDATA, in the scratch arena, or NULL if memory runs out. */
 struct span *resign_read_set(struct span zone, const struct rr_image *set,
@@ -29,6 +30,17 @@ int64_t zone_signed_until(const struct zone *zone, int64_t now_s);
  * 2026, which grows with either, even across a restart. Blocks and fails like zone_sign(). */
 int zone_resign(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
 		struct zone **ret_zone);
+
+struct rekey_source {
+	const struct dnskeys *before;        /* the keys now in the zone */
+	const struct zone_steer_name *steer; /* as passed to zone_load() */
+	size_t n_steer;
+};
+/* Signs the zone and its static zone with new keys, and reuses valid signatures. It does not read
+ * the zone file, whose edits may not be ready for a reload. Blocks. Errors: those of zone_sign();
+ * -EINVAL (logged) if the zone cannot be signed this way. */
+int zone_rekey(const struct zone *zone, const struct rekey_source *source,
+	       const struct zone_signer *signer, struct zone **ret_zone);
 
 struct signature_walk {
 	const struct zone *zone;

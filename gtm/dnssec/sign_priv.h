@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sign_priv: the state of a zone being signed, for zone_sign.c, nsec_chain.c and sign_rrsets.c.
+ * sign_priv: the state of a zone being signed, for zone_sign.c and nsec_chain.c.
  */
 #pragma once
 
@@ -37,6 +37,5 @@ bool name_walk_next(struct name_walk *walk);
 /* Converts a sort key to a full name, and returns its length. */
 size_t sign_name_of(const struct signing *signing, struct span key, uint8_t name[ZONE_MAX_NAME]);
 
-/* Both add to the builder. Errors: -ENOMEM, -EIO. */
+/* Adds the NSEC or NSEC3 chain to the builder. Errors: -ENOMEM, -EIO. */
 int sign_add_chain(struct signing *signing);
-int sign_add_signatures(struct signing *signing);

@@ -81,3 +81,21 @@ struct image_source {
 int image_make(const struct image_source *source, struct buf *out);
 /* True if the type's targets get additional addresses (RFC 1034 4.3.2, 2782, 9460 4.1). */
 bool image_wants_addresses(uint16_t type);
+
+/* ---- reading records with decompressed names, for transfers and signing ---- */
+
+enum { IMAGE_READ_ROOM = 65535 + 512 };
+
+struct image_reader {
+	const struct rr_image *set;
+	uint8_t *packet;  /* borrowed; holds the RRset as in an answer */
+	size_t start, at; /* the RRset's offset, and the position within it */
+	size_t next_name;
+};
+
+/* `zone` is the apex. `packet` needs space for WIRE_QUESTION_AT bytes, the apex and the RRset: at
+ * most RRSET_READ_BYTES. */
+void image_read_begin(struct image_reader *reader, struct span zone, const struct rr_image *set,
+		      uint8_t *packet);
+/* Copies the next RDATA to `rdata` (65535 bytes). Returns false at the end. */
+bool image_read_next(struct image_reader *reader, uint8_t *rdata, size_t *ret_len);

@@ -7,7 +7,6 @@
 #include <sys/mman.h>
 
 #include "core/base/arena.h"
-#include "gtm/zone/rrset_wire_read.h"
 #include "gtm/zone/zone_types.h"
 
 enum { FIRST_ITEMS = 64 };

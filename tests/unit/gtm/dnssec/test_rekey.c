@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "gtm/dnssec/rekey.h"
+#include "gtm/dnssec/resign.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

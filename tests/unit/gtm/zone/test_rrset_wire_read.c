@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "gtm/zone/rrset_wire_read.h"
+#include "gtm/zone/rrset_wire.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
