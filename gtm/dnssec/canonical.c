@@ -58,8 +58,7 @@ struct span canon_rdata(uint16_t type, struct span rdata, struct arena *arena)
 	wire_put_u16(record + 9, (uint32_t)rdata.len);
 	memcpy(record + RECORD_HEAD, rdata.at, rdata.len);
 	if (ldns_wire2rr(&rr, record, len, &at, LDNS_SECTION_ANSWER) != LDNS_STATUS_OK)
-		/* ldns reads back what it parsed from text; the zone builder reports malformed data
-		 */
+		/* only malformed data fails, and the zone builder reports that */
 		return rdata;
 	ldns_rr2canonical(rr);
 	struct span lowered = join(rr, rdata.len, arena);

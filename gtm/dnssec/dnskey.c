@@ -39,8 +39,6 @@ __attribute__((format(printf, 3, 4))) static int wrong(struct reader *reader, co
 	return err_new(-EINVAL);
 }
 
-/* ---- public key ---- */
-
 /* Skips leading comments and empty lines. */
 static ldns_rr *read_record(FILE *file)
 {
@@ -113,8 +111,6 @@ static int read_public(struct reader *reader, const char *name, const char *path
 	return err_pass(r);
 }
 
-/* ---- private key ---- */
-
 static bool is_pair(const struct dnskey *key, ldns_key *secret)
 {
 	bool same = false;
@@ -168,8 +164,6 @@ static int read_private(struct reader *reader, const char *name, const char *pat
 	buf_fini(&text);
 	return err_pass(r);
 }
-
-/* ---- key directory ---- */
 
 static int read_pair(struct reader *reader, const char *name, struct dnskey *key)
 {

@@ -46,8 +46,6 @@ int dnskey_make(uint8_t algorithm, uint16_t flags, struct span zone, struct dnsk
 	return 0;
 }
 
-/* ---- files ---- */
-
 static const char *const endings[] = { ".key", ".private" };
 
 #define KEY_FILE(m)                                                                                \
@@ -235,8 +233,6 @@ int key_files_save(const char *folder, struct span zone, struct dnskeys *keys)
 	keys->n = kept;
 	return err_pass(first);
 }
-
-/* ---- locking and ownership ---- */
 
 int key_files_lock(const char *folder, int *ret_lock)
 {

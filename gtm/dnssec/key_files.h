@@ -15,6 +15,5 @@ int key_files_lock(const char *folder, int *ret_lock);
 void key_files_unlock(int lock);
 /* As root, gives the key files to the directory's owner, which must read and write them later. */
 void key_files_leave(const char *folder, struct span zone, const struct dnskeys *keys);
-/* Saves and clears each key's `change`, and drops removed keys. Returns the first -errno; the call
- * can be repeated. */
+/* Saves and clears each key's `change`; drops removed keys. Retryable. Errors: first -errno. */
 int key_files_save(const char *folder, struct span zone, struct dnskeys *keys);

@@ -18,7 +18,6 @@ bool key_roles_assign(struct dnskeys *keys, int64_t now_s, uint32_t spread_s);
 void key_roles_follow(struct dnskeys *keys, const struct dnskeys *before, int64_t seen_s);
 /* Returns the next time at which roles may change, or INT64_MAX. */
 int64_t key_roles_next_s(const struct dnskeys *keys, int64_t now_s, uint32_t spread_s);
-/* Returns when a key that waits to sign data is known to all resolvers, or 0 if it does not wait.
- */
+/* Returns when a key that waits to sign data is known to all resolvers; 0 if not waiting. */
 int64_t key_roles_waits_until_s(const struct dnskeys *keys, const struct dnskey *key, int64_t now_s,
 				uint32_t spread_s);

@@ -58,8 +58,6 @@ static void retime(struct dnskey *key, int64_t *time_s, int64_t value_s)
 		key->change = DNSKEY_RETIMED;
 }
 
-/* ---- successors ---------------------------------------------------------------------------- */
-
 /* Returns INT64_MAX for never. */
 static int64_t ends_s(const struct key_policy *policy, const struct dnskey *key)
 {
@@ -106,8 +104,6 @@ static int add_successor(const struct key_policy *policy, struct span zone, uint
 	return err_pass(add(policy, zone, sep, &times, keys));
 }
 
-/* ---- retirement ---- */
-
 /* Keeps a later time that an operator has set. An earlier one only requested a successor. */
 static void end(const struct key_policy *policy, struct dnskey *key, int64_t inactive_s)
 {
@@ -118,8 +114,7 @@ static void end(const struct key_policy *policy, struct dnskey *key, int64_t ina
 	       MAX(times->delete_s, times->inactive_s + policy->zone_spread_s));
 }
 
-/* Returns when the first newer key signs (ZSK) or has its DS at the parent (KSK); 0 if none does.
- */
+/* Returns when a newer key first signs (ZSK) or has its DS at the parent (KSK), or 0. */
 static int64_t followed_s(const struct dnskeys *keys, const struct dnskey *key)
 {
 	uint16_t sep = key->flags & DNSKEY_SEP;

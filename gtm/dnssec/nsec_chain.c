@@ -25,8 +25,6 @@ struct chain {
 	bool is_hashed, is_online;
 };
 
-/* ---- names and their types ---- */
-
 /* At a delegation, only NS and DS are listed. */
 static size_t read_types(const struct chain *chain, const struct name_walk *name,
 			 uint16_t types[CANON_MAX_TYPES])
@@ -126,8 +124,6 @@ static int collect(struct chain *chain, const struct zone_item *items, size_t n_
 	}
 	return err_pass(r);
 }
-
-/* ---- records ---- */
 
 static int by_hash(const void *left, const void *right)
 {

@@ -89,8 +89,6 @@ static struct place *find_place(struct online *online, uint64_t hash)
 	return oldest;
 }
 
-/* ---- signing ---- */
-
 struct denial {
 	const struct zone_signer *signer;
 	const struct zone *zone;
@@ -170,8 +168,6 @@ static int write_node(struct online *online, const struct denial *denial, int64_
 	return err_pass(sign(online, denial, wall_s,
 			     put_set((struct rr_image *)(void *)at, DNS_TYPE_RRSIG), end));
 }
-
-/* ---- NSEC contents ---- */
 
 /* Adds the types of a name that exists only for this record. */
 static void add_types(struct denial *denial, bool is_name)
@@ -259,8 +255,6 @@ static bool say_name(struct denial *denial, struct span labels)
 	add_types(denial, true);
 	return true;
 }
-
-/* ---- lookup ---- */
 
 typedef bool (*say_fn)(struct denial *denial, struct span labels);
 

@@ -12,8 +12,7 @@
 struct online;
 
 struct online_conf {
-	/* Returns the zone's signer, which lives as long as the zone, or NULL if not signed here.
-	 */
+	/* Returns the signer, which lives as long as the zone; NULL if not signed here. */
 	const struct zone_signer *(*signer_of)(const struct zone *zone);
 	double rate_per_s; /* new denials, per enum online_transport */
 };

@@ -27,8 +27,9 @@ struct crew {
 	_Atomic int r;
 };
 
-static void work(struct crew *crew)
+static void *work(void *arg)
 {
+	struct crew *crew = arg;
 	struct crew_scratch scratch;
 
 	arena_init(&scratch.arena, SIZE_MAX);
@@ -45,11 +46,6 @@ static void work(struct crew *crew)
 	}
 	arena_fini(&scratch.arena);
 	buf_fini(&scratch.bytes);
-}
-
-static void *run(void *arg)
-{
-	work(arg);
 	return NULL;
 }
 
@@ -60,7 +56,7 @@ int crew_run(size_t n, crew_fn fn, void *arg, const _Atomic bool *stop)
 	size_t wanted = MIN(MIN(n / PER_THREAD, n_cpus), (size_t)MAX_THREADS);
 	pthread_t threads[MAX_THREADS];
 
-	while (n_threads < wanted && pthread_create(&threads[n_threads], NULL, run, &crew) == 0)
+	while (n_threads < wanted && pthread_create(&threads[n_threads], NULL, work, &crew) == 0)
 		n_threads++;
 	if (n_threads == 0)
 		work(&crew);

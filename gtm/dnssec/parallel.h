@@ -14,6 +14,5 @@ struct crew_scratch { /* per thread; the arena is emptied before each call */
 /* Processes item i. After a negative errno, no further item starts. */
 typedef int (*crew_fn)(void *arg, size_t i, struct crew_scratch *scratch);
 
-/* Runs 0 to n - 1 in any order. Errors: from `fn`; -ECANCELED if the optional `stop` becomes true.
- */
+/* Runs 0 to n - 1 in any order. Errors: from `fn`; -ECANCELED if the optional `stop` is set. */
 int crew_run(size_t n, crew_fn fn, void *arg, const _Atomic bool *stop);

@@ -17,8 +17,7 @@ const struct dnskey *resign_key(const struct dnskeys *keys, const uint8_t *rrsig
 int resign_set(const struct zone_signer *signer, struct span zone, struct span name,
 	       const struct rr_image *set, uint8_t *rrsig, struct crew_scratch *scratch);
 
-/* Returns the RDATA of the key's RRSIG over an identical RRset in signer->old, if it is valid from
- * now to `until_s`; otherwise NULL. */
+/* Returns the key's RRSIG over the same RRset in signer->old, if valid now and to `until_s`. */
 const uint8_t *resign_find(const struct zone_signer *signer, const struct dnskey *key,
 			   const struct rrset *set, int64_t until_s, struct crew_scratch *scratch);
 

@@ -28,8 +28,7 @@ struct ledger_wish {
 bool ledger_find(const struct ledger *ledger, const struct ledger_wish *wish, struct buf *scratch,
 		 struct rrsig_made *ret_made);
 
-/* Replaces the file with the signatures by `keys`. A failure is logged, and slows the next start.
- */
+/* Replaces the file with the signatures by `keys`. Logs a failure, which slows a restart. */
 void ledger_keep(const char *folder, const struct zone *zone, const struct dnskeys *keys);
 /* Writes the file's contents to `out`. Errors: -ENOMEM, -EIO. */
 int ledger_write(const struct zone *zone, const struct dnskeys *keys, struct buf *out);

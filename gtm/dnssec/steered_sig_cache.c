@@ -12,8 +12,6 @@
 #include "gtm/dnssec/resign.h"
 #include "gtm/zone/wire.h"
 
-enum { MAX_ADDRESS = 16 };
-
 struct entry {
 	UT_hash_handle hh;
 	const void *made; /* an RRSIG RRset, or a node */
@@ -85,8 +83,6 @@ static int keep(struct sign_book *book, struct span key, const void *made)
 	return TABLE_ADD(book->entries, own_key, entry) ? 0 : err_new(-ENOMEM);
 }
 
-/* ---- address RRsets ---- */
-
 static int make_signatures(struct sign_book *book, const struct sign_whom *whom,
 			   const struct rrset *set, const struct rr_image **ret_signatures)
 {
@@ -135,7 +131,7 @@ static void add_signers(struct buf *key, const struct dnskeys *keys, uint16_t ty
 	}
 }
 
-static struct span key_of(const struct sign_whom *whom, const struct rrset *set, struct buf *key)
+static void key_of(const struct sign_whom *whom, const struct rrset *set, struct buf *key)
 {
 	buf_empty(key);
 	buf_add(key, span_of(&set->type, sizeof(set->type)));
@@ -144,7 +140,6 @@ static struct span key_of(const struct sign_whom *whom, const struct rrset *set,
 	for (size_t i = 0; i < set->n; i++)
 		buf_add(key, set->rdata[i]);
 	buf_add(key, set->name);
-	return buf_span(key);
 }
 
 int sign_book_set(struct sign_book *book, const struct sign_whom *whom,
@@ -174,10 +169,7 @@ int sign_book_set(struct sign_book *book, const struct sign_whom *whom,
 	return err_pass(r);
 }
 
-/* ---- denials ------------------------------------------------------------------------------- */
-
-/* Clears the types in the first bitmap, whose RRSIG bit preserves its length. True if one was set.
- */
+/* Clears the bits in the first bitmap, whose RRSIG bit keeps its length. True if one was set. */
 static bool clear_types(struct rr_image *set, struct sign_lack lacks)
 {
 	enum { A_BYTE = 0, A_BIT = 0x40, AAAA_BYTE = 3, AAAA_BIT = 0x08, HASH_AT = 5 };

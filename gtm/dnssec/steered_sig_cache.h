@@ -23,8 +23,7 @@ struct sign_whom {
 	const struct zone *zone;
 	struct span name; /* wire form, lower case */
 };
-/* Returns the borrowed RRSIGs of the union of `records` (one record each). Errors: -ENOMEM, -EIO.
- */
+/* Returns borrowed RRSIGs for the union of `records` (one record each). Errors: -ENOMEM, -EIO. */
 int sign_book_set(struct sign_book *book, const struct sign_whom *whom,
 		  const struct rr_image *const *records, size_t n,
 		  const struct rr_image **ret_signatures);

@@ -27,22 +27,12 @@ struct rrsig_by zone_signer_by(const struct zone_signer *signer, const struct dn
 	};
 }
 
-static size_t run_len(const struct zone_item *items, size_t n)
-{
-	size_t len = 1;
-
-	while (len < n && (items[len].key == items[0].key ||
-			   span_eq(zone_item_key(&items[len]), zone_item_key(&items[0]))))
-		len++;
-	return len;
-}
-
 bool name_walk_next(struct name_walk *walk)
 {
 	while (walk->next < walk->n_items) {
 		bool has_dname = false;
 		walk->run = walk->items + walk->next;
-		walk->n_run = run_len(walk->run, walk->n_items - walk->next);
+		walk->n_run = zone_items_of_name(walk->run, walk->n_items - walk->next);
 		walk->next += walk->n_run;
 		struct span key = zone_item_key(walk->run);
 		if (walk->hides && zone_key_is_below(key, walk->hider))
@@ -74,8 +64,7 @@ size_t sign_name_of(const struct signing *signing, struct span key, uint8_t name
 static void check_unsigned(struct signing *signing, const struct zone_item *items, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		if (items[i].type != DNS_TYPE_RRSIG && items[i].type != DNS_TYPE_NSEC &&
-		    items[i].type != DNS_TYPE_NSEC3 && items[i].type != DNS_TYPE_NSEC3PARAM)
+		if (!zone_type_is_made(items[i].type))
 			continue;
 		zone_fault(signing->faults, &items[i],
 			   "the zone is signed already: remove its DNSSEC records, or remove "

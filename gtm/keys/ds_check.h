@@ -12,6 +12,5 @@ struct parents;
 /* Errors: -ENOMEM. */
 int parents_new(struct loop *loop, struct parents **ret_parents);
 void parents_free(struct parents *parents); /* accepts NULL */
-/* Switches to the zones and `ds_resolvers` of `config`. After -ENOMEM, polling stops until the next
- * call. */
+/* Uses the zones and `ds_resolvers` of `config`. -ENOMEM stops polling until the next call. */
 int parents_watch(struct parents *parents, struct gtm_plan *plan);

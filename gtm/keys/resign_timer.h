@@ -2,7 +2,7 @@
  *
  * resign_timer: periodically advances key rollovers and renews signatures long before they expire.
  * The work runs on a thread pool, so it delays neither answers nor steering. Call all functions on
- * the control thread. New timed signing work belongs in maintain_zone() and next_wait_s().
+ * the control thread. Add timed signing work to maintain_zone() and next_pass_wait_s().
  */
 #pragma once
 
@@ -15,8 +15,7 @@ struct refresher_setup {
 	struct loop *loop;
 	struct errands *toil;
 	const _Atomic bool *ending; /* the process is stopping: abandon the work */
-	/* Called after each pass. Takes ownership of updated[i], which replaces zone i unless NULL.
-	 */
+	/* Called after each pass. Owns updated[i], which replaces zone i unless NULL. */
 	void (*on_look)(const struct gtm_plan *plan, struct zone **fresh, void *arg);
 	void *arg;
 };

@@ -93,8 +93,7 @@ struct image_reader {
 	size_t next_name;
 };
 
-/* `zone` is the apex. `packet` needs space for WIRE_QUESTION_AT bytes, the apex and the RRset: at
- * most RRSET_READ_BYTES. */
+/* `packet` must hold WIRE_QUESTION_AT bytes, `zone` and the RRset: RRSET_READ_BYTES at most. */
 void image_read_begin(struct image_reader *reader, struct span zone, const struct rr_image *set,
 		      uint8_t *packet);
 /* Copies the next RDATA to `rdata` (65535 bytes). Returns false at the end. */

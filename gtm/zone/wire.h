@@ -75,8 +75,7 @@ bool wire_is_below(struct span name, struct span apex);
 size_t wire_name_len(struct span bytes);
 /* Does not follow or check a final compression pointer. */
 void wire_skip_name(struct cursor *c);
-/* Decompresses the name at offset `at` into lower case. Pointers must lead backwards. Returns the
- * length, or 0 if the name is invalid. */
+/* Decompresses to lower case. Pointers must lead backwards. Returns the length; 0 if invalid. */
 size_t wire_read_name(struct span packet, size_t at, uint8_t name[WIRE_MAX_NAME]);
 /* Like wire_read_name(), but preserves case. */
 size_t wire_copy_name(struct span packet, size_t at, uint8_t name[WIRE_MAX_NAME]);

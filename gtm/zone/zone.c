@@ -16,7 +16,7 @@ struct zone_seek zone_seek(const struct zone *zone, struct span name)
 	return seek;
 }
 
-static const struct zone_node *node_at(const struct zone *zone, uint32_t at)
+const struct zone_node *zone_node_at(const struct zone *zone, uint32_t at)
 {
 	return (const struct zone_node *)(const void *)(zone->nodes + (size_t)at * ZONE_UNIT);
 }
@@ -28,7 +28,7 @@ void zone_seek_node(const struct zone_seek *seek)
 
 	for (size_t at = seek->hash & zone->mask; zone->slots[at].at; at = (at + 1) & zone->mask) {
 		if (zone->slots[at].tag == tag) {
-			const struct zone_node *node = node_at(zone, zone->slots[at].at);
+			const struct zone_node *node = zone_node_at(zone, zone->slots[at].at);
 			__builtin_prefetch(node);
 			__builtin_prefetch((const uint8_t *)node + 63);
 			return;
@@ -43,7 +43,7 @@ const struct zone_node *zone_find(const struct zone *zone, struct span labels, u
 	for (size_t at = hash & zone->mask; zone->slots[at].at; at = (at + 1) & zone->mask) {
 		if (zone->slots[at].tag != tag)
 			continue;
-		const struct zone_node *node = node_at(zone, zone->slots[at].at);
+		const struct zone_node *node = zone_node_at(zone, zone->slots[at].at);
 		if (span_eq(span_of(node->name, node->name_len), labels))
 			return node;
 	}
@@ -149,11 +149,6 @@ const struct rr_image *zone_node_signatures(const struct zone_node *node,
 	return NULL;
 }
 
-const struct zone_node *zone_node_at(const struct zone *zone, uint32_t at)
-{
-	return node_at(zone, at);
-}
-
 const struct zone_node *zone_denial(const struct zone *zone)
 {
 	return (const struct zone_node *)(const void *)(zone->nodes + zone->denial_at);
@@ -161,7 +156,7 @@ const struct zone_node *zone_denial(const struct zone *zone)
 
 const struct zone_node *zone_first(const struct zone *zone)
 {
-	return node_at(zone, 1);
+	return zone_node_at(zone, 1);
 }
 
 const struct zone_node *zone_next(const struct zone *zone, const struct zone_node *node)

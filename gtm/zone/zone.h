@@ -4,8 +4,7 @@
  * workers read. Names are in wire form, lower case.
  *
  * A zone is one block of nodes in canonical order (RFC 4034 6.1). A node holds a name's labels and
- * then its RRsets. A hash table locates nodes, so a lookup reads two cache lines
- * (docs/internals/dns.md).
+ * RRsets. A hash table locates it, so a lookup reads two cache lines (docs/internals/dns.md).
  */
 #pragma once
 
@@ -167,22 +166,19 @@ int zone_builder_add(struct zone_builder *builder, const struct zone_record *rec
 /* Marks a name as steered: its A and AAAA records do not come from the file. */
 int zone_builder_steer(struct zone_builder *builder, struct span name,
 		       const struct zone_steered *steered);
-/* zone_builder_finish() calls this to add DNSSEC records after all others, and forwards its error.
- */
+/* zone_builder_finish() calls this last to add DNSSEC records, and forwards its error. */
 struct zone_faults;
 typedef int (*zone_sign_fn)(struct zone_builder *builder, struct zone_faults *faults,
 			    const void *signer);
 void zone_builder_sign_by(struct zone_builder *builder, zone_sign_fn sign, const void *signer);
-/* Builds the zone and frees the builder. Returns -EINVAL after reporting each error to `on_error`.
- */
+/* Builds the zone and frees the builder. -EINVAL: each error was reported to `on_error`. */
 int zone_builder_finish(struct zone_builder *builder, zone_fault_fn fault, void *arg,
 			struct zone **ret_zone);
 void zone_free(struct zone *zone); /* accepts NULL; the zone must not be in a set */
 /* A placeholder for a configured zone without data. It allows no lookups. Errors: -ENOMEM. */
 int zone_new_absent(struct span apex, struct zone **ret_zone);
 bool zone_is_absent(const struct zone *zone);
-/* Attaches data to the zone and its later copies, and takes the reference. Call before publishing.
- */
+/* Attaches data to the zone and later copies, taking the reference. Call before publishing. */
 void zone_attach(struct zone *zone, struct snapshot *what);
 struct snapshot *zone_attached(const struct zone *zone); /* borrowed; may be NULL */
 /* Makes a copy, without the static zone, to modify before publishing. Errors: -ENOMEM. */
@@ -208,8 +204,7 @@ int zone_set_add(struct zone_set *set, struct zone *zone);
 /* Adds zone i of `from`, which both sets then share. Fails like zone_set_add(). */
 int zone_set_share(struct zone_set *set, const struct zone_set *from, size_t i);
 
-/* Converts "www.example.com", with an optional final dot, to lower-case wire form. Returns the
- * length, or 0 if the name is invalid. */
+/* Converts to lower-case wire form. The final dot is optional. Returns the length; 0: invalid. */
 size_t zone_name_from_text(const char *text, uint8_t name[ZONE_MAX_NAME]);
 /* Escapes unprintable bytes. */
 const char *zone_name_to_text(struct span name, char *text, size_t text_len);

@@ -33,13 +33,10 @@ int zone_builder_new(struct span apex, struct zone_builder **ret_builder)
 	if (!builder)
 		return err_new(-ENOMEM);
 	arena_init(&builder->text, SIZE_MAX);
-	builder->zone = OBJ_NEW(struct zone, ZONE_KIND);
-	if (!builder->zone) {
+	if (zone_new_absent(apex, &builder->zone) < 0) {
 		zone_builder_free(builder);
 		return err_new(-ENOMEM);
 	}
-	builder->zone->apex_len = (uint8_t)apex.len;
-	memcpy(builder->zone->apex, apex.at, apex.len);
 	*ret_builder = builder;
 	return 0;
 }

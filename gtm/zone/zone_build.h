@@ -33,6 +33,8 @@ static inline struct span zone_item_rdata(const struct zone_item *item)
 	return span_of(item->rdata, item->rdata_len);
 }
 
+/* Counts the leading sorted items that have the same name. */
+size_t zone_items_of_name(const struct zone_item *items, size_t n);
 /* Sorts and returns the items, which are valid until the next addition. */
 const struct zone_item *zone_builder_sort(struct zone_builder *builder, size_t *ret_n);
 /* Returns the items without sorting them. */

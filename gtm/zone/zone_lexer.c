@@ -29,8 +29,6 @@ static bool is_blank(uint8_t byte)
 	return byte == ' ' || byte == '\t' || byte == '\r';
 }
 
-/* ---- entries ------------------------------------------------------------------------------- */
-
 struct join {
 	struct zone_text *text;
 	size_t at; /* in text->rest */
@@ -188,8 +186,6 @@ int zone_text_next(struct zone_text *text, struct zone_entry *ret_entry, const c
 	return outcome;
 }
 
-/* ---- words --------------------------------------------------------------------------------- */
-
 bool zone_text_word(struct span *rest, struct span *ret_word)
 {
 	size_t at = 0;
@@ -287,8 +283,6 @@ bool zone_text_seconds(struct span word, uint32_t *ret_seconds)
 	*ret_seconds = (uint32_t)(total + number);
 	return word.len > 0 && isdigit(word.at[0]);
 }
-
-/* ---- names --------------------------------------------------------------------------------- */
 
 /* Decodes one escape. Returns the bytes consumed, or 0 if it is invalid. */
 static size_t read_escape(struct span text, uint8_t *ret_byte)

@@ -235,8 +235,7 @@ static const char *misread_line(const struct zone_entry *entry)
 	return NULL;
 }
 
-/* Reads TTL and class in either order (RFC 1035 5.1), then the type. False: an error was reported.
- */
+/* Reads TTL and class in either order (RFC 1035 5.1), then the type. False: error reported. */
 static bool read_head(struct loader *loader, struct span *rest, struct record_head *head)
 {
 	char shown[ZONE_TEXT_SHOWN];
@@ -783,7 +782,7 @@ int zone_load(const struct zone_source *source, struct buf *errors, struct zone 
 	loader->included = source->included;
 	loader->warnings = source->warnings;
 	dry_run->is_dry_run = true;
-	(void)read_file(dry_run, source->path); /* load_zone() reports any other error */
+	(void)read_file(dry_run, source->path); /* the real load reports other errors */
 	if (dry_run->is_oversized)
 		return err_new(-EINVAL);
 	return err_pass(load(loader, source, ret_zone));

@@ -274,7 +274,7 @@ static int make_denial(struct pass *pass, const struct zone_item *run, size_t n)
 	return 0;
 }
 
-static size_t name_run(const struct zone_item *items, size_t n)
+size_t zone_items_of_name(const struct zone_item *items, size_t n)
 {
 	size_t len = 1;
 
@@ -286,13 +286,13 @@ static size_t name_run(const struct zone_item *items, size_t n)
 
 static int run_pass(struct pass *pass, const struct zone_item *items, size_t n_items)
 {
-	size_t n_apex = n_items ? name_run(items, n_items) : 0;
+	size_t n_apex = n_items ? zone_items_of_name(items, n_items) : 0;
 	int r = 0;
 
 	buf_add(&pass->out, span_of("\0\0\0", ZONE_UNIT)); /* reserves offset 0 */
 	check_apex(pass, items, n_apex);
 	for (size_t i = 0, len; r == 0 && i < n_items; i += len) {
-		len = name_run(items + i, n_items - i);
+		len = zone_items_of_name(items + i, n_items - i);
 		r = make_node(pass, items + i, len);
 	}
 	if (r == 0 && pass->faults->n == 0)

@@ -171,8 +171,7 @@ const struct zone_field *zone_type_fields(uint16_t type)
 	return opaque_fields;
 }
 
-/* The length of the field at the start of `rdata`. 0: it extends to the end. More than rdata.len:
- * it is truncated or invalid. */
+/* Returns the first field's length. 0: it extends to the end. Above rdata.len: it is invalid. */
 static size_t wire_len(enum zone_field_kind kind, struct span rdata)
 {
 	static const uint8_t fixed[FIELD_OPAQUE + 1] = {
