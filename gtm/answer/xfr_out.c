@@ -9,7 +9,6 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "gtm/zone/rrset_wire_read.h"
 #include "gtm/zone/wire.h"
 
 enum {

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "gtm/conf/key_directory.h"
-#include "gtm/dnssec/rekey.h"
+#include "gtm/dnssec/resign.h"
 
 /* Travels with the zone that it has signed: immutable, but for what gtm_keys_follow() notes. */
 struct gtm_signing {
