@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_report_codec: see the header.
+ * error_report_codec: encodes and decodes the error report of a load fact.
  */
 #include "cluster/codec/error_report_codec.h"
 

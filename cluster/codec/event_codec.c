@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * event_codec: field by field, both ways.
+ * event_codec: converts between event messages and their protobuf form.
  */
 #include "cluster/codec/event_codec.h"
 
 #include "core/base/obj.h"
 #include "proto/cluster.pb-c.h"
 
-/* --- out ------------------------------------------------------------------------------------ */
+/* ---- encoding ---- */
 
 static void put_event(const struct signed_event *event, Meridian__Event *to)
 {
@@ -82,7 +82,7 @@ size_t events_encode(struct door *door, const struct events_message *message, ui
 	return door_pack(&to.base, at, max);
 }
 
-/* --- in ------------------------------------------------------------------------------------- */
+/* ---- decoding ---- */
 
 static bool get_event(const Meridian__Event *from, struct signed_event *event)
 {
@@ -98,7 +98,7 @@ static bool get_event(const Meridian__Event *from, struct signed_event *event)
 	return true;
 }
 
-/* NULL: it is none. */
+/* Returns NULL if the report is missing or invalid. */
 static const struct view_report *get_report(struct door *door, const Meridian__Report *from)
 {
 	struct view_report *report = door_take(door, 1, sizeof(*report));

@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * event_codec: messages about events (cluster/events/event.h) to bytes and back, as swim_codec.h
- * does it for those of membership. A kind of one of them is unknown to the other. One thread at a
- * time.
+ * event_codec: encodes and decodes event messages (cluster/events/event.h). Each codec reports the
+ * message kinds of the others as CODEC_UNKNOWN. One thread at a time.
  */
 #pragma once
 
 #include "cluster/codec/swim_codec.h"
 #include "cluster/events/event.h"
 
-/* enum wire_outcome. The message is the door's, until it is used again; byte strings point into it.
- */
+/* Returns enum codec_outcome. The message and its spans are valid until the decoder's next use. */
 int events_decode(struct door *door, struct span bytes, struct events_message *ret_message);
-/* The length, or 0 when it does not fit or memory is short. Uses the door for scratch. */
+/* Returns the length, or 0 if over `max` or out of memory. Uses the decoder as scratch space. */
 size_t events_encode(struct door *door, const struct events_message *message, uint8_t *at,
 		     size_t max);

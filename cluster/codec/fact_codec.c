@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fact_codec: packs and unpacks. Each number that comes in is held against its limits again, for a
- * signature says who wrote it, not that it makes sense.
+ * fact_codec: every decoded number is checked against its limits, because a signature proves the
+ * author of a fact, not its validity.
  */
 #include "cluster/codec/fact_codec.h"
 

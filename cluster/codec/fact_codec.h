@@ -1,21 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fact_codec: what stands in a member's facts, as plain structs. The cluster's core stores and
- * forwards facts as bytes; only who publishes and who builds views looks inside, through this.
- * Keys:
+ * fact_codec: encodes and decodes the contents of a member's facts. The gossip core stores and
+ * forwards facts as opaque bytes; only publishers and the view builder decode them. The keys:
  *
- *     node      what does not change while it runs: location, addresses, capacity, version
- *     services  its services' health, in pages
- *     load      requests a second, in all and of its busiest services; open connections;
- *               failed requests
- *     drain     that it wants no new clients
- *     keyring   the group's secrets as it has them: members are told nothing by it that they may
- *               not know, and it leaves the cluster's part nowhere but in sealed packets
- *     evictions the authority's last word on who is out (cluster/identity/evictions.h)
- *     post      what it is to its region: one byte, enum member_post
- *     notes     bytes that those above the cluster read (enum note)
- *     roster    all edges of the region that it speaks for, in pages
- * (cluster/codec/summary_codec.h)
+ *     node       constant while the member runs: location, addresses, capacity, version
+ *     services   the health of its services, in pages
+ *     load       request rates (total and busiest services), open connections, failed requests
+ *     drain      whether it wants no new clients
+ *     keyring    its group secrets. Every member may know them; they are only sent encrypted
+ *     evictions  the CA's latest eviction list (cluster/identity/evictions.h)
+ *     role       its gossip role in its region, as one byte
+ *     records    opaque bytes for the layers above the cluster (enum record_kind)
+ *     summary    all edges of the region that it reports, in pages (cluster/codec/summary_codec.h)
  */
 #pragma once
 
@@ -25,12 +21,12 @@
 #include "cluster/model/view.h"
 
 enum {
-	CONTENT_MAX_BYTES = 8192,   /* of one fact, but a roster or a note */
-	CONTENT_PAGE_SERVICES = 48, /* the longest fit */
+	CONTENT_MAX_BYTES = 8192,   /* per fact, except summaries and records */
+	CONTENT_PAGE_SERVICES = 48, /* fits with the longest names */
 	CONTENT_MAX_PAGES = 16,
 	CONTENT_MAX_SERVICES = CONTENT_PAGE_SERVICES * CONTENT_MAX_PAGES,
 	CONTENT_ROSTER_PAGES = 32,
-	CONTENT_LOAD_SERVICES = 64, /* they fit a datagram */
+	CONTENT_LOAD_SERVICES = 64, /* fits in a datagram */
 	CONTENT_NAME_MAX = 128,
 	CONTENT_VERSION_MAX = 64,
 };
@@ -43,9 +39,9 @@ enum content_key {
 	CONTENT_KEYRING = 4,
 	CONTENT_EVICTIONS = 5,
 	CONTENT_POST = 6,
-	CONTENT_NOTES = 7,     /* and one more for each of enum note */
-	CONTENT_SERVICES = 16, /* and the pages behind it */
-	CONTENT_ROSTER = 32,   /* likewise */
+	CONTENT_NOTES = 7,     /* plus enum record_kind */
+	CONTENT_SERVICES = 16, /* plus the page index */
+	CONTENT_ROSTER = 32,   /* plus the page index */
 };
 static inline bool content_is_note(uint32_t key)
 {
@@ -59,9 +55,9 @@ static inline bool content_is_roster(uint32_t key)
 {
 	return key >= CONTENT_ROSTER && key < CONTENT_ROSTER + CONTENT_ROSTER_PAGES;
 }
-/* What steers clients: health and drains, but not load. */
+/* True for the facts that steer clients: health and drains, but not load. */
 bool content_is_urgent(uint32_t key);
-/* May a member in these roles say it? Keys that we do not know: true, they are passed on. */
+/* True if a member with these roles may publish the key. Unknown keys are allowed and forwarded. */
 bool content_allowed(uint32_t key, unsigned roles);
 
 struct content_node {
@@ -82,29 +78,28 @@ struct content_load {
 	struct traffic traffic;
 	struct error_report errors;
 };
-/* Where there is no room, the least busy service gives way. */
+/* If the table is full, the least busy service is dropped. */
 void content_add_service_load(struct content_load *load, const char *service, uint32_t rps);
-/* Its place in `services`; n_services: it has none. */
+/* Returns the index in `services`, or n_services if the service is absent. */
 size_t content_find_service_load(const struct content_load *load, const char *service);
-/* What is more than can be said is the most that can. busy_permille does not add up, and stays. */
+/* The sums saturate. busy_permille is not additive and stays unchanged. */
 void content_add_load(struct content_load *sum, const struct content_load *more);
 
-/* All: the length into `at` (CONTENT_MAX_BYTES), 0 when it does not fit. */
+/* The pack functions write at most FACT_MAX_BYTES. They return the length, or 0 if it is more. */
 size_t content_pack_node(const struct content_node *node, uint8_t *at);
-/* One page: n at most CONTENT_PAGE_SERVICES. */
+/* Packs one page; n is at most FACT_PAGE_SERVICES. */
 size_t content_pack_services(const struct view_service *services, size_t n, uint8_t *at);
 size_t content_pack_load(const struct content_load *load, uint8_t *at);
 size_t content_pack_drain(bool draining, enum staleness staleness, uint8_t *at);
 size_t content_pack_keyring(const struct keyring *keyring, uint8_t *at);
 
-/* All: false when the bytes are not that. Strings are copied where they are returned to. */
+/* The unpack functions return false for invalid bytes. Strings are copied into the result. */
 bool content_unpack_node(struct door *door, struct span bytes, struct content_node *ret_node);
-/* Adds one page to `services`, which has room for CONTENT_PAGE_SERVICES more; names are the view's.
- */
+/* `services` needs space for FACT_PAGE_SERVICES entries. The names are allocated in `view`. */
 bool content_unpack_services(struct door *door, struct span bytes, struct view *view,
 			     struct view_service *services, size_t *ret_n);
 bool content_unpack_load(struct door *door, struct span bytes, struct content_load *ret_load);
 bool content_unpack_drain(struct door *door, struct span bytes, bool *ret_draining,
 			  enum staleness *ret_staleness);
-/* All but what belongs to the cluster for ever, its public key and what comes of it. */
+/* Does not set the constant fields: the CA's public key and the group tag. */
 bool content_unpack_keyring(struct door *door, struct span bytes, struct keyring *ret_keyring);

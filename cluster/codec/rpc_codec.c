@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rpc_codec: bodies are deflated, for JSON is long and a line's frame is not.
+ * rpc_codec: bodies are deflated, because JSON responses can exceed a TCP frame.
  */
 #include "cluster/codec/rpc_codec.h"
 

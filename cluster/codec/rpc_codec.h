@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rpc_codec: a call in a letter, and a letter in a message. The cluster's thread looks at the
- * latter alone.
+ * rpc_codec: encodes an RPC as a direct message, and a direct message as a cluster message. The
+ * cluster thread only handles the outer layer.
  */
 #pragma once
 
@@ -10,30 +10,30 @@
 
 enum {
 	LETTER_MAX_BYTES = SWIM_MAX_STREAM_BYTES - 16,
-	CALL_MAX_BODY_BYTES = 4 << 20, /* if it fits a letter when it is deflated */
+	CALL_MAX_BODY_BYTES = 4 << 20, /* must fit a direct message once deflated */
 	CALL_TARGET_MAX = 8 << 10,
 };
 
-/* As wire_encode() and wire_decode(). */
+/* These return the same as swim_encode() and swim_decode(). */
 size_t letter_encode(struct span letter, uint8_t *at, size_t max);
 int letter_decode(struct door *door, struct span bytes, struct span *ret_letter);
 
 struct call_message {
-	uint64_t number; /* the caller's choice; the answer has the same */
+	uint64_t number; /* chosen by the caller; the response repeats it */
 	struct span body;
 
-	enum admin_method method; /* 0: it is an answer */
+	enum admin_method method; /* 0: a response */
 	const char *target;
-	const char *onward; /* a ward's, to his speaker: whom to ask. Empty: you */
-	const char *who;    /* on whose behalf. Empty: our own */
-	bool may_change;    /* he */
-	struct addr sender; /* where we can be called back; len 0: not said */
+	const char *onward; /* the member that a reporter forwards it to; empty: the receiver */
+	const char *who;    /* the user on whose behalf it is sent; empty: the sender */
+	bool may_change;    /* that user may make changes */
+	struct addr sender; /* the address for calling back; len 0: unset */
 
 	int status;
 	bool is_json, is_routine;
 };
 
-/* A text that is NULL is empty. Errors: -EMSGSIZE, -ENOMEM. */
+/* A NULL string is encoded as empty. Errors: -EMSGSIZE, -ENOMEM. */
 int call_encode(const struct call_message *message, struct buf *letter);
-/* All of it is the door's, which is one for LETTER_MAX_BYTES. Texts are printable ASCII. */
+/* The result lives in the decoder (sized for DIRECT_MSG_MAX_BYTES). Strings are printable ASCII. */
 bool call_decode(struct door *door, struct span letter, struct call_message *ret_message);

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rtt_codec: questions and answers of cluster/latency/rtt_feed.h to bytes and back. One thread at a
- * time.
+ * rtt_codec: encodes and decodes the messages of cluster/latency/rtt_feed.h. One thread at a time.
  */
 #pragma once
 
 #include "cluster/codec/swim_codec.h"
 #include "cluster/latency/rtt_feed.h"
 
-/* enum wire_outcome. The rows are the door's, and have not been looked at. */
+/* Returns enum codec_outcome. The rows live in the decoder and are not validated. */
 int feed_decode(struct door *door, struct span bytes, struct feed_message *ret_message);
-/* The length, or 0 when it does not fit. */
+/* Returns the length, or 0 if it exceeds `max`. */
 size_t feed_encode(const struct feed_message *message, uint8_t *at, size_t max);

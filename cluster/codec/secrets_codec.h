@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * secrets_codec: a ring of secrets (cluster/secrets/shared_secrets.h) to bytes and back, for a
- * session that its two members alone can read. One thread at a time.
+ * secrets_codec: encodes and decodes a ring of shared secrets (cluster/secrets/shared_secrets.h),
+ * for sending over a pairwise encrypted session. One thread at a time.
  */
 #pragma once
 
 #include "cluster/codec/swim_codec.h"
 #include "cluster/secrets/shared_secrets.h"
 
-enum { SECRETS_MESSAGE = 40 /* its kind */ };
+enum { SECRETS_MESSAGE = 40 /* the message kind */ };
 
-/* `role`: whose they are. enum wire_outcome. */
+/* Returns enum codec_outcome. *ret_role is the role that shares the secrets. */
 int secrets_decode(struct door *door, struct span bytes, enum member_role *ret_role,
 		   struct secrets_ring *ret_ring);
-/* The length, or 0 when it does not fit. */
+/* Returns the length, or 0 if it exceeds `max`. */
 size_t secrets_encode(enum member_role role, const struct secrets_ring *ring, uint8_t *at,
 		      size_t max);

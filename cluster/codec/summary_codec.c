@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * summary_codec: field by field, both ways.
+ * summary_codec: converts between summary pages and their protobuf form.
  */
 #include "cluster/codec/summary_codec.h"
 
@@ -34,7 +34,7 @@ static Meridian__RosterRow *put_row(const struct roster_row *row, size_t n_servi
 	return to;
 }
 
-/* NULL: the door is full. */
+/* Returns NULL if the decoder's memory is used up. */
 static ProtobufCBinaryData *put_names(struct door *door, const char *const *names, size_t n)
 {
 	ProtobufCBinaryData *to = door_take(door, n, sizeof(*to));
@@ -136,7 +136,7 @@ static bool get_row(const Meridian__RosterRow *from, size_t n_services, struct a
 	       door_read_addr(from->addr, &row->gossip_addr);
 }
 
-/* NULL: the names are invalid or not in rising order, or the arena is full. */
+/* Returns NULL if the names are invalid or not ascending, or the arena is full. */
 static const char **get_names(const ProtobufCBinaryData *from, size_t n, struct arena *arena)
 {
 	const char **names = arena_take(arena, (n + 1) * sizeof(*names));

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * summary_codec: one page of what a speaker says of its region, to bytes and back. A page stands by
- * itself: pages arrive in any order, and none is read wrongly for lack of another. The same
- * edges give the same bytes, whoever speaks. One thread at a time.
+ * summary_codec: encodes and decodes one page of a reporter's region summary. Pages arrive in any
+ * order, so each is self-contained. The same edges give the same bytes, whichever member reports
+ * them. One thread at a time.
  */
 #pragma once
 
@@ -14,7 +14,7 @@ enum {
 	ROSTER_NO_SERVICE = 255,
 };
 
-/* The secrets of a keyring, as far as is needed to tell whether another member has the same. */
+/* Fingerprints of a keyring's secrets, to check whether another member has the same ones. */
 struct roster_secrets {
 	uint8_t marks[KEYRING_MAX_SECRETS][4];
 	size_t n;
@@ -27,10 +27,10 @@ struct roster_row {
 	bool draining;
 	enum staleness staleness;
 	struct addr gossip_addr;
-	struct span node; /* its fact, as it is */
+	struct span node; /* its encoded node fact */
 	const uint8_t
-		*health; /* for each service of the page: enum health_state, ROSTER_NO_SERVICE */
-	uint32_t *capacities_rps; /* likewise; NULL: none has one */
+		*health; /* per service of the page: enum health_state or SUMMARY_NO_SERVICE */
+	uint32_t *capacities_rps; /* per service; NULL: none has a capacity */
 	struct roster_secrets secrets;
 };
 
@@ -39,32 +39,31 @@ struct roster_group {
 	struct member_id *ids;
 	size_t n_ids;
 	const uint8_t *health;    /* as in a row */
-	uint32_t *capacities_rps; /* likewise */
+	uint32_t *capacities_rps; /* as in a row */
 };
 
 /* Some of the region's services, at all of its edges (cluster/groups/summary_shards.c). */
 struct roster_slice {
-	const char **services; /* in rising order */
+	const char **services; /* in ascending order */
 	size_t n_services;
 	struct roster_group *groups;
 	size_t n_groups;
 };
 
 struct roster {
-	const char **services; /* in rising order; at most CONTENT_MAX_SERVICES */
+	const char **services; /* ascending; at most FACT_MAX_SERVICES */
 	size_t n_services;
 	struct roster_row *rows;
 	size_t n_rows;
-	/* The fact of the next page that has rows, in a ring: so who has one page sees whether he
-	 * lacks any. 0: not said. */
+	/* The key of the next page with rows, in a ring, so that a missing page shows. 0: unset. */
 	uint32_t next_key;
 	/* If set, the rows' services are in the slices of all pages. `services` then is empty, or
 	 * holds those that fit while a member of release 0.1.0 is alive. */
 	const struct roster_slice *slice;
 };
 
-/* The length; 0 also when it does not fit, or memory is short. Uses the door for scratch. */
+/* Returns the length, or 0 if over `max` or out of memory. Uses the decoder as scratch space. */
 size_t roster_pack(struct door *door, const struct roster *roster, uint8_t *at, size_t max);
-/* All of it lies in `arena`. False: the bytes are not that, or the arena is full. */
+/* The result lives in `arena`. Returns false if the bytes are invalid or the arena is full. */
 bool roster_unpack(struct door *door, struct span bytes, struct arena *arena,
 		   struct roster *ret_roster);

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * swim_codec: field by field, both ways. Protobuf checks its own form; lengths and enums are
- * checked here, and what a message as a whole must be by swim_message_ok().
+ * swim_codec: protobuf-c checks the encoding, this file checks lengths and enums, and
+ * swim_message_ok() checks the rules that span fields.
  */
 #include "cluster/codec/swim_codec.h"
 
 #include "core/base/obj.h"
 #include "proto/cluster.pb-c.h"
 
-/* --- out ------------------------------------------------------------------------------------ */
+/* ---- encoding ---- */
 
 static bool by_its_subject(enum swim_claim_kind kind)
 {
@@ -118,7 +118,7 @@ size_t wire_encode(struct door *door, const struct swim_message *message, uint8_
 	return whole ? door_pack(&to.base, at, max) : 0;
 }
 
-/* --- in ------------------------------------------------------------------------------------- */
+/* ---- decoding ---- */
 
 static bool get_signature(ProtobufCBinaryData from, uint8_t ret_signature[SWIM_SIGNATURE_BYTES])
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * certificate: body and signature are two byte strings, and the signature is over the body as it
- * was sent, so that fields which a later version adds stay signed for those who do not know them.
+ * certificate: the signature covers the body's bytes as sent, so a member can verify a certificate
+ * with fields from a later version.
  */
 #include "cluster/identity/certificate.h"
 
@@ -16,7 +16,7 @@
 #include "core/log/log_message.h"
 #include "proto/cluster.pb-c.h"
 
-/* A signature by the cluster key is over this and the body: it can be taken for nothing else. */
+/* Domain separation: the CA signs this prefix and the body, so the signature has no other use. */
 static const char certificate_domain[] = "meridian certificate 1";
 enum { SIGNED_MAX_BYTES = sizeof(certificate_domain) - 1 + CERTIFICATE_MAX_BYTES };
 
@@ -160,7 +160,6 @@ void certificate_warn_of_dates(int outcome, const struct certificate *certificat
 							   certificate, wall_s, text)));
 }
 
-/* False: a field is not what it must be. */
 static bool copy_body(const Meridian__CertificateBody *body, struct certificate *certificate)
 {
 	struct span name = door_bytes(&body->name), region = door_bytes(&body->region);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * certificate: what the cluster key says of a member: this public key is the member of that name,
- * in that region, in those roles, from then till then. It is a signed protobuf message, small
- * enough to travel in one datagram. Any thread; values.
+ * certificate: member certificates. The CA key signs a member's public key, name, region, roles and
+ * validity period. The result is a protobuf message that fits in one datagram. Any thread.
  */
 #pragma once
 
@@ -19,7 +18,7 @@ enum {
 
 struct certificate {
 	uint8_t public_key[CRYPTO_KEY_BYTES];
-	struct member_id id; /* derived from it */
+	struct member_id id; /* derived from public_key */
 	char name[CERTIFICATE_NAME_MAX];
 	char region[CERTIFICATE_NAME_MAX];
 	unsigned roles;                    /* enum member_role bits; at least one */
@@ -27,26 +26,26 @@ struct certificate {
 	uint64_t serial;
 };
 
-/* First bytes of the SHA-256. Errors: -EIO. */
+/* A member ID is the start of the public key's SHA-256. Errors: -EIO. */
 int member_id_of(const uint8_t public_key[CRYPTO_KEY_BYTES], struct member_id *ret_id);
 
-/* A name of a member or region: 1 to 63 of a-z, 0-9, '-', '_' and '.', a letter or digit first. */
+/* Member and region names are 1 to 63 of a-z, 0-9, '-', '_' and '.'; a letter or digit is first. */
 bool certificate_name_ok(struct span name);
 
-/* Signs. Errors: -EINVAL (name, region or roles are not well-formed). */
+/* Encodes and signs. Errors: -EINVAL (invalid name, region or roles). */
 int certificate_issue(const struct sign_key *authority, const struct certificate *certificate,
 		      uint8_t ret_bytes[CERTIFICATE_MAX_BYTES], size_t *ret_len);
 
 enum certificate_outcome {
 	CERTIFICATE_OK = 0,
 	CERTIFICATE_MALFORMED = 1,
-	CERTIFICATE_FORGED = 2, /* not signed by this cluster key */
+	CERTIFICATE_FORGED = 2, /* not signed by this CA key */
 	CERTIFICATE_EXPIRED = 3,
-	CERTIFICATE_EARLY = 4, /* not valid yet: whose clock is wrong? */
+	CERTIFICATE_EARLY = 4, /* not valid yet, probably because of clock skew */
 };
 const char *certificate_outcome_text(enum certificate_outcome outcome);
-/* Parses and checks a stranger's certificate. *ret_certificate is set with CERTIFICATE_OK, EXPIRED
- * and EARLY. Errors: -EIO, -ENOMEM. */
+/* Parses and verifies an untrusted certificate. *ret_certificate is set with CERTIFICATE_OK,
+ * EXPIRED and EARLY. Errors: -EIO, -ENOMEM. */
 int certificate_check(const struct verify_key *authority, struct span bytes, int64_t wall_s,
 		      struct certificate *ret_certificate);
 /* The cause and the remedy of an outcome other than CERTIFICATE_OK, with both times if the dates

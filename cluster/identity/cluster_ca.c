@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cluster_ca: makes keys and certificates. The member's private key is made where the certificate
- * is, for the sake of one command; where it must never travel, run admit on the member with the
- * cluster's folder at hand, and take that away again.
+ * cluster_ca: a member's private key is generated with its certificate, so that one command does
+ * both. If the key must never travel, run admit on the member with a temporary copy of the CA.
  */
 #include "cluster/identity/cluster_ca.h"
 
@@ -41,7 +40,7 @@ static int make_one(const char *folder, char *reterr)
 	return 0;
 }
 
-/* With those above it. */
+/* Also creates the parent directories. */
 static int make_folder(const char *folder, char *reterr)
 {
 	char path[SMALL_FILE_PATH_MAX];
@@ -282,7 +281,7 @@ static int read_evictions(const char *folder, const struct sign_key *key,
 		r = err_new(-EINVAL);
 	buf_fini(&bytes);
 	verify_key_free(authority);
-	if (r == -ENOENT) /* nobody was, yet */
+	if (r == -ENOENT) /* no eviction yet */
 		return 0;
 	return r < 0 ? fault(reterr, folder, AUTHORITY_EVICTIONS_FILE, err_pass(r)) : 0;
 }

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cluster_ca: the cluster key, which says who is a member. It lies in a folder of its own, on the
- * operator's machine, and is needed only to admit; a running cluster never sees it.
+ * cluster_ca: the cluster's CA, which admits and evicts members. Its directory stays on the
+ * operator's machine; a running cluster never reads it.
  *
- *     cluster.key     the private key: 64 hexadecimal digits; mode 0600
- *     cluster.keys    the keyring, to be copied to every member; mode 0600
- *     serial          how many certificates were issued
- *     evictions       who was thrown out: to be told to any member
+ *     cluster.key    the private key: 64 hexadecimal digits; mode 0600
+ *     cluster.keys   the keyring, to be copied to every member; mode 0600
+ *     serial         the number of certificates issued
+ *     evictions      the signed eviction list, to be sent to any member
  *
- * For meridianctl and for tests. `reterr` has IDENTITY_ERROR_MAX bytes.
+ * Used by meridianctl and tests. `reterr` has IDENTITY_ERROR_MAX bytes.
  */
 #pragma once
 
@@ -22,7 +22,7 @@
 
 enum { AUTHORITY_DEFAULT_DAYS = 3650 };
 
-/* A new cluster. Makes the folder if need be; never touches one that has a cluster key: -EEXIST. */
+/* Creates a CA, and its directory if needed. Returns -EEXIST if that already holds a CA key. */
 int authority_init(const char *folder, char *reterr);
 
 struct admission {
@@ -30,14 +30,14 @@ struct admission {
 	const char *region;
 	unsigned roles;
 	int64_t not_before_s;
-	int64_t days; /* until the certificate ends */
+	int64_t days; /* until the certificate expires */
 };
-/* Makes the member's key in `member_folder` unless it is there (a renewal keeps it, and with it the
- * member's id), and a new certificate. Errors: -EINVAL, -ENOENT, -EACCES, … */
+/* Issues a certificate into `member_dir`. Creates the member's key unless it exists, so a renewal
+ * keeps the member ID. Errors: -EINVAL, -ENOENT, -EACCES, … */
 int authority_admit(const char *folder, const char *member_folder,
 		    const struct admission *admission, struct member_id *ret_id, char *reterr);
 
-/* The list of evicted members with this one on it; also when it was before, so that a list that did
- * not get through can be told again. Errors: -ENOSPC, -ENOENT, -EACCES, … */
+/* Adds the member to the eviction list and returns the list. A member that is already on it is no
+ * error, so that an undelivered list can be sent again. Errors: -ENOSPC, -ENOENT, -EACCES, … */
 int authority_evict(const char *folder, const struct member_id *id, struct evictions *ret_evictions,
 		    char *reterr);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * evictions: packed and signed as certificates are.
+ * evictions: the list is encoded and signed in the same way as a certificate.
  */
 #include "cluster/identity/evictions.h"
 
@@ -74,7 +74,7 @@ static bool read_body(struct door *door, struct span bytes, struct evictions *ev
 	return true;
 }
 
-/* The number is looked at first: an old list is met often, and a signature costs something. */
+/* Checks the number first, because old lists arrive often and signature checks are expensive. */
 static bool read_with(struct door *door, const struct verify_key *authority, uint64_t known,
 		      struct evictions *evictions)
 {

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * evictions: whom the authority has thrown out, though their certificates have not ended: a stolen
- * machine, say. It is one list, signed by the cluster key, that only grows; members pass it on and
- * keep it on disk. Who is on it comes back only with a new key, as another member.
- *
- * Values; any thread.
+ * evictions: the revocation list for members with unexpired certificates, such as a stolen machine.
+ * The CA signs the list, which only grows; members gossip it and keep it on disk. An evicted host
+ * can only rejoin with a new key, as a new member. Any thread.
  */
 #pragma once
 
@@ -16,10 +14,10 @@ enum {
 };
 
 struct evictions {
-	uint64_t number; /* of two lists the higher one holds; 0: none was ever made */
+	uint64_t number; /* the list with the higher number wins; 0: no list yet */
 	struct member_id ids[EVICTIONS_MAX];
 	size_t n;
-	uint8_t bytes[EVICTIONS_MAX_BYTES]; /* as signed: what travels */
+	uint8_t bytes[EVICTIONS_MAX_BYTES]; /* the signed encoding */
 	size_t len;
 };
 
@@ -28,9 +26,9 @@ static inline struct span evictions_bytes(const struct evictions *evictions)
 	return span_of(evictions->bytes, evictions->len);
 }
 bool evictions_has(const struct evictions *evictions, const struct member_id *id);
-/* The list with one more, signed anew. Errors: -EEXIST, -ENOSPC, -EIO, -ENOMEM. */
+/* Adds a member and signs the list again. Errors: -EEXIST, -ENOSPC, -EIO, -ENOMEM. */
 int evictions_add(struct evictions *evictions, const struct sign_key *authority,
 		  const struct member_id *id);
-/* False: it is none, is not above the number `known`, or is not signed by this key. */
+/* Returns false if the list is malformed, not newer than `known`, or not signed by this key. */
 bool evictions_read(const struct verify_key *authority, struct span bytes, uint64_t known,
 		    struct evictions *ret_evictions);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * identity: reads the folder and fits its three files together. The incarnation on disk is ahead of
- * the one in use, so that a refutation costs no fsync on the cluster's thread; a start begins
- * behind it, and the gap does no harm, for only the order counts. A start also begins no lower than
- * the clock in milliseconds, so the number grows across restarts when the file cannot be written.
+ * identity: the stored incarnation is ahead of the one in use, so a refutation costs no fsync on
+ * the cluster thread. A restart continues above it; only the order matters, not the gap. It also
+ * starts no lower than the wall clock in ms, so the number grows even if the file is unwritable.
  */
 #include "cluster/identity/identity.h"
 
@@ -113,7 +112,7 @@ static int load_certificate(struct identity *identity, const char *folder, int64
 	return r < 0 ? err_pass(r) : 0;
 }
 
-/* A missing file is a first start; one that cannot be understood is not guessed at. */
+/* A missing file means a first start. An invalid file is an error. */
 static int load_incarnation(struct identity *identity, const char *folder, char *reterr)
 {
 	struct buf buf;

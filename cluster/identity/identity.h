@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * identity: who we are: our Ed25519 key, our certificate, and the incarnation, a counter that only
- * ever grows, kept on disk so that a new life of ours is told from the last. A folder has it all:
+ * identity: this member's Ed25519 key, certificate and incarnation. The incarnation only grows, and
+ * is stored so that members can recognise a restart. The identity directory holds:
  *
- *     member.key         the private key: 64 hexadecimal digits; mode 0600
- *     member.crt         the certificate, signed by the cluster key
- *     incarnation        a number; made by the first start
- *     cluster.keys       the keyring as the cluster has it now; likewise; mode 0600
- *     evictions          whom the authority has thrown out; when it has
+ *     member.key     the private key: 64 hexadecimal digits; mode 0600
+ *     member.crt     the certificate, signed by the CA key
+ *     incarnation    a number; created at the first start
+ *     cluster.keys   the cluster's current keyring; written when it changes; mode 0600
+ *     evictions      the eviction list, if there is one
  *
- * Made by `meridianctl cluster admit`. One thread at a time; the sign key may be used by any.
+ * `meridianctl cluster admit` creates it. One thread at a time; any thread may use the signing key.
  */
 #pragma once
 
@@ -18,8 +18,7 @@
 
 enum {
 	IDENTITY_ERROR_MAX = 512,
-	/* So many raises cost one write to disk: what is on disk is a number that we did not reach.
-	 */
+	/* The stored number is this far ahead, so that only one increment in 1,024 writes it. */
 	IDENTITY_INCARNATIONS_AHEAD = 1024,
 };
 
@@ -35,7 +34,7 @@ const struct state_file *identity_file_kind(const char *name);
 struct identity {
 	uint32_t kind;
 	struct sign_key *key;         /* owned */
-	struct verify_key *authority; /* owned: the cluster's public key */
+	struct verify_key *authority; /* owned: the CA's public key */
 	struct certificate certificate;
 	uint8_t certificate_bytes[CERTIFICATE_MAX_BYTES];
 	size_t certificate_len;
@@ -44,17 +43,17 @@ struct identity {
 	char *incarnation_path;     /* owned */
 };
 
-/* Reads and checks the folder against the keyring, and begins a new incarnation. `reterr`
- * (IDENTITY_ERROR_MAX) names the file and what to do. Errors: -EINVAL, -ENOENT, -EPERM, … */
+/* Loads the directory, verifies it against the keyring, and starts a new incarnation. `reterr`
+ * (IDENTITY_ERROR_MAX) names the file and the remedy. Errors: -EINVAL, -ENOENT, -EPERM, … */
 int identity_open(const char *folder, const struct keyring *keyring, int64_t wall_s,
 		  struct identity **ret_identity, char *reterr);
-/* The same checks, but nothing is written. */
+/* Makes the checks of identity_open(), but writes nothing. */
 int identity_check(const char *folder, const struct keyring *keyring, int64_t wall_s,
 		   struct certificate *ret_certificate, char *reterr);
 void identity_close(struct identity *identity); /* NULL is fine */
 
-/* Ours is `incarnation` from now on (never lower than it was). It is on disk when this returns,
- * unless the disk is full, read-only or failing, which is logged. */
+/* Raises the incarnation; a lower value is ignored. It is on disk when this returns, unless the
+ * disk is full, read-only or failing, which is logged. */
 int identity_raise_incarnation(struct identity *identity, uint64_t incarnation);
 
 static inline struct span identity_certificate(const struct identity *identity)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * keyring: read line by line; the first thing that is wrong is named with its line, for this file
- * is written by a tool and a second error in it says nothing more.
+ * keyring: the parser stops at the first error, because a tool writes the file.
  */
 #include "cluster/identity/keyring.h"
 

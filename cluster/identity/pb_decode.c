@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * pb_decode: an allocator for protobuf-c over an arena. Nothing is freed piece by piece: the next
- * message, or the end, empties the arena; that also makes protobuf-c's own clean-up after a bad
- * message cheap.
+ * pb_decode: an arena allocator for protobuf-c. Freeing is a no-op, and the next message empties
+ * the arena. That also makes protobuf-c's clean-up after an invalid message cheap.
  */
 #include "cluster/identity/pb_decode.h"
 

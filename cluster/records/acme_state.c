@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * acme_state: to bytes and back. Views come ten times a second and these notes change a few times a
- * month, so they are unpacked only when their hash is another.
+ * acme_state: views arrive ten times a second, but these records change a few times a month, so
+ * they are only decoded when their hash changes.
  */
 #include "cluster/records/acme_state.h"
 
@@ -44,7 +44,7 @@ bool acme_region_is_among(const char *region, const char *const *regions, size_t
 	return n == 0;
 }
 
-/* ---- saying --------------------------------------------------------------------------------- */
+/* ---- encoding ---- */
 
 struct rows {
 	Meridian__AcmeStanding standings[ACME_MAX_CERTIFICATES],
@@ -108,11 +108,11 @@ int acme_note_pack(const struct acme_note *note, struct buf *out)
 	return door_pack_note(&to.base, out);
 }
 
-/* ---- hearing -------------------------------------------------------------------------------- */
+/* ---- decoding ---- */
 
 struct hearing {
 	struct arena texts;
-	struct buf standings, challenges; /* of their structs */
+	struct buf standings, challenges; /* arrays of structs */
 	bool failed;
 };
 
@@ -150,7 +150,7 @@ static void standings_hear(struct hearing *hearing, const struct view_member *me
 	}
 }
 
-/* Only an edge asks, and for one order at a time. */
+/* Only an edge may request challenges, and only for one order at a time. */
 static void challenges_hear(struct hearing *hearing, const struct view_member *member,
 			    const Meridian__AcmeNote *note)
 {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * acme_state: what members say of certificates by ACME (NOTE_ACME). An edge says which it serves
- * and how it stands with each; who orders one asks that challenges be answered; GTMs and edges say
- * what they have done about them. A board is all that the others say in one view. Pure; one thread.
- * docs/internals/acme.md
+ * acme_state: the gossip record of ACME certificates and challenges (RECORD_ACME). An edge
+ * publishes the status of each certificate that it serves, and requests challenge responses while
+ * it orders one. GTMs and edges publish how they handled each challenge. A registry holds the
+ * records of all other members in one view. Pure; one thread. See docs/internals/acme.md.
  */
 #pragma once
 
@@ -12,23 +12,23 @@
 #include "core/base/buf.h"
 
 enum {
-	ACME_MAX_CERTIFICATES = 256, /* of one edge */
-	ACME_MAX_HOSTS = 50,         /* of one certificate */
-	ACME_MAX_CHALLENGES = 256,   /* of one note */
+	ACME_MAX_CERTIFICATES = 256, /* per edge */
+	ACME_MAX_HOSTS = 50,         /* per certificate */
+	ACME_MAX_CHALLENGES = 256,   /* per record */
 	ACME_MAX_FAILURES = 1000000,
-	ACME_HOST_TEXT = 254, /* these with their NUL */
+	ACME_HOST_TEXT = 254, /* text sizes include the NUL */
 	ACME_ANSWER_TEXT = 192,
 	ACME_PROBLEM_TEXT = 400,
 };
 
 struct acme_standing {
-	uint64_t id;         /* of the certificate: the same for the same hosts and authority */
-	int64_t edition;     /* of the one that he has: when it was made, in ms; 0: none */
-	uint32_t n_failures; /* of anybody's orders for the next */
-	int64_t retry_at_s;  /* nobody orders before */
+	uint64_t id;         /* the same for the same hosts and CA */
+	int64_t edition;     /* when the member's certificate was made, in ms; 0: it has none */
+	uint32_t n_failures; /* failed orders for the next one, by any member */
+	int64_t retry_at_s;  /* no member orders before this time */
 	bool is_ordering;
 	const char *problem; /* of the last failure; may be empty */
-	/* On a board: who says so, and the public key to which a certificate is sealed for him. */
+	/* In a registry: the publisher, and the key to which its certificates are encrypted. */
 	const struct view_member *member;
 	const uint8_t *lock;
 };
@@ -47,7 +47,7 @@ struct acme_challenge {
 	enum acme_word word;
 	const char *host;                 /* without "*." */
 	const char *answer;               /* the TXT record's text, or the response's body */
-	const struct view_member *member; /* on a board */
+	const struct view_member *member; /* set in a registry */
 };
 static inline bool acme_challenge_is_same(const struct acme_challenge *a,
 					  const struct acme_challenge *b)
@@ -62,33 +62,33 @@ struct acme_note {
 	const struct acme_challenge *challenges;
 	size_t n_challenges;
 };
-/* Nothing, if there is nothing to say. The last problems and challenges are left out if there is no
- * room for all. Errors: -ENOMEM, -EMSGSIZE. */
+/* Appends nothing for an empty record. The last problems and challenges are left out if not all
+ * fit. Errors: -ENOMEM, -EMSGSIZE. */
 int acme_note_pack(const struct acme_note *note, struct buf *out);
 
-/* Zeroed, it is empty. */
+/* A zeroed registry is empty. */
 struct acme_board {
-	struct view *view; /* a reference; its members are as they were when a note last changed */
+	struct view *view; /* a reference to the view in which a record last changed */
 	uint64_t stamp;
 	struct arena texts;
-	struct acme_standing *standings; /* of edges, by id */
+	struct acme_standing *standings; /* of edges, sorted by id */
 	size_t n_standings;
 	struct acme_challenge *challenges;
 	size_t n_challenges;
 };
 void acme_board_fini(struct acme_board *board);
-/* Of all who live, but ourselves; what is malformed is passed over. False: it stays as it is, for
- * nothing has changed, or there is no memory. */
+/* Reads the records of all other live members, and skips malformed ones. Returns false, with the
+ * registry unchanged, if no record has changed or memory is short. */
 bool acme_board_read(struct acme_board *board, struct view *view);
-/* Where the standings of a certificate begin, or would. */
+/* Returns the index of the first status whose id is at least `id`. */
 size_t acme_board_find(const struct acme_board *board, uint64_t id);
-/* What a member has done about a challenge; ACME_ASKED: nothing yet. */
+/* Returns how a member handled a challenge, or ACME_REQUESTED if it has not yet. */
 enum acme_word acme_board_word(const struct acme_board *board, const struct member_id *who,
 			       const struct acme_challenge *challenge);
 
-/* Labels of a-z, 0-9 and '-', with dots between them. */
+/* Accepts dot-separated labels of a-z, 0-9 and '-'. */
 bool acme_is_host(const char *text);
-/* base64url and dots: safe in a URL, a body and a record. */
+/* Accepts base64url and dots, which are safe in a URL, a body and a TXT record. */
 bool acme_is_answer(const char *text);
-/* Is it one of these? Without any, all are. */
+/* An empty list matches every region. */
 bool acme_region_is_among(const char *region, const char *const *regions, size_t n);

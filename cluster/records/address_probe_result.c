@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * address_probe_result: encodes and decodes requests and results.
+ * address_probe_result: encodes and decodes requests and results, and expands a request into
+ * targets. Vantage points and GTMs both expand it, so they agree on the keys without a list.
  */
 #include "cluster/records/address_probe_result.h"
 
@@ -197,7 +198,7 @@ const struct reach_request *reach_request_read(struct span bytes, struct arena *
 	return ok ? request : NULL;
 }
 
-/* ---- the note ------------------------------------------------------------------------------- */
+/* ---- the record ---- */
 
 static int compare_results(const void *a, const void *b)
 {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * address_probe_result: the gossip note of per-address probes (NOTE_REACH), and the targets that a
- * request implies. A GTM publishes a request. Vantage points expand it with the edges in their own
- * view, so its size does not depend on the number of edges. They publish one result for each target
- * that they probe. Pure; any thread.
+ * address_probe_result: the gossip record of per-address probes (RECORD_REACH), and the targets
+ * that a request implies. A GTM publishes a request. Vantage points expand it with the edges in
+ * their own view, so its size does not depend on the number of edges. They publish one result for
+ * each target that they probe. Pure; any thread.
  */
 #pragma once
 
@@ -42,7 +42,7 @@ struct reach_region {
 struct reach_check {
 	const char *service;
 	uint16_t port;
-	bool is_http; /* the HTTP request is in the same GTM's NOTE_ASKS */
+	bool is_http; /* the HTTP request is in the GTM's RECORD_PROBE_REQUESTS */
 	uint32_t interval_ms, timeout_ms, n_vantage_points;
 	uint64_t regions; /* bit i: the request's i-th region */
 };
@@ -84,7 +84,7 @@ bool reach_targets_each(const struct reach_request *request, const struct view *
 /* A 40-bit hash. `service` is NULL for the default probe. */
 uint64_t reach_key(const struct addr *addr, const char *service);
 
-/* ---- the note ------------------------------------------------------------------------------- */
+/* ---- the record ---- */
 
 /* The number is on the wire. */
 enum reach_outcome {
@@ -116,8 +116,8 @@ struct reach_note {
  * others are sorted in place. Returns the number left out. Errors: -ENOMEM. */
 int reach_note_pack(bool has_ipv6, struct span request, struct reach_result *results, size_t n,
 		    struct buf *out);
-/* The spans are in `arena`. False: the member has no valid note, and so runs no such probes. */
+/* The spans are in `arena`. False: the member has no valid record, and so runs no such probes. */
 bool reach_note_read(struct span bytes, struct arena *arena, struct reach_note *ret_note);
-/* Calls fn for each result of a note. No key repeats: a member has one vote. */
+/* Calls fn for each result of a record. No key repeats: a member has one vote. */
 typedef void (*reach_result_fn)(const struct reach_result *result, void *arg);
 void reach_results_each(struct span results, reach_result_fn fn, void *arg);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe_request: to bytes and back. Most services are at the same edges and have the same
- * authorities, so these stand in tables, and an ask has their numbers.
+ * probe_request: most services share their edges and CAs, so the record stores these once, in
+ * tables, and each request refers to them by index.
  */
 #include "cluster/records/probe_request.h"
 
@@ -30,7 +30,7 @@ bool ask_path_ok(const char *path)
 	return path[0] == '/' && len <= ASK_MAX_PATH_BYTES && !path[len];
 }
 
-/* --- out ------------------------------------------------------------------------------------ */
+/* ---- encoding ---- */
 
 static bool is_same_target(const Meridian__AskTarget *said, const struct ask_target *target)
 {
@@ -122,11 +122,11 @@ int asks_pack(const struct ask *asks, size_t n, struct buf *out)
 	return whole ? door_pack_note(&note.base, out) : err_new(-ENOMEM);
 }
 
-/* --- in ------------------------------------------------------------------------------------- */
+/* ---- decoding ---- */
 
-/* The note's, in the arena. */
+/* The record's tables. Their entries live in the arena. */
 struct tables {
-	const struct ask_target **targets; /* NULL: that one makes no sense */
+	const struct ask_target **targets; /* a NULL entry is an invalid target */
 	struct span *authorities;
 	size_t n_targets, n_authorities;
 };

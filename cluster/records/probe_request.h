@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe_request: what a GTM wants looked at from outside, and how (NOTE_ASKS). Those who look need
- * no configuration and no file for it. Pure; any thread.
+ * probe_request: the gossip record in which a GTM requests HTTP probes of regions
+ * (RECORD_PROBE_REQUESTS). Vantage points need no configuration or file. Pure; any thread.
  */
 #pragma once
 
@@ -26,27 +26,28 @@ struct ask_target {
 	size_t n_addresses;
 };
 
-/* One service in all its regions. */
+/* The probe of one service, in all its regions. */
 struct ask {
 	const char *service, *host, *path;
 	uint16_t port;
 	bool tls, verify;
-	struct span ca_pem;          /* empty: the system's authorities */
-	const char *const *statuses; /* that pass (core/conf/status_set.h); none: all below 500 */
+	struct span ca_pem; /* empty: the system's CAs */
+	/* those that pass (core/conf/status_set.h); none: all below 500 */
+	const char *const *statuses;
 	size_t n_statuses;
 	uint32_t interval_ms, timeout_ms, n_vantage_points;
 	const struct ask_target *targets[ASK_MAX_TARGETS];
 	size_t n_targets;
 };
 
-/* May they stand in a URL as they are? */
+/* True if the text is safe in a URL without escaping. */
 bool ask_host_ok(const char *host);
 bool ask_path_ok(const char *path);
 
-/* A GTM's note, behind what `out` holds. Errors: -ENOMEM, -EMSGSIZE. */
+/* Appends a GTM's record to `out`. Errors: -ENOMEM, -EMSGSIZE. */
 int asks_pack(const struct ask *asks, size_t n, struct buf *out);
 
-/* Calls fn with each ask of a note that makes sense, as far as `arena` has room: all of it lies
- * there. */
+/* Calls fn for each valid request of a record. Requests live in `arena`, and are skipped if it is
+ * full. */
 typedef void (*ask_fn)(const struct ask *ask, void *arg);
 void asks_read(struct span note, struct arena *arena, ask_fn fn, void *arg);

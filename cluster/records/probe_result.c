@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe_result: to bytes and back. Who reads sorts, and so finds what is said twice.
+ * probe_result: the reader sorts the rows to find duplicates.
  */
 #include "cluster/records/probe_result.h"
 

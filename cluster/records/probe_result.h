@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe_result: how regions look from outside. GTMs ask (NOTE_ASKS), a few members of other regions
- * look and say what they have seen (NOTE_SIGHTS), and GTMs count. Pure; any thread.
+ * probe_result: the gossip record of region probe results (RECORD_PROBE_RESULTS). GTMs request
+ * probes, a few members in other regions run them, and GTMs count the results. Pure; any thread.
  */
 #pragma once
 
@@ -12,13 +12,13 @@ enum { SIGHT_MOST_FAILED = 3 };
 
 struct sight {
 	const char *service, *region;
-	uint32_t n_failed; /* of the last looks in a row, at most SIGHT_MOST_FAILED; 0: it works */
+	uint32_t n_failed; /* consecutive failures, at most PROBE_MAX_FAILED; 0: passing */
 };
 
-/* A member's note, behind what `out` holds. Errors: -ENOMEM, -EMSGSIZE. */
+/* Appends a member's record to `out`. Errors: -ENOMEM, -EMSGSIZE. */
 int sights_pack(const struct sight *sights, size_t n, struct buf *out);
 
-/* Calls fn with each sight of a note; what is not such a note has none. No service and region
- * come twice, whatever the note says: a member has one voice. Strings live during the call. */
+/* Calls fn for each result; an invalid record has none. Duplicates of a service and region are
+ * dropped, so a member has one vote. The strings are valid during the call. */
 typedef void (*sight_fn)(const struct sight *sight, void *arg);
 void sights_read(struct span note, sight_fn fn, void *arg);

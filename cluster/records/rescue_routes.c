@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rescue_routes: views are sorted by id, so "the first who lives" is the same GTM, or speaker, for
- * all.
+ * rescue_routes: views are sorted by ID, so all members pick the same first live GTM or reporter.
  *
- *     ways    u8 n, n regions, a note of rescue_targets.h
- *     region  its name and a NUL, u16 n, n edges
- *     edge    its id, u8 n, n bytes of address, u16 port
+ *     routes   u8 n, n regions, a record of rescue_targets.h
+ *     region   its name and a NUL, u16 n, n edges
+ *     edge     its ID, u8 n, n bytes of address, u16 port
  */
 #include "cluster/records/rescue_routes.h"
 
@@ -16,10 +15,10 @@
 
 enum {
 	MAX_REGIONS = 255,
-	MAX_EDGES = 256, /* of one region */
+	MAX_EDGES = 256, /* per region */
 	MAX_EDGE_BYTES = MEMBER_ID_BYTES + 1 + 16 + 2,
 	MAX_REGION_BYTES = VIEW_NAME_MAX + 3, /* without its edges */
-	RESERVED_EDGES = 8,                   /* of each region: rows give way to these */
+	RESERVED_EDGES = 8,                   /* per region; rows are dropped to fit these */
 	SCRATCH_BYTES = 16 * 1024 * 1024,
 };
 
@@ -40,7 +39,7 @@ void ways_narrow(struct ways_region *region, size_t max_edges, uint64_t seed)
 	region->n_edges = max_edges;
 }
 
-/* --- reading -------------------------------------------------------------------------------- */
+/* ---- decoding ---- */
 
 static bool read_region(struct cursor *c, struct arena *arena, struct ways_region *region)
 {
@@ -80,16 +79,16 @@ bool ways_unpack(struct span bytes, const char *region, struct arena *arena, str
 	return true;
 }
 
-/* --- by our own view ------------------------------------------------------------------------ */
+/* ---- routes from this member's view ---- */
 
 struct search {
 	const struct view *view;
 	const char *home;
 	struct arena arena;
-	const struct view_member **free; /* room for the members of all places */
+	const struct view_member **free; /* unused space for the member lists */
 	struct place {
 		const char *name;
-		const struct view_member **members; /* who take requests */
+		const struct view_member **members; /* those that accept rescued requests */
 		size_t n;
 	} places[MAX_REGIONS];
 	size_t n_places;
@@ -107,7 +106,7 @@ static bool takes_requests(const struct view_member *member)
 	return false;
 }
 
-/* NULL: there are too many, or no region is called so. */
+/* Finds or adds a region. Returns NULL if there are too many, or the name is too long. */
 static const struct place *place_of(struct search *search, const char *region)
 {
 	for (size_t i = 0; i < search->n_places; i++) {
@@ -179,7 +178,7 @@ static void put_place(struct search *search, const struct place *place, size_t m
 	}
 }
 
-/* The regions share the room that the rows leave. */
+/* The regions share the space that the rows leave. */
 static int put_all(struct search *search, struct span note, struct buf *out)
 {
 	size_t each_bytes = (NOTE_MAX_BYTES - note.len) / MAX(search->n_places, (size_t)1);
@@ -200,7 +199,7 @@ static void hear(struct buf *heard, struct span note)
 	buf_add(heard, note);
 }
 
-/* Who has never heard one that lives takes the last word of one that is gone. */
+/* Uses the record of a dead GTM only if no record is cached. */
 static void listen_to_gtms(struct search *search, struct buf *heard)
 {
 	for (size_t i = 0; i < search->view->n_members; i++) {
@@ -219,7 +218,7 @@ static void listen_to_gtms(struct search *search, struct buf *heard)
 	}
 }
 
-/* Leaves room for the edges. A GTM whose note is full lists the most urgent rows first. */
+/* Leaves space for the edges. A GTM whose record is full lists the most urgent rows first. */
 static int pack_rows(const struct search *search, const struct rescue_row *rows, size_t n,
 		     struct buf *note)
 {
@@ -258,7 +257,7 @@ static int find_ourselves(struct search *search, struct buf *heard, struct buf *
 	return err_pass(r);
 }
 
-/* --- by a speaker's ------------------------------------------------------------------------- */
+/* ---- routes from a reporter ---- */
 
 static void listen_to_speakers(struct search *search, struct buf *heard, struct buf *out)
 {
@@ -270,10 +269,10 @@ static void listen_to_speakers(struct search *search, struct buf *heard, struct 
 		    !ways_unpack(member->notes[NOTE_WAYS], search->home, &search->arena, &ways))
 			continue;
 		if (ways.n_rows == 0 && heard->len)
-			continue; /* he has just begun, and has heard no GTM */
+			continue; /* it has just started, and has no GTM record yet */
 		hear(out, member->notes[NOTE_WAYS]);
 		if (ways.n_rows > 0) {
-			hear(heard, ways.note); /* we may be the next to speak */
+			hear(heard, ways.note); /* in case of promotion to reporter */
 			return;
 		}
 	}

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rescue_routes: all that the edges of one region need to take a request elsewhere: their rows of a
- * GTM's note (rescue_targets.h), without the targets that are seen not to serve, and the edges to
- * turn to. Who sees the whole cluster finds them himself; a ward has them from a speaker
- * (NOTE_WAYS). Pure; any thread.
+ * rescue_routes: what a region's edges need to forward requests to other regions: their rows of a
+ * GTM's record (rescue_targets.h), minus targets that are down, and the edges to contact. A member
+ * with a full view computes them; a local member gets them from a reporter. Pure; any thread.
  */
 #pragma once
 
@@ -21,17 +20,17 @@ struct ways {
 		const char *name;
 		struct ways_edge *edges;
 		size_t n_edges;
-	} * regions; /* our own is among them */
+	} * regions; /* includes the local region */
 	size_t n_regions;
-	struct span note; /* the rows, packed */
+	struct span note; /* the packed rows */
 };
 
-/* The ways of the view's own member, packed, into `out`, which is empty and stays so for a ward
- * whom nobody tells. `heard` is what a GTM has said last: the caller keeps it from call to call,
- * and it holds while none lives. Both take NOTE_MAX_BYTES. Errors: -ENOMEM, -EMSGSIZE. */
+/* Packs this member's routes into the empty `out`, which stays empty for a local member without a
+ * reporter's record. `last_targets` caches the latest GTM record between calls, and applies while
+ * no GTM is alive. Both buffers need GOSSIP_RECORD_MAX_BYTES. Errors: -ENOMEM, -EMSGSIZE. */
 int ways_find(const struct view *view, struct buf *heard, struct buf *out);
-/* In the arena; names are borrowed from the bytes. False: they are none, or the arena is full. */
+/* The result is in `arena`; names point into `bytes`. False: invalid bytes, or a full arena. */
 bool ways_unpack(struct span bytes, const char *region, struct arena *arena, struct ways *ret_ways);
-/* Keeps at most so many of its edges: others for another seed, and mostly the same ones when edges
- * come and go. */
+/* Keeps at most `max_edges`, chosen by rendezvous hashing: the subset depends on the seed, and
+ * changes little when edges come and go. */
 void ways_narrow(struct ways_region *region, size_t max_edges, uint64_t seed);

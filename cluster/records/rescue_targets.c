@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rescue_targets: the note's bytes. Protocol buffers would take twice the room that a fact has.
+ * rescue_targets: the record has its own encoding, because protobuf would need twice a fact's
+ * size.
  *
- *     note    regions: names, services: names, u16 n, n rows; what follows is a later version's
- *     names   u16 n, n times a name and a NUL
- *     row     u16 service, u8 region, u8 DRAINED | forward << 2 | n, n targets
- *     target  u8 region, u16 room: 4 bits that say how far the other 12 are shifted
+ *     record   regions: names, services: names, u16 n, n rows; later versions may append
+ *     names    u16 n, n times a name and a NUL
+ *     row      u16 service, u8 region, u8 DRAINED | forward << 2 | n, n targets
+ *     target   u8 region, u16 capacity: a 4-bit shift and a 12-bit value
  */
 #include "cluster/records/rescue_targets.h"
 
@@ -29,9 +30,9 @@ struct names {
 	size_t n_slots;
 };
 
-/* --- writing -------------------------------------------------------------------------------- */
+/* ---- encoding ---- */
 
-/* One that is new is added. */
+/* Adds the name if it is new. */
 static size_t number_of(struct names *names, const char *name)
 {
 	size_t slot = hash_fixed(span_str(name), 0) % names->n_slots;
@@ -115,7 +116,7 @@ int rescue_pack(const struct rescue_row *rows, size_t n, struct buf *out)
 	return failed ? err_new(-ENOMEM) : 0;
 }
 
-/* --- reading -------------------------------------------------------------------------------- */
+/* ---- decoding ---- */
 
 static struct names read_names(struct cursor *c, struct arena *arena)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rescue_targets: where a region takes the requests that it cannot serve, as GTMs tell the edges
- * (NOTE_RESCUE). They say it ahead of any need. Pure; any thread.
+ * rescue_targets: the gossip record in which GTMs list where each region forwards the requests that
+ * it cannot serve (RECORD_RESCUE_TARGETS). It is published before any failure. Pure; any thread.
  */
 #pragma once
 
@@ -14,21 +14,21 @@ enum { RESCUE_MAX_TARGETS = 3, RESCUE_FORWARD_ALL = 31 };
 
 struct rescue_row {
 	const char *service, *region;
-	bool is_drained; /* an operator has taken the region out: it is to serve none itself */
+	bool is_drained; /* an operator drained the region, so it must serve no request itself */
 	struct rescue_target {
 		const char *region;
-		uint32_t room_rps;     /* for all edges of the asking region together */
-	} targets[RESCUE_MAX_TARGETS]; /* the best first */
+		uint32_t room_rps;     /* shared by all edges of the forwarding region */
+	} targets[RESCUE_MAX_TARGETS]; /* best first */
 	size_t n_targets;
-	/* Its requests fail: forward this many of RESCUE_FORWARD_ALL without trying an origin. */
+	/* While requests fail: forward this many of RESCUE_FORWARD_ALL without trying an origin. */
 	uint8_t forward;
 };
 
-/* A GTM's note, behind what `out` holds: each name once, and 4 bytes a row and 3 a target. A room
- * above 4,095 is rounded down to 12 bits. Errors: -ENOMEM, -EMSGSIZE (more than NOTE_MAX_BYTES, or
- * than 255 regions). */
+/* Appends a GTM's record to `out`: each name once, 4 bytes per row and 3 per target. A capacity
+ * above 4,095 is rounded down to 12 significant bits. Errors: -ENOMEM, -EMSGSIZE (over
+ * GOSSIP_RECORD_MAX_BYTES or 255 regions). */
 int rescue_pack(const struct rescue_row *rows, size_t n, struct buf *out);
-/* The rows of one region, in the arena; their names are borrowed from the note. False: it is no
- * such note, or the arena is full. */
+/* Decodes one region's rows into `arena`; their names point into the record. Returns false if the
+ * record is invalid or the arena is full. */
 bool rescue_unpack(struct span note, const char *region, struct arena *arena,
 		   struct rescue_row **ret_rows, size_t *ret_n);

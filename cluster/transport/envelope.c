@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * envelope: headers, keys and the replay window. Nothing in here knows what is inside a packet, or
- * when one is sent.
+ * envelope: headers, key derivation and the replay window, independent of content and timing.
  */
 #include "cluster/transport/envelope.h"
 
@@ -85,7 +84,7 @@ void seal_write_header(const struct seal_header *header, uint8_t at[SEAL_HEADER_
 	write_uint(at + 22, header->counter, 6);
 }
 
-/* The key of one kind of packet, one sender, one session. */
+/* Derives the key for one packet kind, sender and session. */
 static int group_aead(const struct keyring_secret *secret, const struct seal_header *header,
 		      struct aead **ret_aead)
 {
@@ -157,7 +156,7 @@ bool replay_window_has(const struct replay_window *window, uint64_t counter)
 
 void replay_window_mark(struct replay_window *window, uint64_t counter)
 {
-	/* What the window slides over was not seen; past its whole width nothing was. */
+	/* Clears the bits that the window slides over, all at once after a long jump. */
 	if (counter >= window->next && counter - window->next >= SEAL_REPLAY_WINDOW) {
 		memset(window->bits, 0, sizeof(window->bits));
 		window->next = counter;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * handshake: one packet each way, both of the same form, told apart by what their signatures cover.
+ * handshake: HELLO and WELCOME have the same format, and differ in what their signatures cover.
  */
 #include "cluster/transport/handshake.h"
 
@@ -11,7 +11,7 @@
 
 enum {
 	PLAIN_BYTES = HANDSHAKE_BYTES - SEAL_OVERHEAD_BYTES,
-	/* The content's length stands before it; behind it are zeros. */
+	/* The content follows its 2-byte length, and is padded with zeros. */
 	CONTENT_MAX_BYTES = PLAIN_BYTES - 2,
 	TO_SIGN_MAX_BYTES = 32 + KEYRING_TAG_BYTES + MEMBER_ID_BYTES + SEAL_SESSION_BYTES +
 			    CRYPTO_KEY_BYTES + CRYPTO_HASH_BYTES,
@@ -46,7 +46,7 @@ const char *handshake_outcome_name(enum handshake_outcome outcome)
 	UNREACHABLE();
 }
 
-/* `answers`: the HELLO that a WELCOME answers; empty for a HELLO. */
+/* For a WELCOME, `hello` is the HELLO that it answers. For a HELLO it is empty. */
 static int bytes_to_sign(const struct seal_header *header, struct span ephemeral,
 			 struct span answers, uint8_t at[TO_SIGN_MAX_BYTES], size_t *ret_len)
 {
@@ -110,7 +110,7 @@ static int outcome_of_seal(int outcome)
 	return HANDSHAKE_MALFORMED;
 }
 
-/* A packet from outside, its header read. */
+/* An untrusted packet and its parsed header. */
 struct incoming {
 	const struct seal_header *header;
 	struct span packet;
@@ -160,7 +160,6 @@ static int open_seal(const struct handshake_self *self, const struct incoming *i
 	return r < 0 ? err_pass(r) : r == SEAL_OK ? HANDSHAKE_OK : outcome_of_seal(r);
 }
 
-/* Opens the packet and checks all that it says. */
 static int open_packet(const struct handshake_self *self, const struct incoming *in,
 		       uint8_t ret_ephemeral[CRYPTO_KEY_BYTES], struct proven_member *ret_other)
 {
@@ -191,7 +190,7 @@ struct agreement {
 	struct member_id initiator, responder;
 };
 
-/* Whoever changed a byte of either packet gets another key than the two have. */
+/* The keys depend on a hash of both packets, so tampering with either gives different keys. */
 static int agree(const struct handshake_self *self, const struct agreement *with,
 		 struct session *session)
 {
@@ -262,8 +261,8 @@ int handshake_begin(const struct handshake_self *self, size_t nth, struct handsh
 	return r < 0 ? err_pass(r) : 0;
 }
 
-/* The same HELLO may come twice, with our first answer forgotten between: so the WELCOME's counter,
- * its nonce, is drawn. */
+/* The WELCOME's counter (its nonce) is random, because the same HELLO may arrive again after the
+ * first answer was forgotten. */
 static int draw_counter(uint64_t *ret_counter)
 {
 	uint64_t drawn;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reject: outcomes of the envelope and the handshake, as reasons.
+ * reject: maps envelope and handshake outcomes to reject reasons.
  */
 #include "cluster/transport/reject.h"
 

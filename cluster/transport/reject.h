@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reject: why something from outside was dropped: one list for counters and log lines.
+ * reject: the reasons for dropping a packet or connection, as used in metrics and logs.
  */
 #pragma once
 
@@ -16,7 +16,7 @@ enum reject {
 /* clang-format on */
 
 const char *reject_word(enum reject reject);
-enum reject reject_of_seal(int outcome);      /* not of SEAL_OK */
-enum reject reject_of_handshake(int outcome); /* not of HANDSHAKE_OK */
-/* What the one who greeted may be told; 0: nothing. */
+enum reject reject_of_seal(int outcome);      /* for a failure only */
+enum reject reject_of_handshake(int outcome); /* for a failure only */
+/* Returns the enum envelope_hint to send to the initiator, or 0 for none. */
 int reject_hint(enum reject reject);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * seeds: one question a name; when all are answered, all is told at once.
+ * seeds: resolves all names in parallel, and reports the addresses once every query has ended.
  */
 #include "cluster/transport/seeds.h"
 
@@ -101,7 +101,7 @@ static void on_resolved(const struct resolved *resolved, void *arg)
 		finish(seeds);
 }
 
-/* "host:port": the port is checked where the configuration is read; here a bad one is a failure. */
+/* The configuration check validates "host:port". Here an invalid one counts as a failed query. */
 static int ask(struct seeds *seeds, struct seed *seed)
 {
 	const char *colon = strrchr(seed->text, ':');
@@ -121,7 +121,7 @@ static void on_timer(void *arg)
 	struct seeds *seeds = OBJ_CAST(struct seeds, arg, SEEDS_KIND);
 
 	seeds->n_addrs = seeds->n_failed = 0;
-	seeds->n_waiting = 1; /* ourselves, until all are asked */
+	seeds->n_waiting = 1; /* held until all queries have started */
 	for (size_t i = 0; i < seeds->n; i++) {
 		struct addr addr;
 

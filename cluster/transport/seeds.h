@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * seeds: the members to ask at the start, by name or address. Names are asked for again, soon while
- * one has failed, now and then later: addresses change. The cluster's thread.
+ * seeds: resolves the seed members of `cluster.join`. Names are resolved again periodically,
+ * because addresses change, and sooner after a failure. Cluster thread only.
  */
 #pragma once
 
@@ -12,11 +12,11 @@ struct seeds;
 
 enum { SEEDS_MAX_ADDRS = 64 };
 
-/* All that are known now; borrowed for the call. */
+/* Receives all current addresses, which are valid during the call. */
 typedef void (*seeds_fn)(const struct addr *addrs, size_t n, void *arg);
 
-/* `join` ("host:port", "[::1]:7946") is borrowed. fn runs in later turns, when what is known has
- * changed. Errors: -ENOMEM, -EIO. */
+/* `join` ("host:port", "[::1]:7946") is borrowed. fn runs in a later loop iteration, whenever the
+ * addresses change. Errors: -ENOMEM, -EIO. */
 int seeds_new(struct loop *loop, const char *const *join, size_t n_join, seeds_fn fn, void *arg,
 	      struct seeds **ret_seeds);
 void seeds_free(struct seeds *seeds); /* NULL is fine */

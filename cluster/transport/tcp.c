@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp: which lines there are: accepted, dialled, kept. What happens on one is in tcp_conn.c.
+ * tcp: accepts, opens, watches and expires connections. tcp_conn.c runs each connection.
  */
 #include "cluster/transport/tcp_priv.h"
 #include "core/base/error.h"
 #include "core/log/log.h"
 
 enum {
-	QUIET_MS = 60000, /* then a kept line says that it is there */
+	QUIET_MS = 60000, /* a watched connection then sends an empty frame */
 	ACCEPTS_A_TURN = 16,
 	REDIAL_MOST_MS = 5000,
 };
@@ -40,20 +40,20 @@ static void on_reaper(void *arg)
 		TAILQ_REMOVE(&tcp->ended, line, entry);
 		line_free(line);
 	}
-	/* What is to be kept and has just ended is dialled again at once: that dial tells why. */
+	/* A closed watched connection reconnects at once, which shows whether the peer is dead. */
 	dial_kept(tcp);
 }
 
-/* --- accepting and dialling ----------------------------------------------------------------- */
+/* ---- accepting and connecting ---- */
 
-/* Of one network: IPv6 gives everybody a /64. */
+/* Compares IPv6 addresses by their /64, because one host can have all of it. */
 static bool same_net(const struct tcp_line *a, const struct tcp_line *b)
 {
 	return span_eq(span_first(addr_ip(&a->addr), 8), span_first(addr_ip(&b->addr), 8));
 }
 
-/* When all places of strangers are taken, the oldest goes of those who have the most: so whoever
- * opens lines and says nothing is only in his own way. */
+/* At the limit of unauthenticated connections, closes the oldest of the network that has the most.
+ * A client that opens silent connections therefore only displaces its own. */
 static void make_room(struct tcp *tcp)
 {
 	struct tcp_line *strangers[TCP_MAX_STRANGERS], *line, *worst = NULL;
@@ -108,7 +108,7 @@ static void on_listener(void *arg)
 				 SOCK_NONBLOCK | SOCK_CLOEXEC);
 
 		if (fd < 0) {
-			if (errno == EINVAL) /* parked: until the next tick */
+			if (errno == EINVAL) /* shut down by a drill; retry at the next tick */
 				loop_io_stop(&tcp->listener);
 			else if (errno != EAGAIN && errno != ECONNABORTED && errno != EINTR)
 				LOG_WARN("cluster.accept_failed", kv_err(-errno));
@@ -144,7 +144,7 @@ int tcp_dial(struct tcp *tcp, const struct member_id *to, const struct addr *add
 	return 0;
 }
 
-/* A line that stands, else one that is on its way, with this member. */
+/* Prefers an open connection to one that is still connecting. */
 static struct tcp_line *line_with(struct tcp *tcp, const struct member_id *id)
 {
 	struct tcp_line *line, *best = NULL;
@@ -243,7 +243,7 @@ static void tend(struct tcp_line *line)
 	mono_t now = loop_now(line->tcp->loop);
 
 	if (line->state != LINE_OPEN)
-		return; /* the conn's deadline watches it */
+		return; /* the handshake deadline applies */
 	if (loop_wall_s(line->tcp->loop) > line->certificate.not_after_s) {
 		line_reject(line, REJECT_CERTIFICATE);
 		return;

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp: lines between members: for messages that do not fit a datagram, for members that datagrams
- * do not reach, and to learn at once that a process has died. A line has a handshake and a session
- * of its own; its frames are envelopes with their length (4 bytes) before them.
+ * tcp: TCP connections between members. They carry messages too large for a datagram, reach members
+ * that UDP does not, and detect a dead process at once. Each has its own handshake and session. A
+ * frame is a 4-byte length and an envelope.
  *
- * A few lines are *kept* open for nothing but their end: a killed process's kernel closes them, the
- * dial that follows is refused, and so we know. The cluster's thread.
+ * A few *watched* connections stay open only to detect a crash: the kernel closes them when the
+ * peer is killed, and then refuses the reconnect. Cluster thread only.
  */
 #pragma once
 
@@ -14,28 +14,28 @@
 #include "core/event/loop.h"
 
 enum {
-	TCP_MAX_PLAIN_BYTES = SWIM_MAX_STREAM_BYTES, /* opens in well under a millisecond */
+	TCP_MAX_PLAIN_BYTES = SWIM_MAX_STREAM_BYTES, /* decrypts in well under 1 ms */
 	TCP_MAX_LINES = 1024,
-	TCP_MAX_STRANGERS = 64, /* accepted, and not proven yet */
+	TCP_MAX_STRANGERS = 64, /* accepted, but not yet authenticated */
 	TCP_MAX_KEPT = 16,
 	TCP_TICK_MS = 50,
 };
 
 enum tcp_loss {
-	TCP_REFUSED = 1, /* nobody listens there: the process is gone */
+	TCP_REFUSED = 1, /* nothing listens there: the process is gone */
 	TCP_RESET = 2,
 	TCP_CLOSED = 3,
 	TCP_TIMED_OUT = 4, /* or unreachable */
-	TCP_REJECTED = 5,  /* one of us did not like the other's handshake or bytes */
+	TCP_REJECTED = 5,  /* one side rejected the other's handshake or data */
 };
 const char *tcp_loss_name(enum tcp_loss loss);
 
-/* As struct links_out, for lines. None may free the tcp. */
+/* The callbacks, as in struct udp_sessions_ops. None may free the transport. */
 struct tcp_out {
 	void (*deliver)(void *arg, const struct member_id *from, const struct addr *addr,
 			struct span plain);
 	void (*met)(void *arg, const struct proven_member *other, const struct addr *addr);
-	/* A line with a member that we knew, or dialled as, that member. */
+	/* A connection to a known or expected member has ended. */
 	void (*lost)(void *arg, const struct member_id *id, const struct addr *addr,
 		     enum tcp_loss why);
 	void (*refused)(void *arg, const struct addr *by, enum seal_hint why);
@@ -44,30 +44,30 @@ struct tcp_out {
 
 struct tcp;
 
-/* `listen_fd` is the registry's. `self` and `out` are borrowed. Errors: -ENOMEM. */
+/* The socket registry owns `listen_fd`. `self` and `ops` are borrowed. Errors: -ENOMEM. */
 int tcp_new(struct loop *loop, const struct handshake_self *self, int listen_fd,
 	    const struct tcp_out *out, void *arg, struct tcp **ret_tcp);
-void tcp_free(struct tcp *tcp); /* closes all lines without a word to `out`; NULL is fine */
+void tcp_free(struct tcp *tcp); /* closes all connections without callbacks; NULL is fine */
 
-/* Over a line that stands with this member, else a new one to the address. `to` NULL: whoever is
- * there, over the line that was dialled there if there is one. What cannot be sent is dropped, and
- * `lost` says so. Errors: -ENOMEM, -EMSGSIZE, -EBUSY (too many lines, or too much waits in it),
- * those of connecting. */
+/* Sends over a connection to the member, or opens one to `addr`. If `to` is NULL, any member at
+ * `addr` will do, and an outgoing connection there is reused. Undeliverable data is dropped and
+ * `lost` is called. Errors: -ENOMEM, -EMSGSIZE, -EBUSY (too many connections, or too much queued
+ * data), and connect errors. */
 int tcp_send(struct tcp *tcp, const struct member_id *to, const struct addr *addr,
 	     struct span plain);
 
-/* As he has proven it on a line that stands, in whatever group he is; NULL: none stands. */
+/* Returns the member's certificate from an open connection, whatever its group, or NULL. */
 const struct certificate *tcp_certificate(const struct tcp *tcp, const struct member_id *member);
 
 struct tcp_keep {
 	struct member_id id;
 	struct addr addr;
 };
-/* These lines are to be kept from now on (at most TCP_MAX_KEPT), and no others. */
+/* Replaces the set of watched members (at most TCP_MAX_WATCHED). */
 void tcp_keep(struct tcp *tcp, const struct tcp_keep *keep, size_t n);
-/* Closes all lines with that member, without a word to `out`. */
+/* Closes all connections to the member, without callbacks. */
 void tcp_forget(struct tcp *tcp, const struct member_id *member);
-/* True: closes all lines likewise, and keeps none until it is called with false. */
+/* True closes all connections without callbacks, and watches none until a call with false. */
 void tcp_hang_up(struct tcp *tcp, bool hangs_up);
-/* Dials what is to be kept, closes what is idle. Every TCP_TICK_MS or so. */
+/* Connects to watched members and closes idle connections. Call about every TCP_TICK_MS. */
 void tcp_tick(struct tcp *tcp);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp_conn: what happens on one line. Who dials goes from DIAL to GREET (waits for a WELCOME) and
- * OPEN; who accepts from AWAIT (a HELLO) to PROVE and OPEN: a HELLO may be a recording, so the
- * first frame under the session's keys is waited for, and before it the line is nobody's. A line
- * that has ended is freed at the end of the turn, for its owner may be in the middle of reading
- * from it.
+ * tcp_conn: the handshake and framing of one connection between members. An outgoing connection
+ * passes through CONNECTING, AWAIT_WELCOME and OPEN; an accepted one through AWAIT_HELLO,
+ * AWAIT_DATA and OPEN. A HELLO may be a replay, so the peer is unauthenticated until its first data
+ * frame. A closed connection is freed after the loop iteration, as a caller may still be reading
+ * it.
  */
 #include "cluster/transport/tcp_priv.h"
 #include "core/base/cursor.h"
@@ -16,12 +16,12 @@ enum {
 	READ_BYTES = 16 * 1024,
 	READS_A_TURN = 16,
 	OUT_MAX_BYTES = 2 * (FRAME_PREFIX_BYTES + FRAME_MAX_BYTES),
-	SMALL_BUF_BYTES = 64 * 1024, /* an idle line keeps no more */
+	SMALL_BUF_BYTES = 64 * 1024, /* an idle connection frees a larger buffer */
 	HANDSHAKE_MS = 3000,
-	FRAME_MS = 10000,                 /* until a frame that has begun is whole, or moves on */
-	UNUSED_MS = LINE_IDLE_MS - 10000, /* the other end's time may be over first */
+	FRAME_MS = 10000,                 /* to receive the rest of a frame */
+	UNUSED_MS = LINE_IDLE_MS - 10000, /* the peer's idle timer may fire first */
 	ANSWERS_A_TURN = 4,
-	MAX_OF_A_MEMBER = 8, /* accepted; two are usual */
+	MAX_OF_A_MEMBER = 8, /* accepted connections; two are usual */
 	REDIAL_FIRST_MS = 500,
 	REDIAL_MOST_MS = 5000,
 };
@@ -40,7 +40,7 @@ const struct conn_events line_events = {
 	.on_failed = on_failed,
 };
 
-/* --- birth and death ------------------------------------------------------------------------ */
+/* ---- life cycle ---- */
 
 struct tcp_line *line_new(struct tcp *tcp, const struct addr *addr)
 {
@@ -83,8 +83,8 @@ void line_close(struct tcp_line *line)
 	loop_defer(tcp->loop, &tcp->reaper);
 }
 
-/* One end closes an idle line first. If the other took that for a loss, it would ask by TCP, and no
- * line would ever go. */
+/* One end closes an idle connection first. If the other end reported that as a loss, it would probe
+ * over TCP, and no connection would ever expire. */
 static bool is_unused(const struct tcp_line *line)
 {
 	mono_t used_at = mono_max(line->said_at, line->heard_at);
@@ -118,7 +118,7 @@ void line_reject(struct tcp_line *line, enum reject why)
 	line_end(line, TCP_REJECTED);
 }
 
-/* --- writing -------------------------------------------------------------------------------- */
+/* ---- writing ---- */
 
 static void shrink(struct buf *buf)
 {
@@ -158,7 +158,7 @@ static void add_frame(struct buf *buf, struct span frame)
 	buf_add(buf, frame);
 }
 
-/* Bytes stay in `out` until line_flush(). */
+/* The bytes stay in `out` until tcp_conn_flush(). */
 static int add_sealed(struct tcp_line *line, struct span plain)
 {
 	size_t len = SEAL_OVERHEAD_BYTES + plain.len;
@@ -199,7 +199,7 @@ int line_say(struct tcp_line *line, struct span plain)
 	return r < 0 ? err_pass(r) : 0;
 }
 
-/* A member that opens one line after the other loses the oldest: none can take all places. */
+/* Closes a member's oldest connection beyond its limit, so that it cannot take all slots. */
 static void thin_out(const struct tcp_line *newest)
 {
 	struct tcp_line *line, *oldest = NULL;
@@ -217,8 +217,8 @@ static void thin_out(const struct tcp_line *newest)
 		line_close(oldest);
 }
 
-/* What waited goes out under the new session; if nothing did, an empty frame, for the other waits
- * for a proof. */
+/* Encrypts the queued messages. If there are none, the initiator sends an empty frame, because the
+ * responder waits for one to authenticate it. */
 static void line_opened(struct tcp_line *line, const struct proven_member *other)
 {
 	struct cursor cursor = cursor_over(buf_span(&line->waiting));
@@ -244,7 +244,7 @@ static void line_opened(struct tcp_line *line, const struct proven_member *other
 	shrink(&line->waiting);
 }
 
-/* --- reading -------------------------------------------------------------------------------- */
+/* ---- reading ---- */
 
 static void say_hint(struct tcp_line *line, const struct seal_header *hello, enum seal_hint why)
 {
@@ -317,14 +317,14 @@ static void on_welcome(struct tcp_line *line, const struct seal_header *header, 
 	}
 	handshake_wipe(&line->handshake);
 	if (line->knows_id && !member_id_equal(&line->id, &other.certificate.id)) {
-		line_end(line, TCP_REJECTED); /* another lives there now */
+		line_end(line, TCP_REJECTED); /* another member has that address now */
 		return;
 	}
 	line_opened(line, &other);
 	line_flush(line);
 }
 
-/* As in udp_session.c: another of our secrets may be one of theirs. What waits goes with it. */
+/* Reconnects with the next secret, which the peer may have, and moves the queued messages over. */
 static bool dial_otherwise(struct tcp_line *line)
 {
 	struct tcp_line *next;
@@ -376,7 +376,7 @@ static void on_data(struct tcp_line *line, const struct seal_header *header, str
 		line_opened(line, line->other);
 	if (r != SEAL_OK)
 		line_reject(line, reject_of_seal(r));
-	else if (len > 0) /* empty: only to say that it is there */
+	else if (len > 0) /* an empty frame is a keep-alive */
 		tcp->out->deliver(tcp->arg, &line->id, &line->addr, span_of(plain, len));
 	free(plain);
 }
@@ -401,7 +401,6 @@ static void on_frame(struct tcp_line *line, struct span packet)
 		line_reject(line, REJECT_MALFORMED);
 }
 
-/* All frames that are whole. */
 static void take_frames(struct tcp_line *line)
 {
 	while (line->state != LINE_ENDED) {
@@ -443,7 +442,7 @@ static enum tcp_loss loss_of(const struct conn *conn)
 	return strcmp(reason, "reset") == 0 ? TCP_RESET : TCP_TIMED_OUT;
 }
 
-/* A stranger's HELLO costs some operations on curves: a few a turn, the rest in the next. */
+/* A HELLO costs several curve operations, so each loop iteration answers only a few. */
 static bool may_answer(struct tcp *tcp)
 {
 	mono_t now = loop_now(tcp->loop);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp_priv: a line from inside, for tcp.c (which lines there are) and tcp_conn.c (what happens on
- * one).
+ * tcp_priv: state shared by tcp.c (the set of connections) and tcp_conn.c (one connection).
  */
 #pragma once
 
@@ -12,7 +11,7 @@
 #define TCP_KIND  OBJ_KIND('c', 't', 'c', 'p')
 #define LINE_KIND OBJ_KIND('l', 'i', 'n', 'e')
 
-enum { LINE_IDLE_MS = 180000 }; /* then it is closed */
+enum { LINE_IDLE_MS = 180000 }; /* an idle connection is closed after this */
 
 enum line_state { LINE_DIAL, LINE_AWAIT, LINE_GREET, LINE_PROVE, LINE_OPEN, LINE_ENDED };
 
@@ -24,16 +23,16 @@ struct tcp_line {
 	struct conn *conn; /* NULL once it has ended */
 	struct addr addr;
 	bool dialled;
-	bool knows_id; /* `id`: as proven, or as we expect */
+	bool knows_id; /* `id` is authenticated or expected */
 	bool kept;
-	struct member_id id;            /* zeros: nobody's */
-	struct certificate certificate; /* OPEN: the other's */
-	struct handshake handshake;     /* dialled: until OPEN */
-	size_t nth_secret;              /* that it is under */
+	struct member_id id;            /* zeros: unknown */
+	struct certificate certificate; /* the peer's, once open */
+	struct handshake handshake;     /* outgoing only, until open */
+	size_t nth_secret;              /* the secret that the HELLO uses */
 	struct session session;
-	struct proven_member *other; /* PROVE: who it is, if it has the session's key; owned */
+	struct proven_member *other; /* owned; the peer, not trusted before its first data frame */
 	struct buf in, out;
-	struct buf waiting; /* frames' contents, with prefixes, until OPEN */
+	struct buf waiting; /* length-prefixed messages, until open */
 	mono_t said_at, heard_at, frame_at;
 };
 
@@ -56,33 +55,31 @@ struct tcp {
 	size_t n_lines;
 	struct kept kept[TCP_MAX_KEPT];
 	size_t n_kept;
-	mono_t answered_at; /* the turn in which n_answered were */
+	mono_t answered_at; /* the loop iteration that n_answered counts */
 	unsigned n_answered;
 	struct greeted greeted;
-	int64_t answers_ns; /* of limit_rate_take() */
+	int64_t answers_ns; /* state of limit_rate_take() */
 };
 
-/* Accepted, and not proven to be anybody. */
+/* True for an accepted connection that is not yet authenticated. */
 static inline bool line_is_strange(const struct tcp_line *line)
 {
 	return line->state == LINE_AWAIT || line->state == LINE_PROVE;
 }
 
-/* A new line, on its way; `to` NULL: whoever is there. Errors: -EBUSY, -ENOMEM, those of
- * connecting. */
+/* Starts connecting; `to` NULL accepts any member. Errors: -EBUSY, -ENOMEM, connect errors. */
 int tcp_dial(struct tcp *tcp, const struct member_id *to, const struct addr *addr,
 	     struct tcp_line **ret_line);
-/* In state LINE_DIAL, in the list; the caller gives it its conn. NULL: out of memory. */
+/* Adds a connection in state TCP_CONNECTING; the caller sets `stream`. NULL: out of memory. */
 struct tcp_line *line_new(struct tcp *tcp, const struct addr *addr);
 void line_free(struct tcp_line *line);
-/* It is still good to look at until the end of the turn. */
+/* The struct stays readable until the end of the loop iteration. */
 void line_close(struct tcp_line *line);
-/* The same, for something that came. */
+/* Closes because of invalid input, and calls `rejected` and `lost`. */
 void line_reject(struct tcp_line *line, enum reject why);
-/* The same, and tells what was lost. */
+/* Closes, and calls `lost` if the peer is known. */
 void line_end(struct tcp_line *line, enum tcp_loss why);
-/* Sends, or keeps until the line stands. Errors: -EBUSY, -EIO. */
+/* Sends, or queues until the connection is open. Errors: -EBUSY, -EIO. */
 int line_say(struct tcp_line *line, struct span plain);
-/* Sets the conn's deadline for what the line waits for. */
 void line_watch(struct tcp_line *line);
 extern const struct conn_events line_events;

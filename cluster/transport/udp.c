@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * udp: recvmmsg into one block of buffers. A turn ends after 64 packets or two milliseconds of
- * work; the socket is level-triggered, so the rest comes with the next turn.
+ * udp: reads with recvmmsg(). A loop iteration handles at most 64 packets or 2 ms of work; the
+ * socket is level-triggered, so the next iteration gets the rest.
  */
 #include "cluster/transport/udp.h"
 
@@ -16,13 +16,13 @@ enum {
 	BATCH = 16,
 	PACKETS_A_TURN = 64,
 	TURN_US = 2000,
-	SLOT_BYTES = SEAL_MAX_DATAGRAM_BYTES + 1, /* one more: too long is noticed, not cut */
+	SLOT_BYTES = SEAL_MAX_DATAGRAM_BYTES + 1, /* one more, to detect oversized packets */
 };
 
 struct udp {
 	uint32_t kind;
 	struct loop_io io;
-	struct loop_task more; /* hands out what is left, in the next turn */
+	struct loop_task more; /* delivers the rest of a batch in the next iteration */
 	int n_read, next;
 	const struct udp_out *out;
 	void *arg;
@@ -46,7 +46,8 @@ static bool receive_batch(struct udp *udp)
 					 .msg_controllen = sizeof(udp->stamps[i]) };
 	}
 	int n = recvmmsg(udp->io.fd, udp->messages, BATCH, MSG_DONTWAIT, NULL);
-	/* ECONNREFUSED and its like are ICMP's answers to what we sent: the probes will tell. */
+	/* Errors such as ECONNREFUSED are ICMP replies to earlier sends; probes detect those
+	 * failures. */
 	if (n < 0 && (errno == EBADF || errno == ENOTSOCK || errno == ENOMEM))
 		LOG_WARN("cluster.receive_failed", kv_err(-errno));
 	udp->next = 0;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * udp: the gossip socket. Reads in batches, a few a turn, so that no flood keeps the cluster's
- * thread from its timers; sends at once, and drops what the kernel does not take: gossip is said
- * again.
+ * udp: the gossip socket. It reads a few batches per loop iteration, so a flood cannot starve the
+ * cluster thread's timers. It drops what the kernel cannot send at once, since gossip repeats.
  */
 #pragma once
 
@@ -12,13 +11,14 @@
 struct udp;
 
 struct udp_out {
-	/* `packet` is valid during the call. Longer ones than SEAL_MAX_DATAGRAM_BYTES come with a
-	 * length that says so. `waited_ms`: since it came; by the wall clock, so
-	 * wrong for those that waited while it was set. */
+	/* `packet` is valid during the call. An oversized one has a length above
+	 * ENVELOPE_MAX_DATAGRAM_BYTES. `waited_ms` is the time since its arrival by the wall clock,
+	 * so it is wrong if the clock was stepped meanwhile. */
 	void (*received)(void *arg, const struct addr *from, struct span packet, int64_t waited_ms);
 };
 
-/* `fd` is the registry's: non-blocking, bound. Errors: -ENOMEM, setsockopt()'s. */
+/* The socket registry owns `fd`, which is non-blocking and bound. Errors: -ENOMEM, setsockopt()'s.
+ */
 int udp_new(struct loop *loop, int fd, const struct udp_out *out, void *arg, struct udp **ret_udp);
 void udp_free(struct udp *udp); /* NULL is fine */
 /* Errors: -EAGAIN, -ENOBUFS, -ENETUNREACH, … */

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * udp_session: three tables. A *link* is a member with whom a session stands; it keeps the session
- * before, too, for what is still on its way. A *greeting* is a HELLO of ours that waits for its
- * WELCOME. A *pending* session is one that we answered and that counts once a packet under its keys
- * came: until then the HELLO may have been a recording. Everything a stranger can make grow has a
- * limit, and he is never sent more than he sent.
+ * udp_session: keeps three tables. An established session also keeps its previous keys, for packets
+ * in flight. An outgoing handshake is a HELLO that awaits its WELCOME. A pending session answers a
+ * HELLO that may be a replay, so it only counts after its first data packet. Unauthenticated
+ * senders get bounded state, rate-limited replies, and never more bytes than they sent.
  */
 #include "cluster/transport/udp_session_priv.h"
 #include "core/base/error.h"
@@ -12,7 +11,7 @@
 enum {
 	HELLO_FIRST_WAIT_MS = 100, /* doubled with each try */
 	HELLO_MAX_TRIES = 5,
-	HELLO_OVERDUE_MS = 1000, /* all tries last 3.1 s, and the answer may wait as long as this */
+	HELLO_OVERDUE_MS = 1000, /* all tries take 3.1 s, and the answer may queue as long again */
 	TWIN_MOVES = 5,
 	LINK_IDLE_MS = 10 * 60 * 1000,
 };
@@ -81,7 +80,6 @@ static struct link *link_find(struct links *links, const struct member_id *id)
 	return link;
 }
 
-/* The least recently used one goes when all places are taken. */
 static void make_room(struct links *links)
 {
 	struct link *link, *next, *oldest = NULL;
@@ -95,7 +93,7 @@ static void make_room(struct links *links)
 	link_drop(links, oldest);
 }
 
-/* The session is moved, also on failure. */
+/* Takes ownership of the session, even on failure. */
 static struct link *link_adopt(struct links *links, mono_t now, struct session *session,
 			       const struct proven_member *other, const struct addr *addr)
 {
@@ -137,7 +135,7 @@ static int link_send(struct links *links, struct link *link, const struct addr *
 	return 0;
 }
 
-/* --- our greetings -------------------------------------------------------------------------- */
+/* ---- outgoing handshakes ---- */
 
 static void addr_key(const struct addr *addr, uint8_t key[ADDR_KEY_BYTES])
 {
@@ -245,13 +243,14 @@ static void flush(struct links *links, struct greeting *greeting, struct link *l
 	struct queued *queued;
 
 	if (greeting->expects && !member_id_equal(&greeting->expected, &link->id))
-		return; /* another lives there now: what we had to say was not for it */
+		return; /* another member has that address now; the messages are not for it */
 	STAILQ_FOREACH (queued, &greeting->queue, entry) {
 		if (mono_diff_ms(now, queued->at) <= LINKS_QUEUED_MS)
 			(void)link_send(links, link, &greeting->addr,
 					span_of(queued->bytes, queued->len));
 	}
-	/* The other forgets a session that is not proven soon, and would refuse our next word. */
+	/* The responder drops a session that gets no data soon, and would reject the next message.
+	 */
 	if (link->now.next_counter == first_counter)
 		(void)link_send(links, link, &greeting->addr, SPAN_NONE);
 }
@@ -291,8 +290,8 @@ static void on_welcome(struct links *links, mono_t now, int64_t wall_s, const st
 	greeting_drop(links, greeting);
 }
 
-/* While secrets are changed, or after a split, the other may not have the one that we use, but
- * another of ours. */
+/* Retries with the next secret: during key rotation or after a partition, the peer may have that
+ * one but lack the one in use. */
 static bool greet_otherwise(struct links *links, mono_t now, struct greeting *greeting)
 {
 	if (!keyring_nth(links->self->keyring, greeting->nth_secret + 1) ||
@@ -320,7 +319,7 @@ static void on_hint(struct links *links, mono_t now, const struct addr *from,
 	greeting->told = true;
 }
 
-/* Does it speak of a packet that we sent just now? An old one, recorded, does not. */
+/* True if the RESET names a recently sent packet, which a replayed one does not. */
 static bool reset_is_fresh(const struct link *link, const uint8_t plain[RESET_PLAIN_BYTES])
 {
 	uint64_t counter = 0;
@@ -354,7 +353,8 @@ static void on_reset(struct links *links, mono_t now, const struct addr *from,
 		links_reject(links, from, REJECT_REPLAYED);
 		return;
 	}
-	/* To where we send, not to where this came from: it may have been passed on by anybody. */
+	/* Uses the known address, not the packet's source, because any host could have relayed it.
+	 */
 	if (!greeting_find(links, &link->addr) &&
 	    TABLE_COUNT(links->greetings) < LINKS_MAX_GREETINGS)
 		(void)greeting_begin(links, now, &link->id, &link->addr, &greeting);
@@ -382,8 +382,8 @@ static int open_pending(struct links *links, mono_t now, const struct addr *from
 	return r;
 }
 
-/* Who moves does so once. Two with one key take turns, and may never hear of each other: we answer
- * both in the session of one. */
+/* Detects two hosts with one identity. A member that moves changes address and session once, but
+ * clones alternate. They may never see each other, since both are answered in one session. */
 static bool shows_a_twin(struct link *link, const struct addr *from,
 			 const struct seal_header *header)
 {
@@ -423,7 +423,7 @@ static void on_data(struct links *links, mono_t now, int64_t wall_s, const struc
 	} else {
 		if (link)
 			link->used_at = now;
-		if (packet.len > SEAL_OVERHEAD_BYTES) /* empty: only the proof */
+		if (packet.len > SEAL_OVERHEAD_BYTES) /* an empty packet only authenticates */
 			links->out->deliver(links->arg, &header->sender, from,
 					    span_of(plain, packet.len - SEAL_OVERHEAD_BYTES));
 	}

@@ -59,7 +59,7 @@ static void refuse_hello(struct links *links, mono_t now, const struct addr *fro
 		send_hint(links, now, from, header, (enum seal_hint)hint);
 }
 
-/* May it cost us something? Looked at in the order of what that costs. */
+/* Decides whether a HELLO gets the expensive answer, cheapest check first. */
 static bool worth_an_answer(struct links *links, mono_t now, const struct addr *from,
 			    const struct seal_header *header, struct span packet)
 {
@@ -76,7 +76,7 @@ static bool worth_an_answer(struct links *links, mono_t now, const struct addr *
 	return false;
 }
 
-/* NULL: it was refused, or there is no memory. */
+/* Returns NULL if the HELLO is refused or memory is short. */
 static struct pending *answer(struct links *links, mono_t now, int64_t wall_s,
 			      const struct addr *from, const struct seal_header *header,
 			      struct span packet)

@@ -13,7 +13,7 @@
 
 enum {
 	ADDR_KEY_BYTES = 18,
-	RESET_PLAIN_BYTES = SEAL_SESSION_BYTES + 6, /* the session, and the counter of a packet */
+	RESET_PLAIN_BYTES = SEAL_SESSION_BYTES + 6, /* the session and a packet's counter */
 	RESET_BYTES = SEAL_OVERHEAD_BYTES + RESET_PLAIN_BYTES,
 };
 
@@ -30,9 +30,9 @@ struct greeting {
 	struct addr addr;
 	struct member_id expected;
 	bool expects;
-	bool told; /* that it is refused: once is enough */
+	bool told; /* `refused` was called, which happens only once */
 	struct handshake handshake;
-	size_t nth_secret; /* that it is under */
+	size_t nth_secret; /* the secret that the HELLO uses */
 	unsigned n_tries;
 	mono_t next_at;
 	STAILQ_HEAD(, queued) queue;
@@ -50,13 +50,13 @@ struct pending {
 struct link {
 	UT_hash_handle hh; /* by id */
 	struct member_id id;
-	struct addr addr;           /* where we last sent to, or were greeted from */
-	struct session now, before; /* `before` is zeroed when there is none */
+	struct addr addr;           /* of the last send or handshake */
+	struct session now, before; /* `previous` is zeroed if there is none */
 	int64_t not_after_s;
 	mono_t used_at;
-	struct addr heard_from; /* the last packet, and its session */
+	struct addr heard_from; /* the last packet's source and session */
 	uint8_t heard_in[SEAL_SESSION_BYTES];
-	unsigned n_moves; /* times that both were others than before */
+	unsigned n_moves; /* times that both changed together */
 };
 
 struct links {
@@ -68,10 +68,10 @@ struct links {
 	struct greeting *greetings;
 	TAILQ_HEAD(, pending) pending;
 	size_t n_pending;
-	uint8_t reset_session[SEAL_SESSION_BYTES]; /* of this life: names the key of our resets */
+	uint8_t reset_session[SEAL_SESSION_BYTES]; /* random per process; selects the RESET key */
 	uint64_t reset_counter;
 	struct greeted greeted;
-	int64_t answers_ns, resets_ns, hints_ns; /* of limit_rate_take() */
+	int64_t answers_ns, resets_ns, hints_ns; /* state of limit_rate_take() */
 };
 
 static inline void links_reject(struct links *links, const struct addr *from, enum reject why)
@@ -79,12 +79,11 @@ static inline void links_reject(struct links *links, const struct addr *from, en
 	links->out->rejected(links->arg, from, why);
 }
 
-/* A stranger's HELLO: WELCOME and a pending session, or a hint, or nothing. */
+/* Answers an untrusted HELLO with a WELCOME, a hint or nothing. */
 void links_answer_hello(struct links *links, mono_t now, int64_t wall_s, const struct addr *from,
 			const struct seal_header *header, struct span packet);
-/* "I have no such session", to one who may have outlived our last life. */
+/* Reports an unknown session to a peer, which may have it from before this member's restart. */
 void links_answer_reset(struct links *links, mono_t now, const struct addr *to,
 			const struct seal_header *refused, size_t refused_len);
-/* The session that we answered with, of this packet's sender and session; or NULL. */
 struct pending *links_pending_find(struct links *links, const struct seal_header *header);
 void links_pending_drop(struct links *links, struct pending *pending);
