@@ -5,16 +5,89 @@
  * HELLO that may be a replay, so it only counts after its first data packet. Unauthenticated
  * senders get bounded state, rate-limited replies, and never more bytes than they sent.
  */
-#include "cluster/transport/udp_session_priv.h"
+#include "cluster/transport/udp_session.h"
+
 #include "core/base/error.h"
+#include "core/base/gcra.h"
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
+
+#define LINKS_KIND OBJ_KIND('l', 'n', 'k', 's')
 
 enum {
+	ADDR_KEY_BYTES = 18,
+	RESET_PLAIN_BYTES = SEAL_SESSION_BYTES + 6, /* the session and a packet's counter */
+	RESET_BYTES = SEAL_OVERHEAD_BYTES + RESET_PLAIN_BYTES,
 	HELLO_FIRST_WAIT_MS = 100, /* doubled with each try */
 	HELLO_MAX_TRIES = 5,
 	HELLO_OVERDUE_MS = 1000, /* all tries take 3.1 s, and the answer may queue as long again */
 	TWIN_MOVES = 5,
 	LINK_IDLE_MS = 10 * 60 * 1000,
+	PENDING_MS = 5000,
+	NS_PER_S = 1000000000,
 };
+
+struct queued {
+	STAILQ_ENTRY(queued) entry;
+	mono_t at;
+	size_t len;
+	uint8_t bytes[];
+};
+
+struct greeting {
+	UT_hash_handle hh; /* by key */
+	uint8_t key[ADDR_KEY_BYTES];
+	struct addr addr;
+	struct member_id expected;
+	bool expects;
+	bool told; /* `refused` was called, which happens only once */
+	struct handshake handshake;
+	size_t nth_secret; /* the secret that the HELLO uses */
+	unsigned n_tries;
+	mono_t next_at;
+	STAILQ_HEAD(, queued) queue;
+	unsigned n_queued;
+};
+
+struct pending {
+	TAILQ_ENTRY(pending) entry; /* oldest first */
+	struct session session;
+	struct proven_member other;
+	uint8_t welcome[HANDSHAKE_BYTES];
+	mono_t until;
+};
+
+struct link {
+	UT_hash_handle hh; /* by id */
+	struct member_id id;
+	struct addr addr;           /* of the last send or handshake */
+	struct session now, before; /* `previous` is zeroed if there is none */
+	int64_t not_after_s;
+	mono_t used_at;
+	struct addr heard_from; /* the last packet's source and session */
+	uint8_t heard_in[SEAL_SESSION_BYTES];
+	unsigned n_moves; /* times that both changed together */
+};
+
+struct links {
+	uint32_t kind;
+	const struct handshake_self *self;
+	const struct links_out *out;
+	void *arg;
+	struct link *links;
+	struct greeting *greetings;
+	TAILQ_HEAD(, pending) pending;
+	size_t n_pending;
+	uint8_t reset_session[SEAL_SESSION_BYTES]; /* random per process; selects the RESET key */
+	uint64_t reset_counter;
+	struct greeted greeted;
+	int64_t answers_ns, resets_ns, hints_ns; /* state of limit_rate_take() */
+};
+
+static void links_reject(struct links *links, const struct addr *from, enum reject why)
+{
+	links->out->rejected(links->arg, from, why);
+}
 
 int links_new(const struct handshake_self *self, const struct links_out *out, void *arg,
 	      struct links **ret_links)
@@ -53,6 +126,15 @@ static void greeting_drop(struct links *links, struct greeting *greeting)
 		free(queued);
 	handshake_wipe(&greeting->handshake);
 	free(greeting);
+}
+
+static void links_pending_drop(struct links *links, struct pending *pending)
+{
+	TAILQ_REMOVE(&links->pending, pending, entry);
+	MUST(links->n_pending > 0);
+	links->n_pending--;
+	session_fini(&pending->session);
+	free(pending);
 }
 
 void links_free(struct links *links)
@@ -358,6 +440,133 @@ static void on_reset(struct links *links, mono_t now, const struct addr *from,
 	if (!greeting_find(links, &link->addr) &&
 	    TABLE_COUNT(links->greetings) < LINKS_MAX_GREETINGS)
 		(void)greeting_begin(links, now, &link->id, &link->addr, &greeting);
+}
+
+/* ---- incoming handshakes ---- */
+
+static const struct limit_rate hint_rate = { .interval_ns = NS_PER_S / 20, .burst = 20 };
+static const struct limit_rate reset_rate = { .interval_ns = NS_PER_S / 200, .burst = 200 };
+
+static void send_hint(struct links *links, mono_t now, const struct addr *to,
+		      const struct seal_header *hello, enum seal_hint why)
+{
+	struct seal_header header = { .kind = SEAL_HINT, .key_id = (uint8_t)why };
+	uint8_t packet[SEAL_HEADER_BYTES];
+
+	if (!limit_rate_take(&hint_rate, now, &links->hints_ns).passes)
+		return;
+	memcpy(header.group_tag, links->self->keyring->group_tag, KEYRING_TAG_BYTES);
+	memcpy(header.session, hello->session, SEAL_SESSION_BYTES);
+	header.sender = links->self->identity->certificate.id;
+	seal_write_header(&header, packet);
+	links->out->send(links->arg, to, span_of(packet, sizeof(packet)));
+}
+
+static struct pending *links_pending_find(struct links *links, const struct seal_header *header)
+{
+	struct pending *pending;
+
+	TAILQ_FOREACH (pending, &links->pending, entry) {
+		if (memcmp(pending->session.id, header->session, SEAL_SESSION_BYTES) == 0 &&
+		    member_id_equal(&pending->session.other, &header->sender))
+			return pending;
+	}
+	return NULL;
+}
+
+static void refuse_hello(struct links *links, mono_t now, const struct addr *from,
+			 const struct seal_header *header, int outcome)
+{
+	enum reject why = reject_of_handshake(outcome);
+	int hint = reject_hint(why);
+
+	links_reject(links, from, why);
+	if (hint != 0)
+		send_hint(links, now, from, header, (enum seal_hint)hint);
+}
+
+/* Decides whether a HELLO gets the expensive answer, cheapest check first. */
+static bool worth_an_answer(struct links *links, mono_t now, const struct addr *from,
+			    const struct seal_header *header, struct span packet)
+{
+	int look = handshake_look(links->self, packet);
+
+	if (look > HANDSHAKE_OK)
+		refuse_hello(links, now, from, header, look);
+	else if (greeted_has(&links->greeted, header->session))
+		links_reject(links, from, REJECT_REPLAYED);
+	else if (look < 0 || !limit_rate_take(&handshake_rate, now, &links->answers_ns).passes)
+		links_reject(links, from, REJECT_BUSY);
+	else
+		return true;
+	return false;
+}
+
+/* Returns NULL if the HELLO is refused or memory is short. */
+static struct pending *answer(struct links *links, mono_t now, int64_t wall_s,
+			      const struct addr *from, const struct seal_header *header,
+			      struct span packet)
+{
+	struct pending *pending = calloc(1, sizeof(*pending));
+
+	if (!pending)
+		return NULL;
+	int r = handshake_answer(links->self, packet, wall_s, pending->welcome, &pending->session,
+				 &pending->other);
+	if (r != HANDSHAKE_OK) {
+		free(pending);
+		if (r > 0)
+			refuse_hello(links, now, from, header, r);
+		return NULL;
+	}
+	greeted_add(&links->greeted, header->session);
+	if (links->n_pending == LINKS_MAX_PENDING)
+		links_pending_drop(links, TAILQ_FIRST(&links->pending));
+	pending->until = mono_add_ms(now, PENDING_MS);
+	TAILQ_INSERT_TAIL(&links->pending, pending, entry);
+	links->n_pending++;
+	return pending;
+}
+
+/* Answers an untrusted HELLO with a WELCOME, a hint or nothing. */
+static void links_answer_hello(struct links *links, mono_t now, int64_t wall_s,
+			       const struct addr *from, const struct seal_header *header,
+			       struct span packet)
+{
+	struct pending *pending = links_pending_find(links, header);
+
+	if (packet.len != HANDSHAKE_BYTES) {
+		links_reject(links, from, REJECT_MALFORMED);
+		return;
+	}
+	if (!pending && worth_an_answer(links, now, from, header, packet))
+		pending = answer(links, now, wall_s, from, header, packet);
+	if (pending)
+		links->out->send(links->arg, from, span_of(pending->welcome, HANDSHAKE_BYTES));
+}
+
+/* Reports an unknown session to a peer, which may have it from before this member's restart. */
+static void links_answer_reset(struct links *links, mono_t now, const struct addr *to,
+			       const struct seal_header *refused, size_t refused_len)
+{
+	const struct keyring *keyring = links->self->keyring;
+	const struct keyring_secret *theirs = keyring_find(keyring, refused->key_id);
+	struct seal_header header = { .kind = SEAL_RESET,
+				      .key_id = theirs ? theirs->id : keyring_nth(keyring, 0)->id };
+	uint8_t plain[RESET_PLAIN_BYTES], packet[RESET_BYTES];
+
+	if (refused_len < sizeof(packet) ||
+	    !limit_rate_take(&reset_rate, now, &links->resets_ns).passes)
+		return;
+	memcpy(header.group_tag, keyring->group_tag, KEYRING_TAG_BYTES);
+	memcpy(header.session, links->reset_session, SEAL_SESSION_BYTES);
+	header.sender = links->self->identity->certificate.id;
+	header.counter = links->reset_counter++;
+	memcpy(plain, refused->session, SEAL_SESSION_BYTES);
+	for (size_t i = 0; i < 6; i++)
+		plain[SEAL_SESSION_BYTES + i] = (uint8_t)(refused->counter >> (8 * (5 - i)));
+	if (seal_for_group(keyring, &header, span_of(plain, sizeof(plain)), packet) == 0)
+		links->out->send(links->arg, to, span_of(packet, sizeof(packet)));
 }
 
 /* --- data ----------------------------------------------------------------------------------- */
