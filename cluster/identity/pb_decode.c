@@ -114,3 +114,10 @@ bool door_read_text(ProtobufCBinaryData from, char *ret_text, size_t size)
 	ret_text[from.len] = '\0';
 	return true;
 }
+
+const char *pb_copy_text(ProtobufCBinaryData from, size_t max_bytes, struct arena *arena)
+{
+	char *text = from.len <= max_bytes ? (char *)arena_take_bytes(arena, from.len + 1) : NULL;
+
+	return text && door_read_text(from, text, from.len + 1) ? text : NULL;
+}

@@ -63,3 +63,5 @@ ProtobufCBinaryData door_lend_addr(const struct addr *addr, uint8_t *at);
 bool door_read_addr(ProtobufCBinaryData from, struct addr *ret_addr);
 /* Accepts printable ASCII that fits `size` with its NUL. On failure `ret_text` is undefined. */
 bool door_read_text(ProtobufCBinaryData from, char *ret_text, size_t size);
+/* Copies printable ASCII into `arena`. Returns NULL if it is invalid, too long or out of memory. */
+const char *pb_copy_text(ProtobufCBinaryData from, size_t max_bytes, struct arena *arena);

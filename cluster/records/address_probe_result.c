@@ -111,13 +111,6 @@ int reach_request_pack(const struct reach_request *request, struct buf *out)
 
 /* ---- decoding a request --------------------------------------------------------------------- */
 
-static const char *get_text(ProtobufCBinaryData from, size_t max_bytes, struct arena *arena)
-{
-	char *text = from.len <= max_bytes ? (char *)arena_take_bytes(arena, from.len + 1) : NULL;
-
-	return text && door_read_text(from, text, from.len + 1) ? text : NULL;
-}
-
 static bool get_region(const Meridian__ReachRegion *from, struct arena *arena,
 		       struct reach_region *region)
 {
@@ -139,7 +132,7 @@ static bool get_region(const Meridian__ReachRegion *from, struct arena *arena,
 		ok = addrs[i].len != 0;
 	}
 	*region = (struct reach_region){
-		.name = get_text(from->name, VIEW_NAME_MAX - 1, arena),
+		.name = pb_copy_text(from->name, VIEW_NAME_MAX - 1, arena),
 		.prefixes = prefixes,
 		.n_prefixes = from->n_prefixes,
 		.static_addresses = addrs,
@@ -158,7 +151,7 @@ static bool get_check(const Meridian__ReachCheck *from, struct arena *arena,
 		      struct reach_check *check)
 {
 	*check = (struct reach_check){
-		.service = get_text(from->service, CONTENT_NAME_MAX, arena),
+		.service = pb_copy_text(from->service, CONTENT_NAME_MAX, arena),
 		.port = (uint16_t)from->port,
 		.is_http = from->is_http,
 		.interval_ms = from->interval_ms,

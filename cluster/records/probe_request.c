@@ -131,13 +131,6 @@ struct tables {
 	size_t n_targets, n_authorities;
 };
 
-static const char *get_text(ProtobufCBinaryData from, size_t max_bytes, struct arena *arena)
-{
-	char *text = from.len <= max_bytes ? (char *)arena_take_bytes(arena, from.len + 1) : NULL;
-
-	return text && door_read_text(from, text, from.len + 1) ? text : NULL;
-}
-
 static const struct ask_target *get_target(const Meridian__AskTarget *from, struct arena *arena)
 {
 	if (from->n_addresses == 0 || from->n_addresses > ASK_MAX_ADDRESSES)
@@ -151,7 +144,7 @@ static const struct ask_target *get_target(const Meridian__AskTarget *from, stru
 			return NULL;
 	}
 	target->n_addresses = from->n_addresses;
-	target->region = get_text(from->region, VIEW_NAME_MAX - 1, arena);
+	target->region = pb_copy_text(from->region, VIEW_NAME_MAX - 1, arena);
 	return target->region ? target : NULL;
 }
 
@@ -161,7 +154,7 @@ static const char *const *get_statuses(const Meridian__Ask *from, struct arena *
 	struct status_range range;
 
 	for (size_t i = 0; statuses && i < from->n_statuses; i++) {
-		statuses[i] = get_text(from->statuses[i], strlen("200-299"), arena);
+		statuses[i] = pb_copy_text(from->statuses[i], strlen("200-299"), arena);
 		if (!statuses[i] || !status_range_parse(span_str(statuses[i]), &range))
 			return NULL;
 	}
@@ -186,9 +179,9 @@ static const struct ask *get_ask(const Meridian__Ask *from, const struct tables 
 	if (!ask)
 		return NULL;
 	*ask = (struct ask){
-		.service = get_text(from->service, CONTENT_NAME_MAX, arena),
-		.host = get_text(from->host, ASK_MAX_HOST_BYTES, arena),
-		.path = get_text(from->path, ASK_MAX_PATH_BYTES, arena),
+		.service = pb_copy_text(from->service, CONTENT_NAME_MAX, arena),
+		.host = pb_copy_text(from->host, ASK_MAX_HOST_BYTES, arena),
+		.path = pb_copy_text(from->path, ASK_MAX_PATH_BYTES, arena),
 		.port = (uint16_t)from->port,
 		.tls = from->tls,
 		.verify = from->verify,

@@ -27,27 +27,6 @@ static struct span header_of(struct span packet)
 	return span_first(packet, SEAL_HEADER_BYTES);
 }
 
-const char *seal_outcome_name(enum seal_outcome outcome)
-{
-	switch (outcome) {
-	case SEAL_OK:
-		return "ok";
-	case SEAL_MALFORMED:
-		return "malformed";
-	case SEAL_OTHER_VERSION:
-		return "other_version";
-	case SEAL_OTHER_GROUP:
-		return "other_group";
-	case SEAL_NO_SECRET:
-		return "no_secret";
-	case SEAL_BROKEN:
-		return "broken";
-	case SEAL_REPLAYED:
-		return "replayed";
-	}
-	UNREACHABLE();
-}
-
 int seal_read_header(struct span packet, struct seal_header *ret_header)
 {
 	struct cursor cursor = cursor_over(packet);

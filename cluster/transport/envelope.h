@@ -59,8 +59,6 @@ enum seal_outcome {
 	SEAL_BROKEN = 5,      /* decryption failed: another secret, or tampering */
 	SEAL_REPLAYED = 6,    /* already seen, or older than the replay window */
 };
-const char *seal_outcome_name(enum seal_outcome outcome); /* as in "other_group" */
-
 /* Returns ENVELOPE_OK, MALFORMED or OTHER_VERSION. */
 int seal_read_header(struct span packet, struct seal_header *ret_header);
 void seal_write_header(const struct seal_header *header, uint8_t at[SEAL_HEADER_BYTES]);

@@ -19,33 +19,6 @@ enum {
 
 const struct limit_rate handshake_rate = { .interval_ns = 5000000, .burst = 200 };
 
-const char *handshake_outcome_name(enum handshake_outcome outcome)
-{
-	switch (outcome) {
-	case HANDSHAKE_OK:
-		return "ok";
-	case HANDSHAKE_OTHER_GROUP:
-		return "other_group";
-	case HANDSHAKE_NO_SECRET:
-		return "no_secret";
-	case HANDSHAKE_MALFORMED:
-		return "malformed";
-	case HANDSHAKE_CERTIFICATE:
-		return "certificate";
-	case HANDSHAKE_FORGED:
-		return "forged";
-	case HANDSHAKE_OURSELVES:
-		return "ourselves";
-	case HANDSHAKE_OTHER_SESSION:
-		return "other_session";
-	case HANDSHAKE_EVICTED:
-		return "evicted";
-	case HANDSHAKE_OTHER_VERSION:
-		return "other_version";
-	}
-	UNREACHABLE();
-}
-
 /* For a WELCOME, `hello` is the HELLO that it answers. For a HELLO it is empty. */
 static int bytes_to_sign(const struct seal_header *header, struct span ephemeral,
 			 struct span answers, uint8_t at[TO_SIGN_MAX_BYTES], size_t *ret_len)
@@ -237,6 +210,14 @@ static struct seal_header header_named(const struct handshake_self *self, enum s
 	memcpy(header.session, session, SEAL_SESSION_BYTES);
 	header.sender = self->identity->certificate.id;
 	return header;
+}
+
+void handshake_write_hint(const struct handshake_self *self, const struct seal_header *hello,
+			  enum seal_hint hint, uint8_t ret_packet[SEAL_HEADER_BYTES])
+{
+	struct seal_header header = header_named(self, SEAL_HINT, hello->session, (uint8_t)hint);
+
+	seal_write_header(&header, ret_packet);
 }
 
 int handshake_begin(const struct handshake_self *self, size_t nth, struct handshake *ret_handshake)

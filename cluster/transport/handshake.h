@@ -53,8 +53,6 @@ enum handshake_outcome {
 	HANDSHAKE_EVICTED = 8,
 	HANDSHAKE_OTHER_VERSION = 9, /* no protocol version in common */
 };
-const char *handshake_outcome_name(enum handshake_outcome outcome);
-
 /* The authenticated peer of a session. */
 struct proven_member {
 	struct certificate certificate;
@@ -81,6 +79,8 @@ void greeted_add(struct greeted *greeted, const uint8_t session[SEAL_SESSION_BYT
 int handshake_answer(const struct handshake_self *self, struct span hello, int64_t wall_s,
 		     uint8_t ret_welcome[HANDSHAKE_BYTES], struct session *ret_session,
 		     struct proven_member *ret_other);
+void handshake_write_hint(const struct handshake_self *self, const struct seal_header *hello,
+			  enum seal_hint hint, uint8_t ret_packet[SEAL_HEADER_BYTES]);
 /* Verifies the WELCOME. On HANDSHAKE_OK the caller owns the session. */
 int handshake_finish(const struct handshake_self *self, const struct handshake *handshake,
 		     struct span welcome, int64_t wall_s, struct session *ret_session,

@@ -26,20 +26,6 @@ enum {
 	REDIAL_MOST_MS = 5000,
 };
 
-static void on_open(struct conn *conn, void *arg);
-static void on_readable(struct conn *conn, void *arg);
-static void on_writable(struct conn *conn, void *arg);
-static void on_deadline(struct conn *conn, void *arg);
-static void on_failed(struct conn *conn, void *arg);
-
-const struct conn_events line_events = {
-	.on_open = on_open,
-	.on_readable = on_readable,
-	.on_writable = on_writable,
-	.on_deadline = on_deadline,
-	.on_failed = on_failed,
-};
-
 /* ---- life cycle ---- */
 
 struct tcp_line *line_new(struct tcp *tcp, const struct addr *addr)
@@ -246,27 +232,18 @@ static void line_opened(struct tcp_line *line, const struct proven_member *other
 
 /* ---- reading ---- */
 
-static void say_hint(struct tcp_line *line, const struct seal_header *hello, enum seal_hint why)
-{
-	const struct handshake_self *self = line->tcp->self;
-	struct seal_header header = { .kind = SEAL_HINT, .key_id = (uint8_t)why };
-	uint8_t packet[SEAL_HEADER_BYTES];
-
-	memcpy(header.group_tag, self->keyring->group_tag, KEYRING_TAG_BYTES);
-	memcpy(header.session, hello->session, SEAL_SESSION_BYTES);
-	header.sender = self->identity->certificate.id;
-	seal_write_header(&header, packet);
-	add_frame(&line->out, span_of(packet, sizeof(packet)));
-	line_flush(line);
-}
-
 static void refuse(struct tcp_line *line, const struct seal_header *header, int outcome)
 {
 	enum reject why = reject_of_handshake(outcome);
 	int hint = reject_hint(why);
 
-	if (hint != 0 && header->kind == SEAL_HELLO)
-		say_hint(line, header, (enum seal_hint)hint);
+	if (hint != 0 && header->kind == SEAL_HELLO) {
+		uint8_t packet[SEAL_HEADER_BYTES];
+
+		handshake_write_hint(line->tcp->self, header, (enum seal_hint)hint, packet);
+		add_frame(&line->out, span_of(packet, sizeof(packet)));
+		line_flush(line);
+	}
 	if (line->state != LINE_ENDED)
 		line_reject(line, why);
 }
@@ -524,3 +501,11 @@ static void on_open(struct conn *conn, void *arg)
 	line_watch(line);
 	line_flush(line);
 }
+
+const struct conn_events line_events = {
+	.on_open = on_open,
+	.on_readable = on_readable,
+	.on_writable = on_writable,
+	.on_deadline = on_deadline,
+	.on_failed = on_failed,
+};

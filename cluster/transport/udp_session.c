@@ -447,21 +447,6 @@ static void on_reset(struct links *links, mono_t now, const struct addr *from,
 static const struct limit_rate hint_rate = { .interval_ns = NS_PER_S / 20, .burst = 20 };
 static const struct limit_rate reset_rate = { .interval_ns = NS_PER_S / 200, .burst = 200 };
 
-static void send_hint(struct links *links, mono_t now, const struct addr *to,
-		      const struct seal_header *hello, enum seal_hint why)
-{
-	struct seal_header header = { .kind = SEAL_HINT, .key_id = (uint8_t)why };
-	uint8_t packet[SEAL_HEADER_BYTES];
-
-	if (!limit_rate_take(&hint_rate, now, &links->hints_ns).passes)
-		return;
-	memcpy(header.group_tag, links->self->keyring->group_tag, KEYRING_TAG_BYTES);
-	memcpy(header.session, hello->session, SEAL_SESSION_BYTES);
-	header.sender = links->self->identity->certificate.id;
-	seal_write_header(&header, packet);
-	links->out->send(links->arg, to, span_of(packet, sizeof(packet)));
-}
-
 static struct pending *links_pending_find(struct links *links, const struct seal_header *header)
 {
 	struct pending *pending;
@@ -481,8 +466,12 @@ static void refuse_hello(struct links *links, mono_t now, const struct addr *fro
 	int hint = reject_hint(why);
 
 	links_reject(links, from, why);
-	if (hint != 0)
-		send_hint(links, now, from, header, (enum seal_hint)hint);
+	if (hint != 0 && limit_rate_take(&hint_rate, now, &links->hints_ns).passes) {
+		uint8_t packet[SEAL_HEADER_BYTES];
+
+		handshake_write_hint(links->self, header, (enum seal_hint)hint, packet);
+		links->out->send(links->arg, from, span_of(packet, sizeof(packet)));
+	}
 }
 
 /* Decides whether a HELLO gets the expensive answer, cheapest check first. */
