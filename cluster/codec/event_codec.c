@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * event_codec: converts between event messages and their protobuf form.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/codec/event_codec.h"
 
 #include "core/base/obj.h"

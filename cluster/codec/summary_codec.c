@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * summary_codec: converts between summary pages and their protobuf form.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/codec/summary_codec.h"
 
 #include "core/base/obj.h"

@@ -6,7 +6,7 @@
  *     member.key     the private key: 64 hexadecimal digits; mode 0600
  *     member.crt     the certificate, signed by the CA key
  *     incarnation    a number; created at the first start
- *     cluster.keys   the cluster's current keyring; written when it changes; mode 0600
+ *     cluster.keys   the cluster's current keyring; created at the first start; mode 0600
  *     evictions      the eviction list, if there is one
  *
  * `meridianctl cluster admit` creates it. One thread at a time; any thread may use the signing key.

@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * envelope: headers, key derivation and the replay window, independent of content and timing.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/transport/envelope.h"
 
 #include "core/base/cursor.h"

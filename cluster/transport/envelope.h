@@ -93,7 +93,7 @@ struct session {
 };
 
 struct session_secret {
-	uint8_t bytes[CRYPTO_KEY_BYTES]; /* the agreed secret; session_init() wipes it */
+	uint8_t bytes[CRYPTO_KEY_BYTES]; /* wiped by cluster_session_init() */
 	struct member_id initiator, responder;
 };
 /* The caller sets id, group_tag and key_id first. Errors: -EIO, -ENOMEM. */

@@ -75,7 +75,7 @@ struct greeted {
 bool greeted_has(const struct greeted *greeted, const uint8_t session[SEAL_SESSION_BYTES]);
 void greeted_add(struct greeted *greeted, const uint8_t session[SEAL_SESSION_BYTES]);
 
-/* Answers a HELLO with a WELCOME. On HANDSHAKE_OK the caller owns the session (session_fini). */
+/* Answers a HELLO with a WELCOME. On HANDSHAKE_OK the caller owns the session. */
 int handshake_answer(const struct handshake_self *self, struct span hello, int64_t wall_s,
 		     uint8_t ret_welcome[HANDSHAKE_BYTES], struct session *ret_session,
 		     struct proven_member *ret_other);

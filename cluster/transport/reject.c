@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * reject: maps envelope and handshake outcomes to reject reasons.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/transport/reject.h"
 
 #include "core/base/must.h"
