@@ -1,5 +1,4 @@
-# proto: what members say to each other, and what they tell their watchers; C made from it by
-# protobuf-c.
+# proto: generates C from the protobuf schemas of gossip, dnstap and OTLP.
 set(generated)
 foreach(name acme cluster dnstap otlp probes steering)
 	set(made ${CMAKE_CURRENT_BINARY_DIR}/${name}.pb-c.c ${CMAKE_CURRENT_BINARY_DIR}/${name}.pb-c.h)
@@ -14,7 +13,7 @@ endforeach()
 
 add_library(proto STATIC ${generated})
 target_link_libraries(proto PUBLIC meridian-flags PkgConfig::PROTOBUFC)
-# Generated code is not held to our warnings.
+# Warnings are off for generated code.
 target_compile_options(proto PRIVATE -w)
-# It is included from the root of the build, as our own headers are from the root of the sources.
+# Generated headers are included relative to the build root, like others to the source root.
 target_include_directories(proto SYSTEM PUBLIC ${CMAKE_BINARY_DIR})

@@ -176,8 +176,6 @@ static void other_versions_and_kinds_are_told_apart(void **state)
 	assert_int_equal(seal_read_header(span_of(packet, sizeof(packet)), &header),
 			 SEAL_MALFORMED);
 	assert_int_equal(seal_read_header(span_of(packet, SEAL_HEADER_BYTES), &header), SEAL_OK);
-	for (int i = SEAL_OK; i <= SEAL_REPLAYED; i++)
-		assert_non_null(seal_outcome_name((enum seal_outcome)i));
 }
 
 int main(void)

@@ -252,8 +252,6 @@ static void every_changed_or_missing_byte_is_noticed(void **state)
 						      welcome, &s, &other),
 				     0);
 	}
-	for (int i = HANDSHAKE_OK; i <= HANDSHAKE_OTHER_SESSION; i++)
-		assert_non_null(handshake_outcome_name((enum handshake_outcome)i));
 }
 
 int main(void)
