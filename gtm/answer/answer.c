@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer: the frame of an answer. See the header, and docs/internals/dns.md.
+ * answer: header, rcode, rate limiting, TSIG and logging. See docs/internals/dns.md.
  */
 #include "gtm/answer/answer.h"
 
@@ -9,8 +9,6 @@
 #include "gtm/answer/gtm_metrics.h"
 #include "gtm/answer/notify_in.h"
 #include "gtm/answer/xfr_out.h"
-
-/* ---- record sets --------------------------------------------------------------------------- */
 
 bool answer_put(struct answer *a, enum section section, const struct rr_image *image,
 		size_t owner_at)
@@ -42,9 +40,7 @@ bool answer_add(struct answer *a, enum section section, const struct rr_image *i
 	return !a->truncated;
 }
 
-/* ---- reading ------------------------------------------------------------------------------- */
-
-/* RFC 4035 3.1.4.1: the DS of a zone is its parent's, if that is ours, too. */
+/* RFC 4035 3.1.4.1: the parent zone answers for a DS record, if it is served here too. */
 static const struct zone *find_zone(const struct zone_set *zones, const struct query *query)
 {
 	struct span name = span_of(query->name, query->name_len);
@@ -77,7 +73,7 @@ void answer_seek(const struct question *question)
 		zone_seek_node(&question->seek);
 }
 
-/* ---- the frame ----------------------------------------------------------------------------- */
+/* ---- header and rcode ---- */
 
 static void add_question(struct answer *a)
 {
@@ -129,7 +125,7 @@ static void count(const struct answer *a)
 		metric_add(metrics, GTM_METRIC_WITH_ECS, 1);
 }
 
-/* RFC 1996 3.10: from a primary of the zone alone, and with its key if it has one. */
+/* RFC 1996 3.10: accepted only from a primary of the zone, with its TSIG key if it has one. */
 static void answer_notify(struct answer *a)
 {
 	const struct query *q = &a->question->query;
@@ -147,8 +143,8 @@ static void answer_notify(struct answer *a)
 	notify_bell_ring(a->serving->bell);
 }
 
-/* Over UDP an IXFR gets the SOA that anybody gets, and comes again over TCP (RFC 1995 4); there
- * xfr_out.c has those that may. */
+/* Over UDP, an IXFR query gets the public SOA and is retried over TCP (RFC 1995 4). Over TCP,
+ * xfr_out.c has already taken the permitted ones. */
 static bool is_refused_transfer(const struct answer *a)
 {
 	return a->question->query.type == DNS_TYPE_IXFR && a->transport != ANSWER_UDP;
@@ -198,10 +194,10 @@ static void answer_question(struct answer *a)
 	UNREACHABLE();
 }
 
-/* ---- how many are alike --------------------------------------------------------------------- */
+/* ---- response rate limiting ---- */
 
-/* What an attacker can choose freely must not make answers different: names that are not there, and
- * those below a wildcard, count for their zone. */
+/* An attacker must not get new counters by varying the name, so nonexistent names and wildcard
+ * matches count under their zone. */
 static enum response_fate limit_ask(const struct answer *a)
 {
 	const struct query *q = &a->question->query;
@@ -217,7 +213,7 @@ static enum response_fate limit_ask(const struct answer *a)
 				  loop_now(a->serving->loop));
 }
 
-/* Who has shown a cookie of ours lives where the answer goes. */
+/* A valid server cookie proves that the source address is not spoofed. */
 static bool has_proved_address(const struct answer *a)
 {
 	struct span cookie = a->question->query.cookie;
@@ -226,7 +222,7 @@ static bool has_proved_address(const struct answer *a)
 					    loop_wall_s(a->serving->loop));
 }
 
-/* False: there is no answer. */
+/* Returns false if the response is dropped. */
 static bool pass_limit(struct answer *a)
 {
 	enum response_fate fate = limit_ask(a);
@@ -246,7 +242,7 @@ static bool pass_limit(struct answer *a)
 struct asker {
 	const struct addr *from;
 	enum answer_transport transport;
-	const struct tsig_key *key; /* that the query is signed with; NULL: none */
+	const struct tsig_key *key; /* TSIG; NULL: unsigned */
 };
 
 // NOLINTBEGIN(readability-non-const-parameter): `out` is written, through a.out
@@ -266,7 +262,7 @@ static size_t compose(const struct serving *serving, const struct question *ques
 		out_len = MIN(out_len, q->udp_bytes);
 	a.flags = q->recursion_desired ? FLAG_RD : 0;
 	add_question(&a);
-	/* Where question and options alone are too much, the options go all the same. */
+	/* The options are sent even if they and the question alone exceed the limit. */
 	a.room = MAX(out_len, a.len + answer_opt_room(&a)) - answer_opt_room(&a);
 	answer_question(&a);
 	if (serving->limit && a.transport == ANSWER_UDP && !pass_limit(&a))
@@ -279,7 +275,7 @@ static size_t compose(const struct serving *serving, const struct question *ques
 	return a.len;
 }
 
-/* ---- signed queries (RFC 8945) -------------------------------------------------------------- */
+/* ---- TSIG (RFC 8945) ---- */
 
 static size_t answer_signed(const struct serving *serving, const struct question *question,
 			    const struct asker *unknown, uint8_t *out, size_t out_len)
@@ -305,9 +301,9 @@ static size_t answer_signed(const struct serving *serving, const struct question
 	return len ? tsig_sign(&session, out, len, now_s) : 0;
 }
 
-/* ---- and told of ---------------------------------------------------------------------------- */
+/* ---- query log and dnstap ---- */
 
-/* The upper bits stand in the OPT: of what we answer, BADVERS alone has any. */
+/* The rcode's upper bits are in the OPT. Of the rcodes sent, only BADVERS has any. */
 static unsigned rcode_of(const struct question *question, struct span answer)
 {
 	if (question->outcome == QUERY_BADVERS)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer: from a packet to the packet that answers it. Record sets are copied as they lie ready;
- * head, question and OPT are composed. No allocation, no lock; any worker.
+ * answer: builds the DNS response to a query. RRsets are copied in their precompiled wire form; the
+ * header, question and OPT are composed. No allocation, no lock; any worker.
  */
 #pragma once
 
@@ -24,27 +24,25 @@ struct tls_context;
 struct transfer_rules;
 struct notify_bell;
 
-/* Who hears of queries and their answers. */
 struct audience {
 	struct dnstap *tap;    /* NULL: none */
-	struct query_log *log; /* likewise */
+	struct query_log *log; /* NULL: none */
 };
 
-/* What a worker serves from, between two turns of its loop. */
+/* What a worker answers from. It changes only between iterations of the event loop. */
 struct serving {
-	struct snapshot *snapshot; /* which all this belongs to: who needs it for longer takes a
-				    * reference */
+	struct snapshot *snapshot; /* owns this data; take a reference to keep it longer */
 	const struct zone_set *zones;
 	const struct steer_table *steer;
 	const struct overlay *overlay; /* NULL: none */
 	const struct server_self *self;
 	const struct tsig_keys *keys;
 	const struct transfer_rules *transfers;
-	const struct transfer_rules *primaries; /* who says when a zone of theirs has changed */
+	const struct transfer_rules *primaries; /* the allowed senders of NOTIFY */
 	struct notify_bell *bell;
 	struct response_limit *limit;    /* NULL: none */
-	const struct audience *audience; /* NULL: nobody */
-	struct online *online;           /* NULL: all denials of all zones are signed ahead */
+	const struct audience *audience; /* NULL: none */
+	struct online *online;           /* NULL: no zone signs denials online */
 	const struct tcp_limits *tcp;
 	struct tls_context *tls; /* NULL: none */
 	const struct loop *loop; /* for the time */
@@ -55,25 +53,24 @@ struct serving {
 enum answer_transport { ANSWER_UDP, ANSWER_TCP, ANSWER_TLS };
 enum { ANSWER_MAX = 65535 };
 
-/* A query that was read, and where its answer will be looked for. It does not move. */
+/* A parsed query and the state of its zone lookup. It must not move in memory. */
 struct question {
 	enum query_outcome outcome;
-	struct zone_seek seek; /* .zone NULL: in none that we have */
-	bool is_absent;        /* in one of ours all the same */
+	struct zone_seek seek; /* .zone NULL: no loaded zone has the name */
+	bool is_absent;        /* the zone is configured, but has no data */
 	struct query query;
 };
 
-/* In three steps, so that a batch waits for memory once and not for each query: all are read, then
- * all names are sought, then all are answered. `packet` stays until the last, and so does what is
- * served. */
+/* Three steps let a batch overlap its cache misses: read all queries, seek all names, then write
+ * all responses. `packet` and the context's data must stay valid until the last step. */
 void answer_read(const struct serving *serving, struct span packet, struct question *question);
 void answer_seek(const struct question *question);
-/* Writes the answer into `out` (room for out_len, at least 1232, for TCP 65535); its length, 0 for
- * silence. `from` is the resolver's address. */
+/* Writes the response into `out` (out_len is at least 1232, or 65535 for TCP). Returns its length,
+ * or 0 to send nothing. `from` is the resolver's address. */
 size_t answer_write(const struct serving *serving, const struct question *question,
 		    const struct addr *from, enum answer_transport transport, uint8_t *out,
 		    size_t out_len);
 
-/* All of it, for one packet. */
+/* Reads and answers a single packet. */
 size_t answer_make(const struct serving *serving, struct span packet, const struct addr *from,
 		   enum answer_transport transport, uint8_t *out, size_t out_len);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer_chaos: who answers, for operators who ask in class CH (RFC 4892).
+ * answer_chaos: answers id.server, version.bind and their aliases in class CH (RFC 4892).
  */
 #include "core/base/obj.h"
 #include "gtm/answer/answer_priv.h"

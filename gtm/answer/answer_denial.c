@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer_denial: what a signed zone adds to an answer that says "no", or that comes from a wildcard
- * (RFC 4035 3.1.3, 5155 7.2). The records are chosen as the name is worked on and written when all
- * answers are: a section must be whole before the next begins.
+ * answer_denial: NSEC and NSEC3 proofs for negative and wildcard answers (RFC 4035 3.1.3, 5155
+ * 7.2). They are collected during the lookup and written after it, because the answer section must
+ * be complete before the authority section begins.
  */
 #include "core/base/obj.h"
 #include "gtm/answer/answer_priv.h"
@@ -13,7 +13,7 @@ static struct span labels_of(const struct zone_node *node)
 	return span_of(node->name, node->name_len);
 }
 
-/* Its place in the list, or behind the last: a name has one record of these alone. */
+/* Returns the index of the proof with that owner, or proofs->n. An owner has only one. */
 static size_t find(const struct proofs *proofs, const struct zone_node *denier)
 {
 	size_t i = 0;
@@ -29,7 +29,7 @@ static void add(struct proofs *proofs, const struct zone_node *denier)
 		proofs->deniers[proofs->n++] = denier;
 }
 
-/* In the place of the zone's own, if that is there: it says at least as much. */
+/* Replaces the zone's own record of that owner, if listed: this one proves at least as much. */
 static void add_instead(struct proofs *proofs, const struct zone_node *denier)
 {
 	size_t at = find(proofs, denier);
@@ -64,7 +64,7 @@ static void add_made(struct proofs *proofs, struct span labels, make_fn make)
 		metric_add(a->serving->metrics, GTM_METRIC_DENIALS_SIGNED, 1);
 }
 
-/* That there is nothing at a name. */
+/* Proves that a name does not exist. */
 static void add_cover(struct proofs *proofs, struct span labels)
 {
 	bool own;
@@ -75,13 +75,12 @@ static void add_cover(struct proofs *proofs, struct span labels)
 		add_made(proofs, labels, online_gap);
 }
 
-/* The last `len` bytes. */
 static struct span end_of(struct span labels, size_t len)
 {
 	return span_from(labels, labels.len - len);
 }
 
-/* The name that is one label longer than its encloser: if that is not there, nothing below is. */
+/* The name one label longer than the encloser. If it does not exist, nothing below it does. */
 static struct span next_closer(struct span labels, size_t encloser_len)
 {
 	while (labels.len > encloser_len && wire_parent(labels).len > encloser_len)
@@ -94,8 +93,8 @@ static void add_gap(struct proofs *proofs, struct span labels, size_t encloser_l
 	add_cover(proofs, next_closer(labels, encloser_len));
 }
 
-/* RFC 5155 7.2.1: the nearest encloser that has an NSEC3 (with opt-out not all have), and that
- * nothing is between it and the name. An NSEC says the first by saying the second. */
+/* RFC 5155 7.2.1: proves the closest encloser that has an NSEC3 (with opt-out, not all do), and
+ * that the next closer name does not exist. With NSEC, the second proof implies the first. */
 static void add_encloser(struct proofs *proofs, struct span labels, size_t encloser_len)
 {
 	struct span encloser = end_of(labels, encloser_len);
@@ -125,8 +124,8 @@ void proofs_init(struct proofs *proofs, const struct answer *a, const struct zon
 							 : SIGN_AHEAD;
 }
 
-/* By one record that calls it a name without types: also where two would contradict each other, as
- * for "*\000". */
+/* True if one record denies the name, by claiming that it exists without types. This is also needed
+ * where two records would contradict each other, as for "*\000". */
 static bool is_denied_alone(const struct proofs *proofs, struct span labels, struct span wildcard)
 {
 	struct span name = next_closer(labels, wire_parent(wildcard).len);
@@ -162,7 +161,7 @@ void proofs_of_no_type(struct proofs *proofs, const struct zone_node *node)
 		return;
 	const struct zone_node *denier = zone_denier(proofs->zone, labels, &own);
 	if (own || zone_denial_type(proofs->zone) == DNS_TYPE_NSEC)
-		add(proofs, denier); /* one that covers is that of an empty non-terminal */
+		add(proofs, denier); /* a covering NSEC proves an empty non-terminal */
 	else if (labels.len)
 		add_encloser(proofs, labels, wire_parent(labels).len); /* opt-out */
 }
@@ -186,7 +185,7 @@ void proofs_of_wildcard(struct proofs *proofs, struct span labels, const struct 
 		add_encloser(proofs, labels, encloser_len);
 }
 
-/* Its owner stands nowhere yet: labels, and as the record's own owner a pointer to the zone. */
+/* The owner is not in the packet yet: its labels precede the record's pointer to the zone name. */
 static bool put(struct answer *a, const struct zone_node *denier, uint16_t type, size_t zone_at)
 {
 	const struct rr_image *set = zone_node_set(denier, type);
@@ -206,8 +205,8 @@ static bool put(struct answer *a, const struct zone_node *denier, uint16_t type,
 	return !signatures || answer_add(a, SECTION_AUTHORITY, signatures, owner_at);
 }
 
-/* Nobody believes a denial without its proof. Who comes again over TCP is no forged address, and
- * others have not used up what there is for him. */
+/* Validators reject a denial without its proof. A retry over TCP cannot be spoofed, and has a
+ * signing budget that UDP floods do not use up. */
 static void give_up(struct answer *a)
 {
 	metric_add(a->serving->metrics, GTM_METRIC_DENIALS_MISSING, 1);
@@ -230,7 +229,7 @@ bool proofs_write(const struct proofs *proofs, struct answer *a, size_t zone_at)
 	}
 	a->is_compact = proofs->hides_code && a->question->query.takes_compact;
 	if (proofs->hides_code && !a->is_compact)
-		a->rcode = RCODE_NOERROR; /* as the proof has it: RFC 9824 3.1 */
+		a->rcode = RCODE_NOERROR; /* matches the proof: RFC 9824 3.1 */
 	for (size_t i = 0; i < proofs->n; i++) {
 		if (!put(a, proofs->deniers[i], zone_denial_type(proofs->zone), zone_at))
 			break;

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer_edns: the OPT record of an answer, option by option.
+ * answer_edns: writes the OPT record: ECS, cookie, NSID, extended error, keepalive and padding.
  */
 #include "core/base/obj.h"
 #include "gtm/answer/answer_priv.h"
 
 enum {
 	OPT_BYTES = 11,
-	ECS_BYTES = 8, /* and the address */
+	ECS_BYTES = 8, /* plus the address */
 	EDE_BYTES = 6,
 	KEEPALIVE_BYTES = 6,
 	PADDED_TO = 468,
@@ -22,7 +22,7 @@ enum {
 	FLAG_CO = 0x4000, /* RFC 9824 5.1 */
 };
 
-/* On an encrypted way nobody shall tell answers by their length (RFC 8467 4.1). */
+/* Padding keeps the length from identifying an encrypted response (RFC 8467 4.1). */
 static bool is_padded(const struct answer *a)
 {
 	return a->transport == ANSWER_TLS && a->question->query.wants_padding;
@@ -77,8 +77,7 @@ static uint8_t *put_nsid(uint8_t *at, struct span nsid)
 	return at + nsid.len;
 }
 
-/* How long we wait for the next query, in tenths of a second (RFC 7828 3.1); 0 asks the client to
- * close (3.3.2). */
+/* The idle timeout in units of 100 ms (RFC 7828 3.1); 0 asks the client to close (3.3.2). */
 static uint8_t *put_keepalive(uint8_t *at, int64_t wait_ms)
 {
 	at = put_option(at, OPTION_KEEPALIVE, KEEPALIVE_BYTES - OPTION_BYTES);
@@ -86,7 +85,7 @@ static uint8_t *put_keepalive(uint8_t *at, int64_t wait_ms)
 	return at + KEEPALIVE_BYTES - OPTION_BYTES;
 }
 
-/* Behind all else. */
+/* Must be the last option. */
 static uint8_t *put_padding(uint8_t *at, const struct answer *a)
 {
 	size_t len = (size_t)(at - a->out) + OPTION_BYTES;

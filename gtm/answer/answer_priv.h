@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer_priv: an answer under way, as those who write a part of it see it: answer.c the frame,
- * answer_zone.c what the zone says, answer_denial.c what proves it, answer_chaos.c what the server
- * says of itself, answer_edns.c EDNS.
+ * answer_priv: a response under construction, shared by the answer*.c files.
  */
 #pragma once
 
@@ -29,60 +27,60 @@ struct answer {
 	const struct serving *serving;
 	const struct question *question;
 	const struct addr *from;
-	const struct tsig_key *key; /* that it is signed with; NULL: none */
+	const struct tsig_key *key; /* TSIG; NULL: unsigned */
 	enum answer_transport transport;
 	uint8_t *out;
-	size_t len, room; /* room leaves place for the OPT */
+	size_t len, room; /* max_len leaves space for the OPT */
 	uint16_t n_records[N_SECTIONS];
 	uint16_t flags;
-	uint8_t rcode;      /* the upper bits leave in the OPT */
-	uint8_t scope_bits; /* of the client's subnet (RFC 7871) */
+	uint8_t rcode;      /* the upper bits go into the OPT */
+	uint8_t scope_bits; /* ECS scope (RFC 7871) */
 	enum extended_error why;
 	bool by_wildcard; /* any name below has the same answer */
-	bool is_compact;  /* its code says more than its proof, as the asker knows (RFC 9824 5.1) */
-	bool truncated;   /* what has to be there did not fit, and nothing comes behind it */
+	bool is_compact;  /* NXDOMAIN with a compact denial (RFC 9824 5.1) */
+	bool truncated;   /* a required RRset did not fit; nothing more is added */
 };
 
-/* Copies a set whose owner stands at `owner_at` in the packet. False: it does not fit, and nothing
- * was changed. */
+/* Copies an RRset whose owner name is at offset `owner_at` in the packet. Returns false, and
+ * changes nothing, if it does not fit. */
 bool answer_put(struct answer *a, enum section section, const struct rr_image *image,
 		size_t owner_at);
-/* The same for one that has to be there: else the answer is truncated (RFC 2181 9). */
+/* As answer_put(), but truncates the response if the RRset does not fit (RFC 2181 9). */
 bool answer_add(struct answer *a, enum section section, const struct rr_image *image,
 		size_t owner_at);
 
-/* What the zone says to the question. */
 void answer_from_zone(struct answer *a);
-/* Names of class CH that tell who answers; REFUSED for what is not said. */
+/* Answers class CH queries for the server's identity; REFUSED if the value is not configured. */
 void answer_from_self(struct answer *a);
 
-/* ---- proofs --------------------------------------------------------------------------------- */
+/* ---- denial of existence ---- */
 
-enum { ANSWER_MAX_PROOFS = 24 }; /* a wildcard for each alias, and what a denial needs */
+enum { ANSWER_MAX_PROOFS = 24 }; /* one for each wildcard alias, plus those of a denial */
 
-/* Whose NSEC or NSEC3 an answer needs; each once. */
+/* The distinct nodes whose NSEC or NSEC3 records a response needs. */
 struct proofs {
-	const struct zone *zone; /* NULL: nobody wants any, or the zone has none */
+	const struct zone *zone; /* NULL: no DO bit, or the zone is unsigned */
 	const struct answer *answer;
-	enum sign_online style; /* where not SIGN_AHEAD, what covers a name is made now */
-	bool is_missing;        /* one could not be made */
-	bool hides_code;        /* they say that there is such a name (RFC 9824) */
+	enum sign_online style; /* unless SIGN_AHEAD, covering records are signed now */
+	bool is_missing;        /* online signing failed for one */
+	bool hides_code;        /* the proofs claim that the name exists (RFC 9824) */
 	size_t n;
 	const struct zone_node *deniers[ANSWER_MAX_PROOFS];
 };
 void proofs_init(struct proofs *proofs, const struct answer *a, const struct zone *zone);
-/* `labels` of the name that was looked for, under its closest encloser. */
+/* Proves NXDOMAIN for the name with these `labels`, below its closest encloser. */
 void proofs_of_no_name(struct proofs *proofs, struct span labels, const struct zone_node *encloser);
-/* Also that a cut has no DS. */
+/* Proves NODATA, or that a delegation has no DS. */
 void proofs_of_no_type(struct proofs *proofs, const struct zone_node *node);
-/* The same by a node that is not the zone's: for a steered name. */
+/* Proves NODATA for a steered name, with a node that is not part of the zone. */
 void proofs_of_no_address(struct proofs *proofs, const struct zone_node *denier);
-/* That nothing nearer to the name was there than the wildcard, whatever that has. */
+/* Proves that no name matches more closely than the wildcard. */
 void proofs_of_wildcard(struct proofs *proofs, struct span labels, const struct zone_node *wild,
 			bool has_type);
-/* Into the authority section. False: one is missing, and the answer says that there is none. */
+/* Writes the authority section. If a proof is missing, returns false and makes the response
+ * truncated (UDP) or SERVFAIL. */
 bool proofs_write(const struct proofs *proofs, struct answer *a, size_t zone_at);
 
-/* What the OPT will take at most, and the OPT itself (RFC 6891 6.1.1); nothing without EDNS. */
+/* The maximum size of the OPT record (RFC 6891 6.1.1), and its writer. No-ops without EDNS. */
 size_t answer_opt_room(const struct answer *a);
 void answer_add_opt(struct answer *a);

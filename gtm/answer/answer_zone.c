@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer_zone: what a zone says to a question, by the algorithm of RFC 1034 4.3.2 with RFC 4592 and
- * 6672. Aliases are followed inside the zone.
+ * answer_zone: looks a query up in a zone, by the algorithm of RFC 1034 4.3.2 with wildcards (RFC
+ * 4592) and DNAME (RFC 6672). Aliases are followed only inside the zone.
  */
 #include "core/base/obj.h"
 #include "gtm/answer/answer_priv.h"
@@ -10,10 +10,10 @@
 
 enum { MAX_ALIASES = 16 };
 
-/* The name under way: the question's, then that of each alias. */
+/* The name being resolved: first the query name, then the target of each alias. */
 struct step {
 	struct zone_seek seek;
-	size_t at; /* where it stands in the packet */
+	size_t at; /* its offset in the packet */
 	uint8_t target[ZONE_MAX_NAME];
 	const struct zone_node *node; /* as zone_lookup() found it */
 	bool by_wildcard;
@@ -21,14 +21,14 @@ struct step {
 	unsigned n_aliases;
 	const struct zone_node *denier; /* of a steered name's addresses; NULL: the zone's own */
 	struct {
-		size_t at;      /* of the authority section */
+		size_t at;      /* offset of the authority section */
 		uint32_t ttl_s; /* UINT32_MAX: no limit */
-	} nodata;               /* of a steered name: it ends with a failover, like an address */
+	} nodata; /* of a steered name: a failover ends it, so it expires like an address */
 	struct proofs proofs;
 	struct {
-		const struct rr_image *set; /* whose names' addresses go with it; NULL: none */
+		const struct rr_image *set; /* its targets get additional records; NULL: none */
 		size_t at;
-		const struct zone_node *cut; /* NULL: it is no referral */
+		const struct zone_node *cut; /* NULL: not a referral */
 	} named;
 };
 
@@ -43,13 +43,13 @@ static size_t zone_at(const struct answer *a)
 	       zone_name(a->question->seek.zone).len;
 }
 
-/* Where the owner of a node stands that the name is at or below. */
+/* The packet offset of the owner of the node, which is the current name or an ancestor. */
 static size_t owner_above(const struct answer *a, const struct step *step)
 {
 	return wire_find_end(a->out, step->at, step->seek.labels.len - step->node->name_len);
 }
 
-/* ---- sets with what belongs to them -------------------------------------------------------- */
+/* ---- RRsets, signatures and additional records ---- */
 
 static bool add_set(struct answer *a, enum section section, const struct zone_node *node,
 		    const struct rr_image *set, size_t owner_at)
@@ -71,7 +71,7 @@ static bool was_named(const struct image_name *names, size_t i)
 	return false;
 }
 
-/* The addresses of one name inside a set. Nobody misses them but for glue that lies below the cut
+/* Adds the addresses of one target name. They are optional, except for glue below the zone cut
  * itself (RFC 9471 3). */
 static bool add_addresses(struct answer *a, const struct zone_node *node, size_t owner_at)
 {
@@ -105,13 +105,13 @@ static void add_additionals(struct answer *a, const struct step *step)
 	}
 }
 
-/* RFC 2308 2. The node is the one that has not the type, or that encloses the name that is not. */
+/* RFC 2308 2. The current node lacks the type, or is the closest encloser of the missing name. */
 static void deny(struct answer *a, struct step *step, bool no_such_name)
 {
 	const struct zone_node *denial = zone_denial(step->seek.zone);
 
 	if (no_such_name) {
-		a->rcode = RCODE_NXDOMAIN; /* after an alias just the same: RFC 6604 3 */
+		a->rcode = RCODE_NXDOMAIN; /* also after an alias: RFC 6604 3 */
 		proofs_of_no_name(&step->proofs, step->seek.labels, step->node);
 	} else {
 		if (step->denier)
@@ -177,7 +177,7 @@ static void answer_steered(struct answer *a, struct step *step, uint16_t type)
 
 /* ---- aliases ------------------------------------------------------------------------------- */
 
-/* Goes on at a name that stands at `at`; false: it is not in this zone. */
+/* Continues with the name at offset `at`. Returns false if it is outside this zone. */
 static bool go_to(struct answer *a, struct step *step, size_t at)
 {
 	size_t len = wire_read_name(span_of(a->out, a->len), at, step->target);
@@ -191,7 +191,7 @@ static bool go_to(struct answer *a, struct step *step, size_t at)
 	return true;
 }
 
-/* False: the node's alias is in the answer already. A loop is written once. */
+/* Returns false if the node's alias is already in the answer, so a loop is written once. */
 static bool visit_alias(struct step *step)
 {
 	for (unsigned i = 0; i < step->n_aliases; i++) {
@@ -210,7 +210,7 @@ static bool follow_cname(struct answer *a, struct step *step, const struct rr_im
 	       go_to(a, step, target_at);
 }
 
-/* RFC 6672 2.2: what stands below the owner goes before the target, in a CNAME of that kind. */
+/* RFC 6672 2.2: the synthesized CNAME is the labels below the owner, followed by the target. */
 static bool follow_dname(struct answer *a, struct step *step)
 {
 	const struct rr_image *dname = zone_node_set(step->node, DNS_TYPE_DNAME);
@@ -241,7 +241,7 @@ static bool follow_dname(struct answer *a, struct step *step)
 	       query_of(a)->type != DNS_TYPE_CNAME && go_to(a, step, at);
 }
 
-/* ---- one name ------------------------------------------------------------------------------ */
+/* ---- one name ---- */
 
 static void refer(struct answer *a, struct step *step)
 {
@@ -254,7 +254,7 @@ static void refer(struct answer *a, struct step *step)
 		a->flags &= (uint16_t)~FLAG_AA;
 	if (!answer_add(a, SECTION_AUTHORITY, servers, owner_at))
 		return;
-	/* RFC 4035 3.1.4: a signed zone's */
+	/* RFC 4035 3.1.4: a signed zone adds the DS, or proves its absence. */
 	if (!ds)
 		proofs_of_no_type(&step->proofs, cut);
 	else if (query_of(a)->wants_dnssec && zone_node_signatures(cut, ds))
@@ -264,7 +264,7 @@ static void refer(struct answer *a, struct step *step)
 	step->named.cut = cut;
 }
 
-/* RFC 8482 4.1: one set of those that are there. */
+/* RFC 8482 4.1: ANY gets only one of the RRsets. */
 static const struct rr_image *set_for(const struct zone_node *node, uint16_t type)
 {
 	if (type == DNS_TYPE_ANY)
@@ -272,13 +272,13 @@ static const struct rr_image *set_for(const struct zone_node *node, uint16_t typ
 	return zone_node_set(node, type);
 }
 
-/* Is there data for people who ask for ANY, beside what denies the rest? */
+/* True if the node has an RRset other than NSEC to answer ANY with. */
 static bool has_data(const struct zone_node *node)
 {
 	return node->n_sets && zone_node_images(node)->type != DNS_TYPE_NSEC;
 }
 
-/* False: the set is as its zone has it. */
+/* Returns false if the overlay does not change the RRset. */
 static bool answer_overlaid(struct answer *a, const struct step *step,
 			    const struct rr_image *original)
 {
@@ -293,7 +293,7 @@ static bool answer_overlaid(struct answer *a, const struct step *step,
 	return true;
 }
 
-/* True: an alias leads to another name, which `step` has now. */
+/* Returns true if an alias was followed, and the lookup continues with its target. */
 static bool answer_node(struct answer *a, struct step *step)
 {
 	const struct zone_node *node = step->node;
@@ -320,7 +320,7 @@ static bool answer_node(struct answer *a, struct step *step)
 	return false;
 }
 
-/* What is known of a cut itself is its DS, or that there is none (RFC 4035 3.1.4.1). */
+/* At a zone cut, the parent is authoritative only for the DS (RFC 4035 3.1.4.1). */
 static bool asks_for_ds(const struct answer *a, const struct step *step)
 {
 	return query_of(a)->type == DNS_TYPE_DS && step->seek.labels.len == step->node->name_len;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cookie: see the header. Our part is a version, three bytes of zero, the time, and a hash over all
- * of it with the client's part and address.
+ * cookie: the server cookie is a version, three zero bytes, a timestamp, and a hash over these, the
+ * client cookie and the client's address.
  */
 #include "gtm/answer/cookie.h"
 
@@ -23,9 +23,7 @@ enum {
 	MAX_AHEAD_S = 300,
 };
 
-/* ---- secrets ------------------------------------------------------------------------------- */
-
-/* Workers may be looking at the ones before, and a day brings one more: so all stay. */
+/* Never freed: workers may still read older generations, and only one is added per day. */
 struct generation {
 	struct cookie_secrets secrets;
 	const struct generation *before;
@@ -82,9 +80,7 @@ bool cookie_secrets_read(struct span text, struct cookie_secrets *ret_secrets)
 	return ret_secrets->n > 0;
 }
 
-/* ---- cookies ------------------------------------------------------------------------------- */
-
-/* Over the first HASH_AT bytes of the cookie. */
+/* Hashes the first HASH_AT bytes of the cookie, and the address. */
 static void put_hash(const uint8_t *key, const uint8_t *cookie, const struct addr *from,
 		     uint8_t *ret_hash)
 {
@@ -116,7 +112,7 @@ bool cookie_is_ours(const struct cookie_secrets *secrets, struct span cookie,
 
 	if (cookie.len != COOKIE_BYTES || cookie.at[COOKIE_CLIENT_BYTES] != VERSION)
 		return false;
-	/* As RFC 1982 counts: in 2106 the time begins anew. */
+	/* Serial number arithmetic (RFC 1982): the timestamp wraps in 2106. */
 	int32_t age_s = (int32_t)((uint32_t)now_s - wire_get_u32(cookie.at + TIME_AT));
 	if (age_s > MAX_AGE_S || age_s < -MAX_AHEAD_S)
 		return false;

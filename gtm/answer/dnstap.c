@@ -32,8 +32,6 @@ struct dnstap {
 
 #define DNSTAP_KIND OBJ_KIND('d', 't', 'a', 'p')
 
-/* ---- where it goes -------------------------------------------------------------------------- */
-
 static struct fstrm_writer *unix_writer(const struct addr *to,
 					const struct fstrm_writer_options *frames)
 {
@@ -109,12 +107,12 @@ int dnstap_new(const struct dnstap_conf *conf, struct dnstap **ret_tap)
 	return 0;
 }
 
-/* ---- the end -------------------------------------------------------------------------------- */
+/* ---- shutdown ---- */
 
 static struct {
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
-	unsigned n; /* taps that are about to end */
+	unsigned n; /* taps that are still closing */
 } ending = { PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0 };
 
 static void count_ending(int by)
@@ -125,7 +123,7 @@ static void count_ending(int by)
 	pthread_mutex_unlock(&ending.lock);
 }
 
-/* libfstrm joins its thread, which may be waiting for a listener. */
+/* Runs on its own thread: libfstrm joins its sender, which may be waiting for the collector. */
 static void *end(void *arg)
 {
 	struct dnstap *tap = arg;
@@ -163,7 +161,7 @@ void dnstap_wait_for_ends(int64_t max_ms)
 	pthread_mutex_unlock(&ending.lock);
 }
 
-/* ---- what is told --------------------------------------------------------------------------- */
+/* ---- messages ---- */
 
 static ProtobufCBinaryData bytes_of(struct span s)
 {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * dnstap: queries and answers as they were, for whoever listens at a socket (https://dnstap.info).
- * A thread of libfstrm's does the sending; what it cannot keep up with is lost, and nobody waits.
- * Any thread.
+ * dnstap: sends raw queries and responses to a collector (https://dnstap.info). A libfstrm thread
+ * sends them; if it falls behind, messages are dropped and no caller blocks. Any thread.
  */
 #pragma once
 
@@ -13,9 +12,9 @@ enum dnstap_way { DNSTAP_UDP, DNSTAP_TCP, DNSTAP_TLS };
 
 struct dnstap_conf {
 	bool set;
-	struct addr listener; /* a unix socket, or an address over TCP; it may come and go */
-	int what;             /* both: their sum */
-	uint32_t one_in;      /* so many queries is told of */
+	struct addr listener; /* a Unix socket or a TCP address; reconnected as needed */
+	int what;             /* a bit mask */
+	uint32_t one_in;      /* the sampling ratio */
 	const char *identity; /* NULL: none */
 };
 
@@ -23,10 +22,10 @@ struct dnstap;
 
 /* Errors: -ENOMEM. */
 int dnstap_new(const struct dnstap_conf *conf, struct dnstap **ret_tap);
-/* Does not wait for what is still to be sent. NULL is fine. */
+/* Does not wait for queued messages. NULL is fine. */
 void dnstap_free(struct dnstap *tap);
-/* At the end of the process: for so long, and no longer than is needed. */
+/* At process exit: waits up to `max_ms` for freed taps to finish sending. */
 void dnstap_wait_for_ends(int64_t max_ms);
-/* Copies. False: it was wanted, and is lost. */
+/* Copies the messages. Returns false if a sampled message was dropped. */
 bool dnstap_tell(struct dnstap *tap, const struct addr *from, enum dnstap_way way,
 		 struct span query, struct span answer);

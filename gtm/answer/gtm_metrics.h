@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gtm_metrics: what a worker counts; gtm_metrics.def is the one list.
+ * gtm_metrics: the per-worker DNS metrics, which gtm_metrics.def lists.
  */
 #pragma once
 

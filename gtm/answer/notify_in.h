@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * notify_in: a primary has said that a zone is another (RFC 1996), which a worker hears and the
- * control thread has to know. However many say so, it is rung once until somebody has looked.
+ * notify_in: wakes the control thread when a worker receives a NOTIFY (RFC 1996). Further messages
+ * are coalesced until the control thread has handled the wake-up.
  */
 #pragma once
 
@@ -10,7 +10,7 @@
 #include "core/event/mailbox.h"
 
 struct notify_bell {
-	struct mailbox *mailbox; /* of who looks; its mail.fn sets `rung` to false first */
+	struct mailbox *mailbox; /* the control thread's; mail.fn first clears `is_pending` */
 	struct mail mail;
 	_Atomic bool rung;
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * overlay: a list, for there are few, and only questions for TXT walk it.
+ * overlay: a linked list, because there are few RRsets and only TXT queries walk it.
  */
 #include "gtm/answer/overlay.h"
 
@@ -48,7 +48,7 @@ struct overlay_set *overlay_find(const struct overlay *overlay, const struct rr_
 	return set;
 }
 
-/* Once. */
+/* Ignores a duplicate. */
 static int record_add(struct overlay *overlay, struct overlay_set *set, struct span rdata)
 {
 	size_t len = IMAGE_RECORD_HEAD + rdata.len;

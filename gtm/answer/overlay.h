@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * overlay: sets of a zone that have more records for a while than its file says: the answers to
- * ACME's challenges. Only a set that is there can grow, so whatever a signed zone denies stays
- * true. Made by one thread for one set of zones; then a snapshot that workers read.
+ * overlay: temporary TXT records on top of a zone, for ACME dns-01 challenges. Only an existing
+ * RRset can grow, so a signed zone's denials stay true. One thread builds it for one zone set; it
+ * is then an immutable snapshot that workers read.
  */
 #pragma once
 
@@ -20,7 +20,7 @@ struct overlay_set {
 struct overlay {
 	struct snapshot snapshot;
 	struct zone_set *zones; /* a reference */
-	struct sign_book *book; /* likewise */
+	struct sign_book *book; /* a reference */
 	struct arena memory;
 	struct overlay_set *sets;
 };
@@ -28,10 +28,9 @@ struct overlay {
 /* Errors: -ENOMEM. */
 int overlay_new(struct zone_set *zones, int64_t now_s, struct overlay **ret_overlay);
 void overlay_unref(struct overlay *overlay); /* NULL is fine */
-/* One more record, of at most 255 bytes, in the TXT set `original` of that name; whom->signer is
- * NULL in a zone that is not signed. Errors, after which it answers as before: -ENOSPC (the set is
- * full), -ENOMEM, -EIO. */
+/* Adds a record of at most 255 bytes to the TXT RRset `original`. The signer is NULL in an unsigned
+ * zone. Errors, which leave the answers unchanged: -ENOSPC (the RRset is full), -ENOMEM, -EIO. */
 int overlay_add_text(struct overlay *overlay, const struct sign_whom *whom,
 		     const struct rr_image *original, struct span text);
-/* NULL: the set is as its zone has it. */
+/* Returns NULL if the overlay does not change the RRset. */
 struct overlay_set *overlay_find(const struct overlay *overlay, const struct rr_image *original);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * query: see the header. One pass with the cursor. A question's name has no compression to follow:
- * there is nothing before it to point at.
+ * query: one pass with a cursor. The question name cannot be compressed, as no name precedes it.
  */
 #include "gtm/answer/query.h"
 
@@ -30,7 +29,7 @@ enum {
 
 typedef uint8_t letters __attribute__((vector_size(16)));
 
-/* The lengths of labels are below 'A', so a name is lowered as it lies. */
+/* Label lengths are below 'A', so a name can be lowercased in wire form. */
 static void lower_some(uint8_t *to, const uint8_t *from)
 {
 	letters some;
@@ -40,8 +39,8 @@ static void lower_some(uint8_t *to, const uint8_t *from)
 	memcpy(to, &some, sizeof(some));
 }
 
-/* The last ones may be lowered twice: reading again what was just written in other pieces would
- * wait for it. */
+/* The last block may overlap the one before. Reading back the output in differently aligned pieces
+ * instead would stall on store forwarding. */
 static void copy_lowered(uint8_t *to, const uint8_t *name, size_t len)
 {
 	const size_t step = sizeof(letters);
@@ -56,7 +55,7 @@ static void copy_lowered(uint8_t *to, const uint8_t *name, size_t len)
 	lower_some(to + len - step, name + len - step);
 }
 
-/* The length of the name at the cursor, which it passes; 0: there is none. */
+/* Skips the name at the cursor and returns its length; 0 if it is invalid. */
 static size_t skip_name(struct cursor *c)
 {
 	size_t len = wire_name_len(c->rest);
@@ -82,7 +81,7 @@ static bool read_question(struct cursor *c, struct query *query)
 	return true;
 }
 
-/* RFC 7871 6: the address has just the bytes that its length needs, and no bit past it. */
+/* RFC 7871 6: the address has exactly the bytes that its prefix needs, and no bits beyond it. */
 static bool read_ecs(struct span option, struct query *query)
 {
 	enum { FAMILY = 0, SOURCE = 2, SCOPE = 3, HEAD = 4 };
@@ -102,10 +101,10 @@ static bool read_ecs(struct span option, struct query *query)
 	return true;
 }
 
-/* RFC 7873 5.2.2: a client's part of 8 bytes, or with it a server's of 8 to 32. */
+/* RFC 7873 5.2.2: a client cookie of 8 bytes, and optionally a server cookie of 8 to 32. */
 static bool read_cookie(struct span option, struct query *query)
 {
-	if (query->cookie.len == 0) /* a second one says nothing */
+	if (query->cookie.len == 0) /* a second one is ignored */
 		query->cookie = option;
 	return option.len == COOKIE_CLIENT_BYTES ||
 	       (option.len >= (size_t)2 * COOKIE_CLIENT_BYTES && option.len <= COOKIE_MAX_BYTES);
@@ -128,7 +127,7 @@ static bool read_option(uint16_t code, struct span option, struct query *query)
 		query->wants_padding = true;
 		return true;
 	default:
-		return true; /* RFC 6891 6.1.2: what is not understood is passed over */
+		return true; /* RFC 6891 6.1.2: unknown options are ignored */
 	}
 }
 
@@ -147,8 +146,7 @@ static bool read_options(struct span rdata, struct query *query)
 	return true;
 }
 
-/* A record of the additional section: OPT is understood, TSIG is left to tsig.c, others (SIG(0))
- * are passed over. */
+/* Parses OPT, leaves TSIG to tsig.c, and skips other additional records such as SIG(0). */
 static enum query_outcome read_additional(struct cursor *c, struct query *query)
 {
 	size_t at = cursor_offset(c);
@@ -162,7 +160,7 @@ static enum query_outcome read_additional(struct cursor *c, struct query *query)
 	if (c->failed)
 		return QUERY_FORMERR;
 	if (query->signature_at)
-		return QUERY_FORMERR; /* RFC 8945 5.1: it is the last */
+		return QUERY_FORMERR; /* RFC 8945 5.1: TSIG must be last */
 	if (type == DNS_TYPE_TSIG)
 		query->signature_at = (uint16_t)at;
 	if (type != DNS_TYPE_OPT)
@@ -178,7 +176,7 @@ static enum query_outcome read_additional(struct cursor *c, struct query *query)
 	return read_options(rdata, query) ? QUERY_OK : QUERY_FORMERR;
 }
 
-/* RFC 1995 3: an IXFR says which version the asker has. */
+/* RFC 1995 3: an IXFR query carries the SOA of the client's version. */
 static bool read_their_soa(struct cursor *c, struct query *query)
 {
 	enum { NUMBERS_BYTES = 20 };
@@ -223,8 +221,8 @@ static void skip_records(struct cursor *c, unsigned n)
 	}
 }
 
-/* Nothing that we do, such as an update (RFC 2136); but most have the same frame, and who signs or
- * has EDNS wants the refusal in kind. */
+/* An unsupported opcode, such as UPDATE (RFC 2136). Most have the same layout, and a client that
+ * uses TSIG or EDNS expects them in the NOTIMP response too. */
 static enum query_outcome read_other(struct cursor *c, struct query *query, unsigned n_questions,
 				     unsigned n_records, unsigned n_additionals)
 {
@@ -240,7 +238,7 @@ static enum query_outcome read_other(struct cursor *c, struct query *query, unsi
 	return QUERY_NOTIMP;
 }
 
-/* The new SOA may be there as an answer: it is a hint, and not believed (RFC 1996 3.7). */
+/* The answer section may carry the new SOA. It is an untrusted hint (RFC 1996 3.7). */
 static enum query_outcome read_notify(struct cursor *c, struct query *query, unsigned n_answers,
 				      unsigned n_additionals)
 {

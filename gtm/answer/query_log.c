@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * query_log: see the header. Which queries have a line is counted, as for dnstap, and not drawn.
+ * query_log: samples by counting, like dnstap, and not at random.
  */
 #include "gtm/answer/query_log.h"
 

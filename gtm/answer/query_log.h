@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * query_log: a line in the program's log (core/log/log.h) for a query and what became of it; for
- * one in so many, and for so many a second at most. Any thread.
+ * query_log: logs queries and their rcodes (`dns.query`), sampled and rate-limited. Any thread.
  */
 #pragma once
 
@@ -18,12 +17,11 @@ struct query_log;
 /* Errors: -ENOMEM. */
 int query_log_new(const struct query_log_conf *conf, struct query_log **ret_log);
 void query_log_free(struct query_log *log); /* NULL is fine */
-/* What there is to say. */
 struct query_line {
 	const struct query *query;
 	const struct addr *from;
 	const char *over; /* "udp" */
 	unsigned rcode;
-	size_t answer_bytes; /* 0: there was none */
+	size_t answer_bytes; /* 0: dropped */
 };
 void query_log_tell(struct query_log *log, const struct query_line *line);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * query_stats: see the header. Each zone, type and region has a block of counters of its own, so
- * that its name is a label.
+ * query_stats: each zone, type and region has its own metric block, labelled with its name.
  */
 #include "gtm/answer/query_stats.h"
 
@@ -32,9 +31,9 @@ static const struct {
 enum { N_TYPES = ARRAY_LEN(types) + 1, OTHER_TYPES = ARRAY_LEN(types), MAX_TYPE = 257 };
 
 struct tally {
-	uint8_t type_index[MAX_TYPE + 1]; /* which of `types`; OTHER_TYPES */
+	uint8_t type_index[MAX_TYPE + 1]; /* into `types`, or OTHER_TYPES */
 	struct metric_block *types[N_TYPES];
-	struct metric_block **zones, **regions; /* owned; the last region is all of them */
+	struct metric_block **zones, **regions; /* owned; the last region is "all" */
 	size_t n_zones, n_regions;
 };
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rrl: see the header. What is counted lies in core/base/rate_table.h, and the rate is that
- * of core/base/gcra.h, with a second's worth ahead of its time.
+ * rrl: a GCRA (core/base/gcra.h) with a burst of one second, in a core/base/rate_table.h.
  */
 #include "gtm/answer/rrl.h"
 
@@ -14,7 +13,7 @@
 #include "core/base/rate_table.h"
 
 enum {
-	V4_BITS = 24, /* who forges an address in a network reaches all of it */
+	V4_BITS = 24, /* spoofing any address of a network floods all of it */
 	V6_BITS = 56,
 	MAX_ALIKE = 256,
 };

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rrl: how many answers alike go to one network over UDP in a second. Whoever sends
- * queries with another's address has the answers sent there: past the limit they are dropped, and
- * every so many-th is cut to nothing instead, so that who does ask comes again over TCP. Shared by
- * all workers; any thread.
+ * rrl: response rate limiting of similar UDP responses per client network, against reflection
+ * attacks. Responses over the limit are dropped, except that one in `slip` is sent empty and
+ * truncated, so that a real client retries over TCP. Shared by all workers; any thread.
  */
 #pragma once
 
@@ -13,7 +12,7 @@
 struct response_limit_conf {
 	bool set;
 	double rate_per_s;
-	uint32_t slip; /* one in so many is cut, not dropped; 0: none */
+	uint32_t slip; /* 0: all are dropped */
 	uint32_t max_networks;
 	struct prefix *exempt;
 	size_t n_exempt;
@@ -27,6 +26,6 @@ void response_limit_free(struct response_limit *limit); /* NULL is fine */
 
 enum response_fate { RESPONSE_LEAVES, RESPONSE_IS_CUT, RESPONSE_IS_DROPPED };
 
-/* `alike`: answers with the same bytes here count together: at most a kind and a name. */
+/* Responses with equal `similar` bytes share a counter. It holds at most an rcode and a name. */
 enum response_fate response_limit_ask(struct response_limit *limit, const struct addr *to,
 				      struct span alike, mono_t now);

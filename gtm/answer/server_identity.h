@@ -8,11 +8,11 @@
 #include "gtm/answer/cookie.h"
 
 struct server_self {
-	/* Empty: not said. At most 255 bytes each. */
+	/* Empty: not configured. At most 255 bytes each. */
 	struct span nsid;              /* RFC 5001 */
 	struct span identity;          /* id.server and hostname.bind in class CH (RFC 4892) */
 	struct span version;           /* version.server and version.bind */
-	struct cookie_secrets cookies; /* n 0: those of this process */
+	struct cookie_secrets cookies; /* if n is 0, the process's secrets apply */
 };
 
 static inline const struct cookie_secrets *server_cookies(const struct server_self *self)

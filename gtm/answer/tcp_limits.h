@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 struct tcp_limits {
-	uint32_t max_conns;        /* of one worker and address: idle ones make room */
-	uint32_t max_client_conns; /* of one IP address (a /64 of IPv6), on all workers; 0: any */
-	int64_t idle_timeout_ms;   /* without a whole query, or without taking an answer */
+	uint32_t max_conns;        /* per worker and address; idle ones are closed first */
+	uint32_t max_client_conns; /* per IPv4 address or IPv6 /64, on all workers; 0: no limit */
+	int64_t idle_timeout_ms;   /* without a complete query, or without reading a response */
 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tsig: see the header. What is signed is the message as it was before it had the record, with what
- * was signed last in front of it, and the record's own fields behind it (RFC 8945 4.3).
+ * tsig: the MAC covers the previous MAC, the message without its TSIG record, and the record's
+ * variables (RFC 8945 4.3).
  */
 #include "gtm/answer/tsig.h"
 
@@ -17,7 +17,7 @@ enum {
 	ADDITIONALS_AT = 10,
 	HEAD_BYTES = 10, /* type, class, TTL, length */
 	TIMERS_BYTES = 8,
-	OTHER_MAX = 6,   /* our time, when theirs is wrong */
+	OTHER_MAX = 6,   /* the server's time, with BADTIME */
 	DATA_BYTES = 16, /* time, fudge, length of the MAC, original id, error, length of other */
 	VARIABLES_MAX = TSIG_MAX_NAME + TSIG_MAX_NAME + 18 + OTHER_MAX,
 	MAX_PARTS = 7,
@@ -44,8 +44,6 @@ const struct tsig_key *tsig_key_find(const struct tsig_keys *keys, struct span n
 	return NULL;
 }
 
-/* ---- the record ---------------------------------------------------------------------------- */
-
 struct record {
 	struct span algorithm, mac, other;
 	uint64_t time_s;
@@ -63,7 +61,7 @@ static bool read_record(struct span packet, size_t at, struct tsig_session *sess
 {
 	struct cursor c = cursor_over(span_from(packet, at));
 
-	/* Not compressed, as RFC 8945 4.2 wants it; others are read, too. */
+	/* RFC 8945 4.2 forbids compressing the name, but that is accepted too. */
 	session->name_len = wire_read_name(packet, at, session->name);
 	wire_skip_name(&c);
 	uint16_t type = cursor_u16(&c), class = cursor_u16(&c);
@@ -84,9 +82,9 @@ static bool read_record(struct span packet, size_t at, struct tsig_session *sess
 	return !c.failed && c.rest.len == 0 && ret_record->algorithm.len;
 }
 
-/* ---- what is signed ------------------------------------------------------------------------ */
+/* ---- the MAC ---- */
 
-/* RFC 8945 4.3.3; behind the first message of an answer the timers alone (5.3.1). */
+/* RFC 8945 4.3.3; after a response's first message, only the timers (5.3.1). */
 static size_t put_variables(const struct tsig_session *session, const struct record *record,
 			    uint8_t *to)
 {
@@ -115,9 +113,9 @@ static size_t put_variables(const struct tsig_session *session, const struct rec
 }
 
 struct to_sign {
-	struct span before;     /* messages that were not signed */
-	struct span message;    /* without the record */
-	uint16_t n_additionals; /* that it has besides */
+	struct span before;     /* earlier unsigned messages */
+	struct span message;    /* without the TSIG record */
+	uint16_t n_additionals; /* not counting the TSIG record */
 };
 
 static bool make_mac(const struct tsig_session *session, const struct to_sign *what,
@@ -143,9 +141,9 @@ static bool make_mac(const struct tsig_session *session, const struct to_sign *w
 			   ret_len) == 0;
 }
 
-/* ---- checking ------------------------------------------------------------------------------ */
+/* ---- verifying ---- */
 
-/* A MAC may be cut to half, but no further (RFC 8945 5.2.2.1): BADTRUNC. */
+/* A MAC truncated to less than half is BADTRUNC (RFC 8945 5.2.2.1). */
 static uint16_t check_mac(const struct tsig_session *session, struct span before_it,
 			  struct span message, const struct record *record)
 {
@@ -202,7 +200,7 @@ bool tsig_open(const struct tsig_keys *keys, struct span packet, size_t signatur
 	return session->error != TSIG_BADTRUNC;
 }
 
-/* Where the last record of the additional section begins, if it is a TSIG; 0: else. */
+/* Returns the offset of the message's last record if it is a TSIG, else 0. */
 static size_t find_signature(struct span message)
 {
 	struct cursor c = cursor_over(message);
@@ -256,7 +254,7 @@ size_t tsig_room(const struct tsig_session *session)
 	       CRYPTO_MAX_MAC_BYTES;
 }
 
-/* Behind the message; the end of it. */
+/* Returns the end of the record. */
 static uint8_t *put_record(const struct tsig_session *session, const struct record *record,
 			   uint8_t *at)
 {
@@ -287,8 +285,8 @@ static uint8_t *put_record(const struct tsig_session *session, const struct reco
 	return at + record->other.len;
 }
 
-/* Who has another secret cannot check ours, and who has another time has to hear which is ours (RFC
- * 8945 5.2.3, 5.3.2). */
+/* A peer with the wrong secret could not verify a MAC, so it gets none. A peer with the wrong time
+ * gets the server's time (RFC 8945 5.2.3, 5.3.2). */
 size_t tsig_sign(struct tsig_session *session, uint8_t *message, size_t len, int64_t now_s)
 {
 	uint16_t n_additionals = wire_get_u16(message + ADDITIONALS_AT);

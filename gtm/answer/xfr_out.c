@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * xfr_out: see the header. Each message has the question, so that all owners can end with a
- * pointer to the zone's name; the data is written out.
+ * xfr_out: every message repeats the question, so that owner names can end with a pointer to the
+ * zone name. RDATA is not compressed.
  */
 #include "gtm/answer/xfr_out.h"
 
@@ -23,8 +23,8 @@ struct transfer {
 	uint32_t kind;
 	uint16_t id;
 	bool is_signed;
-	bool is_adding;          /* of the diff what was removed is out */
-	struct snapshot *served; /* a reference: all that is borrowed here lives as long */
+	bool is_adding;          /* the diff's additions come next */
+	struct snapshot *served; /* a reference that keeps all borrowed data alive */
 	const struct loop *loop;
 	const struct zone *zone;
 	const struct transfer_history *history;
@@ -32,14 +32,14 @@ struct transfer {
 
 	enum phase phase, after_soa;
 	size_t next_diff;   /* in the history */
-	struct span packed; /* what is left of the part that is being told */
+	struct span packed; /* the unsent rest of the diff's removals or additions */
 	const struct zone_node *node;
 	const struct rr_image *next_set;
-	size_t n_left; /* sets of the node, from next_set on */
+	size_t n_left; /* RRsets of the node, from next_set on */
 	struct image_reader reader;
 
-	/* The record that is next. */
-	struct span labels; /* its owner, in front of the zone's name */
+	/* The next record. */
+	struct span labels; /* its owner, without the zone name */
 	size_t rdata_len;
 	uint32_t ttl_s;
 	uint16_t type;
@@ -52,7 +52,7 @@ struct transfer {
 
 #define TRANSFER_KIND OBJ_KIND('x', 'f', 'e', 'r')
 
-/* ---- who may ------------------------------------------------------------------------------- */
+/* ---- access rules ---- */
 
 int transfer_rule_compare(const void *a, const void *b)
 {
@@ -83,7 +83,7 @@ bool transfer_is_peer(const struct transfer_rule *rule, const struct addr *from,
 	return false;
 }
 
-/* RFC 1995 4, and which is newer as RFC 1982 3.2 has it. */
+/* RFC 1995 4. Serials compare as in RFC 1982 3.2. */
 static enum phase phase_for(struct transfer *transfer, const struct query *q)
 {
 	const struct transfer_history *history = transfer->history;
@@ -92,7 +92,7 @@ static enum phase phase_for(struct transfer *transfer, const struct query *q)
 		return PHASE_NODES;
 	if (!zone_serial_is_newer(zone_serial(transfer->zone), q->their_serial))
 		return PHASE_DONE;
-	/* A zone from a primary may have gone on since. */
+	/* A zone from a primary may have changed since the last diff. */
 	if (history->n && history->diffs[history->n - 1]->to != zone_serial(transfer->zone))
 		return PHASE_NODES;
 	for (size_t i = 0; i < history->n; i++) {
@@ -161,7 +161,7 @@ void transfer_free(struct transfer *transfer)
 	OBJ_FREE(transfer);
 }
 
-/* ---- from record to record ------------------------------------------------------------------ */
+/* ---- records ---- */
 
 static void read_set(struct transfer *transfer, const struct rr_image *set)
 {
@@ -179,7 +179,7 @@ static void read_soa(struct transfer *transfer, enum phase then)
 	transfer->phase = then;
 }
 
-/* False: that was the last one. */
+/* Returns false after the last node. */
 static bool enter_next_node(struct transfer *transfer)
 {
 	const struct zone_node *node = transfer->node;
@@ -193,7 +193,7 @@ static bool enter_next_node(struct transfer *transfer)
 	return true;
 }
 
-/* What was removed, then what was added, from each version to the next. */
+/* Yields the removed and then the added records of each diff. */
 static bool next_packed(struct transfer *transfer)
 {
 	const struct transfer_history *history = transfer->history;
@@ -217,7 +217,7 @@ static bool next_packed(struct transfer *transfer)
 	return true;
 }
 
-/* One more to read; false: all is out. */
+/* Advances by one RRset. Returns false at the end of the transfer. */
 static bool next_set(struct transfer *transfer)
 {
 	switch (transfer->phase) {
@@ -257,9 +257,9 @@ static bool next_record(struct transfer *transfer)
 	return true;
 }
 
-/* ---- from message to message ---------------------------------------------------------------- */
+/* ---- messages ---- */
 
-/* Behind `len` bytes; the new length, or 0: it does not fit. */
+/* Appends the record after `len` bytes. Returns the new length, or 0 if it does not fit. */
 static size_t put_record(struct transfer *transfer, uint8_t *out, size_t len, size_t room)
 {
 	struct span labels = transfer->labels;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * acme_dns01: the name of a challenge is in the zone's file, always. One that came and went would
- * be denied by signatures that resolvers keep, and would hide a wildcard from the name above it.
+ * acme_dns01: the challenge name must always be in the zone file. A temporary name would be denied
+ * by signed proofs that resolvers cache, and would hide a wildcard from its parent name.
  */
 #include "gtm/conf/acme_dns01.h"
 
@@ -14,13 +14,13 @@
 
 enum { LONG_TTL_S = 60 };
 
-/* Where a host's challenges stand. */
+/* The location of a host's _acme-challenge records. */
 struct spot {
 	uint8_t wire[ZONE_MAX_NAME];
 	struct span name;
-	const struct zone *zone; /* NULL: in none of ours */
+	const struct zone *zone; /* NULL: outside all zones */
 	const struct zone_node *node;
-	const struct rr_image *texts; /* NULL: it has none */
+	const struct rr_image *texts; /* NULL: no TXT RRset */
 };
 
 static void spot_find(const struct zone_set *zones, const char *host, struct spot *spot)

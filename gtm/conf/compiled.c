@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * compiled: see the header. What is wrong with the configuration and with each zone file is said
- * all at once. A geography that cannot be read is no error, unless it is to replace one
- * that can: it was warned of, and regions are tried in order.
+ * compiled: reports all errors of the configuration and the zone files at once. An unreadable GeoIP
+ * database is an error only if it replaces a usable one. Otherwise it gets a warning, and regions
+ * are tried in order.
  */
 #include "gtm/conf/compiled.h"
 
@@ -94,7 +94,7 @@ void gtm_plan_retire(struct gtm_plan *plan)
 	snapshot_unref(zone_set_snapshot(TAKE(plan->zones)));
 }
 
-/* Names in signed zones have one. */
+/* Only steered names in signed zones need the cache. */
 static int open_book(struct gtm_plan *plan)
 {
 	const struct gtm_dns_conf *dns = &plan->gtm->dns;
@@ -132,8 +132,8 @@ int gtm_plan_rehearse(const struct gtm_plan *plan, const struct zone_set *zones,
 
 /* ---- zones --------------------------------------------------------------------------------- */
 
-/* What a primary has it can tell us again: a file that is not there, or that a power cut has
- * spoiled, keeps nothing else from being served. */
+/* A secondary zone can be transferred again, so a missing or corrupt file (after a power cut, for
+ * example) does not keep the other zones from being served. */
 static int make_absent(const struct gtm_zone_conf *zone, int error, struct span why,
 		       struct zone **ret_zone)
 {
@@ -146,13 +146,13 @@ static int make_absent(const struct gtm_zone_conf *zone, int error, struct span 
 		zone_new_absent(span_of(name, zone_name_from_text(zone->name, name)), ret_zone));
 }
 
-/* Of the machine or of us, not of the file. */
+/* True for an error that is not caused by the zone file. */
 static bool is_over(int r)
 {
 	return r == -ENOMEM || r == -ECANCELED;
 }
 
-/* After it was loaded; `signing` may be NULL. */
+/* `signing` may be NULL. */
 static int finish_zone(struct gtm_plan *plan, const struct gtm_zone_conf *conf,
 		       struct gtm_signing *signing, struct buf *zone_errors, struct zone **zone)
 {
@@ -167,7 +167,7 @@ static int finish_zone(struct gtm_plan *plan, const struct gtm_zone_conf *conf,
 	return 0;
 }
 
-/* What was signed before and is the same is not signed again: by us, or by a process before us. */
+/* Reuses the signatures of unchanged RRsets, from this process or an earlier one. */
 static void recall_signatures(const struct gtm_plan *plan, const char *zone,
 			      struct gtm_signing *signing)
 {
@@ -250,7 +250,7 @@ static int load_zone(struct gtm_plan *plan, size_t i, const struct gtm_plan_serv
 	int r = zone->dnssec.set ? gtm_signing_read(zone, served->zones, zone_errors, &signing) : 0;
 
 	if (r < 0)
-		return r == -EINVAL ? 0 : err_pass(r); /* the first was said */
+		return r == -EINVAL ? 0 : err_pass(r); /* -EINVAL is already reported */
 	size_t before = zone_errors->len;
 	r = sign_and_load(plan, i, served, signing, zone_errors, &loaded);
 	gtm_signing_unref(signing);
@@ -262,7 +262,7 @@ static int load_zone(struct gtm_plan *plan, size_t i, const struct gtm_plan_serv
 		return err_pass(zone_set_add(plan->zones, loaded));
 	if (is_over(r))
 		return err_pass(r);
-	if (r != -EINVAL) { /* the file itself: said at the key that names it */
+	if (r != -EINVAL) { /* the file is unreadable: reported at its key */
 		zone_errors->len = before;
 		conf_fault(plan->conf, &zone->file, "%s cannot be read: %s", zone->file,
 			   err_text(r));
@@ -270,7 +270,7 @@ static int load_zone(struct gtm_plan *plan, size_t i, const struct gtm_plan_serv
 	return 0;
 }
 
-/* gtm_conf_check() has reported why a zone is not. */
+/* gtm_conf_check() has already reported why a zone is not loadable. */
 static bool is_loadable(const struct gtm_zone_conf *zone)
 {
 	uint8_t apex[ZONE_MAX_NAME], wire[ZONE_MAX_NAME];
@@ -304,7 +304,7 @@ static int load_zones(struct gtm_plan *plan, const struct gtm_plan_served *serve
 	return err_pass(r);
 }
 
-/* ---- all of it ----------------------------------------------------------------------------- */
+/* ---- compiling ---- */
 
 static int load_certificate(struct gtm_plan *plan)
 {
@@ -406,7 +406,7 @@ int gtm_plan_make(struct conf *conf, const struct gtm_plan_served *served, struc
 	return GTM_PLAN_MADE;
 }
 
-/* ---- the world ----------------------------------------------------------------------------- */
+/* ---- worker configuration ---- */
 
 static void world_free(struct snapshot *snapshot)
 {

@@ -64,8 +64,6 @@ const struct zone_signer *gtm_signer_of(const struct zone *zone)
 	return signing ? &signing->signer : NULL;
 }
 
-/* ---- when a zone is loaded ----------------------------------------------------------------- */
-
 int gtm_signing_read(const struct gtm_zone_conf *zone, const struct zone_set *served,
 		     struct buf *errors, struct gtm_signing **ret_signing)
 {
@@ -89,7 +87,7 @@ int gtm_signing_read(const struct gtm_zone_conf *zone, const struct zone_set *se
 	return err_pass(r);
 }
 
-/* In its place, as a new version. */
+/* Replaces the zone with a new version. */
 static int number(const struct gtm_signing *signing, struct zone **zone)
 {
 	const struct zone_signer *signer = &signing->signer;
@@ -111,7 +109,7 @@ int gtm_signing_number(struct gtm_signing *signing, struct zone **zone)
 	return err_pass(number(signing, zone));
 }
 
-/* ---- while it is served -------------------------------------------------------------------- */
+/* ---- key rollover ---- */
 
 static int rekey(const struct gtm_conf *gtm, size_t i, const struct zone *zone,
 		 struct gtm_signing *signing, struct zone **ret_fresh)
@@ -173,7 +171,7 @@ static void log_lost_ksks(const char *zone, const struct dnskeys *before, const 
 	}
 }
 
-/* Once for each key: then it is on the page, too. */
+/* Logs once for each key; the admin API keeps showing it. */
 static void log_awaited_ds(const char *zone, const struct gtm_signing *before,
 			   const struct gtm_signing *now)
 {
@@ -257,7 +255,7 @@ static void set_types(const struct gtm_conf *gtm, const char *name, struct zone_
 		add(steered, addr_ip(&fallback->addresses[i]).len);
 }
 
-/* Their indices count all zones' names. */
+/* Steering indexes count the names of all zones. */
 struct zone_steer_name *gtm_signing_steered(const struct gtm_conf *gtm, size_t i)
 {
 	const struct gtm_zone_conf *zone = &gtm->dns.zones[i];

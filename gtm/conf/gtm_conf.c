@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gtm_conf: the tables, and the checks that tables cannot say.
+ * gtm_conf: the key tables, and the checks that they cannot express.
  */
 #include "gtm/conf/gtm_conf.h"
 
@@ -311,7 +311,7 @@ const struct conf_section gtm_section = {
 
 /* ---- checks -------------------------------------------------------------------------------- */
 
-/* The wire form of a name in the file, or a fault at its place. */
+/* Returns the wire form of a configured name. Reports an error if it is invalid. */
 static struct span check_name(struct conf *conf, const char *const *name, uint8_t *wire)
 {
 	size_t len = *name ? zone_name_from_text(*name, wire) : 0;
@@ -388,7 +388,7 @@ const struct gtm_fallback_conf *gtm_fallback_of(const struct gtm_conf *gtm, cons
 	return NULL;
 }
 
-/* A key needs the time to be known, to sign, and to be forgotten. */
+/* A key must live long enough to reach resolver caches, to sign, and to expire from them. */
 static void check_lifetimes(struct conf *conf, const struct gtm_dnssec_conf *dnssec)
 {
 	int64_t least_ms =
@@ -405,7 +405,7 @@ static void check_lifetimes(struct conf *conf, const struct gtm_dnssec_conf *dns
 	}
 }
 
-/* By the user that we become: new keys are made while the zone is served. */
+/* Checks for `process.user`, because new keys are created after privileges are dropped. */
 static void check_key_folder(struct conf *conf, const struct gtm_conf *gtm,
 			     const struct gtm_dnssec_conf *dnssec)
 {

@@ -20,7 +20,7 @@ struct gtm_weight_conf {
 	uint32_t weight;
 };
 
-/* Clients of some networks or countries, and where they go. */
+/* Sends the clients of some networks or countries to fixed regions. */
 struct gtm_override_conf {
 	const char **regions, **countries, **continents;
 	size_t n_regions, n_countries, n_continents;
@@ -53,7 +53,7 @@ struct gtm_steer_conf {
 };
 
 enum gtm_policy {
-	GTM_POLICY_FILES, /* keys come and go as somebody else says */
+	GTM_POLICY_FILES, /* the operator manages the keys */
 	GTM_POLICY_CSK,
 	GTM_POLICY_KSK_AND_ZSK,
 };
@@ -67,13 +67,13 @@ struct gtm_dnssec_conf {
 	int64_t validity_ms;
 	int policy;                               /* enum gtm_policy */
 	int algorithm;                            /* of new keys */
-	int64_t ksk_lifetime_ms, zsk_lifetime_ms; /* 0: for ever */
+	int64_t ksk_lifetime_ms, zsk_lifetime_ms; /* 0: no rollover */
 	int64_t dnskey_ttl_ms, max_zone_ttl_ms, parent_ds_ttl_ms, propagation_ms;
 	/* The key is in the file: */
 	bool has_algorithm, has_ksk_lifetime, has_zsk_lifetime, has_max_zone_ttl, has_parent_ds_ttl;
 };
 
-/* Another name server that has the zone from us. */
+/* A secondary or a primary name server of a zone. */
 struct gtm_secondary_conf {
 	struct addr address;
 	const char *key;
@@ -84,7 +84,7 @@ struct gtm_key_conf {
 	int algorithm; /* index into tsig_algorithms */
 };
 
-/* For which hosts the edges of which regions may have certificates. */
+/* The hosts for which the edges of these regions may obtain certificates. */
 struct gtm_acme_conf {
 	const char **hosts, **regions;
 	size_t n_hosts, n_regions;
@@ -166,8 +166,8 @@ struct gtm_conf {
 };
 
 extern const struct conf_section gtm_section;
-/* Of a steered name; NULL: it has none. */
+/* Returns NULL if the steered name has no fallback. */
 const struct gtm_fallback_conf *gtm_fallback_of(const struct gtm_conf *gtm, const char *name);
-/* What tables cannot say; adds to conf's errors. It first rewrites the domain names that are
- * compared as text to lower case without a final dot. */
+/* Runs the checks that the key tables cannot express, and adds to conf's errors. It first rewrites
+ * the domain names that are compared as text to lower case without a final dot. */
 void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm);

@@ -42,7 +42,7 @@ static struct span name_of(const struct gtm_zone_conf *zone, uint8_t wire[ZONE_M
 	return span_of(wire, zone_name_from_text(zone->name, wire));
 }
 
-/* When it was changed last. 0: just now, and what comes next may bear the same time. */
+/* Returns 0 if the mtime is so recent that a further change might get the same timestamp. */
 static int64_t folder_ns(const char *folder, int64_t now_s)
 {
 	struct stat st;
@@ -51,8 +51,6 @@ static int64_t folder_ns(const char *folder, int64_t now_s)
 		return 0;
 	return st.st_mtim.tv_sec * NS_PER_S + st.st_mtim.tv_nsec;
 }
-
-/* ---- reading ------------------------------------------------------------------------------- */
 
 static int read_folder(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
 		       int64_t now_s, struct buf *errors, struct gtm_keys *ret_keys)
@@ -85,7 +83,7 @@ static void log_waits(const struct gtm_zone_conf *zone, const struct dnskeys *ke
 	}
 }
 
-/* False: there is no key that can sign. */
+/* Returns false if no key can sign. */
 static bool assign(const struct gtm_zone_conf *zone, int64_t now_s, struct gtm_keys *keys)
 {
 	const struct key_policy policy = gtm_keys_policy(&zone->dnssec);
@@ -147,7 +145,7 @@ void gtm_keys_fini(struct gtm_keys *keys)
 	dnskeys_free(&keys->keys);
 }
 
-/* ---- the first ones ------------------------------------------------------------------------ */
+/* ---- first keys ---- */
 
 static bool has_new(const struct dnskeys *keys)
 {
@@ -180,7 +178,7 @@ static int save_first(const struct gtm_zone_conf *zone, struct gtm_keys *keys)
 	return err_pass(r);
 }
 
-/* Another server may have been faster: its keys are found at the next look. */
+/* If another server wrote its keys first, the next poll finds them. */
 int gtm_keys_begin(const struct gtm_zone_conf *zone, struct gtm_keys *keys)
 {
 	uint8_t wire[ZONE_MAX_NAME];
@@ -197,7 +195,7 @@ int gtm_keys_begin(const struct gtm_zone_conf *zone, struct gtm_keys *keys)
 	return err_pass(r);
 }
 
-/* ---- from look to look --------------------------------------------------------------------- */
+/* ---- polling ---- */
 
 int64_t gtm_keys_wait_s(const struct gtm_zone_conf *zone, const struct gtm_keys *keys,
 			int64_t now_s)
@@ -227,7 +225,7 @@ static bool are_same(const struct dnskeys *a, const struct dnskeys *b)
 	return true;
 }
 
-/* What cannot be written has not happened. */
+/* A rollover step takes effect only if its key files could be written. */
 static int keep(const struct gtm_zone_conf *zone, const struct gtm_keys *before, int64_t now_s,
 		struct buf *errors, struct gtm_keys *keys)
 {
@@ -242,7 +240,7 @@ static int keep(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
 	if (r < 0)
 		return err_pass(r);
 	r = read_folder(zone, before, now_s, errors, keys);
-	if (r == 0 && !has_secret(&keys->keys)) { /* new ones would be strangers to the parent */
+	if (r == 0 && !has_secret(&keys->keys)) { /* new keys would not match the parent's DS */
 		buf_add_str(errors, "the directory has no private keys; check that it is mounted");
 		r = err_new(-ENOENT);
 	}
@@ -265,7 +263,7 @@ static int look(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
 		buf_add_str(errors, "no key can sign now; check the key files and their times");
 		return err_new(-EINVAL);
 	}
-	if (keys->next_s <= now_s) /* what could not be done now */
+	if (keys->next_s <= now_s) /* a due step could not be taken */
 		keys->next_s = now_s + MAX_PERIOD_S;
 	return are_same(&keys->keys, &before->keys) ? GTM_KEYS_SAME : GTM_KEYS_CHANGED;
 }
@@ -280,7 +278,7 @@ int gtm_keys_follow(const struct gtm_zone_conf *zone, struct gtm_keys *before, i
 		return GTM_KEYS_SAME;
 	buf_init(&errors, MAX_ERROR_BYTES);
 	int r = look(zone, before, now_s, &errors, &keys);
-	if (r == -EWOULDBLOCK) { /* another server is at it: soon again */
+	if (r == -EWOULDBLOCK) { /* another server holds the lock: retry soon */
 		before->next_s = now_s;
 	} else if (r < 0) {
 		before->next_s = now_s + MAX_PERIOD_S;
@@ -303,7 +301,7 @@ int gtm_keys_follow(const struct gtm_zone_conf *zone, struct gtm_keys *before, i
 	return GTM_KEYS_SAME;
 }
 
-/* ---- the parent ---------------------------------------------------------------------------- */
+/* ---- the parent's DS ---- */
 
 static int note_ds(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s,
 		   struct dnskeys *keys)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe: the table, and what it cannot say.
+ * probe: the key table, and the checks that it cannot express.
  */
 #include "gtm/conf/probe.h"
 

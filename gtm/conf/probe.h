@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe: `probe` of a steered name.
+ * probe: the `probe` section of a steered name, which configures external health checks.
  */
 #pragma once
 
@@ -11,7 +11,7 @@ enum probe_scheme { PROBE_HTTPS, PROBE_HTTP, PROBE_TCP };
 struct probe_conf {
 	bool set;
 	int scheme;    /* enum probe_scheme */
-	uint32_t port; /* 0: not said */
+	uint32_t port; /* 0: not set */
 	const char *host, *path;
 	const char **statuses;
 	size_t n_statuses;
@@ -19,12 +19,12 @@ struct probe_conf {
 	uint32_t vantage_points;
 	bool verify;
 	const char *ca;
-	struct span ca_pem; /* what stands in it */
+	struct span ca_pem; /* the contents of `ca` */
 };
 
 extern const struct conf_section probe_section;
 
-/* Of all names; reads `ca`. Afterwards no service has more than one that is `set`, and that
- * has a port and, unless it is a TCP probe, a host. */
+/* Checks the probes of all names, and reads `ca`. Afterwards a service has at most one probe that
+ * is `set`, with a port and, unless it is a TCP probe, a host. */
 struct gtm_conf;
 void probe_conf_check(struct conf *conf, const struct gtm_conf *gtm);

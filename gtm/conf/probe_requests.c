@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe_requests: of a region, the edges of the best fitness that it has are asked, and no others:
- * that a draining edge answers is no help to clients. Among these the choice is by hash, so that it
- * is the same at all GTMs, for most services, and from one view to the next.
+ * probe_requests: only a region's fittest edges are probed, because a draining edge that responds
+ * does not help clients. A hash selects among them, so that the choice is the same on all GTMs, for
+ * most services, and from one view to the next.
  */
 #include "gtm/conf/probe_requests.h"
 
@@ -16,8 +16,8 @@ _Static_assert((int)STEER_MAX_REGIONS <= (int)ASK_MAX_TARGETS, "an ask has all r
 
 enum fitness {
 	NOBODY,
-	UNFIT,  /* sick, draining or ended: it is to be seen when it returns */
-	SILENT, /* it served when we heard of it last */
+	UNFIT,  /* unhealthy, draining or stopped: probed to detect its return */
+	SILENT, /* not live, but healthy in its last report */
 	SERVES,
 };
 
@@ -29,7 +29,7 @@ struct choice {
 		struct pick {
 			const struct addr *addr;
 			uint64_t rank;
-		} picks[PER_FAMILY]; /* the lowest first */
+		} picks[PER_FAMILY]; /* lowest rank first */
 		size_t n;
 	} families[2];
 };
@@ -39,7 +39,7 @@ static bool is_v6(const struct addr *addr)
 	return addr_ip(addr).len == 16;
 }
 
-/* `nth` of its edge in that family: each edge has one among them before any has two. */
+/* `addr` is its edge's `nth` of that family. Every edge gets one pick before any gets two. */
 static void offer(struct choice *choice, enum fitness fitness, const struct addr *addr,
 		  uint64_t nth)
 {
@@ -97,7 +97,7 @@ static void offer_edge(struct choice *choice, const struct gtm_region_conf *regi
 	}
 }
 
-/* --- where a service is --------------------------------------------------------------------- */
+/* ---- a service's regions ---- */
 
 static bool is_among(const char *region, const char *const *regions, size_t n)
 {
@@ -133,7 +133,7 @@ static bool service_goes_to(const struct gtm_conf *gtm, const char *service, con
 	return false;
 }
 
-/* --- the note ------------------------------------------------------------------------------- */
+/* ---- per-region requests ---- */
 
 struct asking {
 	const struct gtm_conf *gtm;

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe_requests: what this GTM wants looked at: each service that has a `probe`, in each region
- * that it may send clients of that service to, at a few of the addresses that it would give them.
- * Never at an address that `regions` does not allow. Pure; any thread.
+ * probe_requests: builds the GTM's gossiped requests for probes. Each service with a `probe` is
+ * probed in each region that it may be steered to, at a few of the addresses that clients would
+ * get. An address that `regions` does not allow is never probed. Pure; any thread.
  */
 #pragma once
 
 #include "gtm/conf/gtm_conf.h"
 
-/* Our NOTE_ASKS, behind what `out` holds. `view` may be NULL. Services for which the note has no
- * room are left out, the last first. Errors: -ENOMEM. */
+/* Appends the record with the per-region probe requests to `out`. `view` may be NULL. Services that
+ * do not fit are left out, the last first. Errors: -ENOMEM. */
 int probe_asks_pack(const struct gtm_conf *gtm, const struct view *view, struct buf *out,
 		    size_t *ret_n_left_out);
 

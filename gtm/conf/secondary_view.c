@@ -16,12 +16,12 @@ static void on_fault(struct zone_place place, const char *why, void *arg)
 {
 	const struct faults *faults = arg;
 
-	(void)place; /* its file was right */
+	(void)place; /* the zone file itself was valid */
 	buf_printf(faults->errors, "zone %s, in the version for secondaries: %s\n", faults->zone,
 		   why);
 }
 
-/* The records of one name, behind `n`; how many there are then. */
+/* Appends the records of one name after the first `n`, and returns the new count. */
 static size_t add_name(const struct gtm_steer_conf *steer, const struct gtm_fallback_conf *fallback,
 		       uint8_t wire[ZONE_MAX_NAME], struct zone_record *records, size_t n)
 {
@@ -76,7 +76,7 @@ int gtm_plain_make(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
 
 	if (!conf->n_steer || !conf->n_secondaries)
 		return 0;
-	signer.old = zone; /* most is the same, and signed */
+	signer.old = zone; /* most signatures can be reused */
 	arena_init(&arena, SIZE_MAX);
 	int r = collect(gtm, conf, &arena, &source);
 	if (r == 0)

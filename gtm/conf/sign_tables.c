@@ -6,7 +6,7 @@
 
 #include "core/base/error.h"
 
-/* False: the zone is not signed by us. */
+/* Returns false if the GTM does not sign the name's zone. */
 static bool find_whom(const struct gtm_seal *seal, size_t name, uint8_t wire[ZONE_MAX_NAME],
 		      struct sign_whom *ret_whom)
 {

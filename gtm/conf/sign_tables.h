@@ -7,9 +7,9 @@
 #include "gtm/conf/compiled.h"
 
 struct gtm_seal {
-	const struct gtm_plan *plan;  /* its steering */
-	const struct zone_set *zones; /* as they are now */
-	struct sign_book *book;       /* NULL: none of the names is in a signed zone */
+	const struct gtm_plan *plan;
+	const struct zone_set *zones; /* the current versions */
+	struct sign_book *book;       /* NULL: no steered name is in a signed zone */
 };
 /* Before anybody else sees the table, on the thread that has the book. Errors: -ENOMEM, -EIO. */
 int gtm_seal(const struct gtm_seal *seal, struct steer_table *table);

@@ -33,8 +33,6 @@ static int make_regions(struct conf *conf, const struct gtm_conf *gtm, struct st
 	return 0;
 }
 
-/* ---- regions by their names ----------------------------------------------------------------- */
-
 static uint8_t region_index(struct conf *conf, const struct gtm_conf *gtm, const char *const *name)
 {
 	for (size_t i = 0; i < gtm->n_regions; i++) {
@@ -58,7 +56,7 @@ static int index_regions(struct conf *conf, const struct gtm_conf *gtm, const ch
 	return 0;
 }
 
-/* Those that are named; else those that have weights; else all. */
+/* Uses the name's `regions`, else the regions in its `weights`, else all. */
 static int set_regions(struct conf *conf, const struct gtm_conf *gtm,
 		       const struct gtm_steer_conf *steer, struct steer_name_conf *name)
 {
@@ -103,7 +101,7 @@ static const struct {
 #undef CONTINENT
 };
 
-/* Room for all countries that there are; how many were added. */
+/* `countries` must have space for the whole continent. Returns the number added. */
 static size_t add_continent(struct conf *conf, const char *const *code, country_code *countries)
 {
 	size_t n = 0;
@@ -228,7 +226,7 @@ static void set_fallback(const struct gtm_conf *gtm, struct steer_name_conf *nam
 	}
 }
 
-/* Names with their lengths before them (RFC 9460 7.1). */
+/* Each ALPN ID is prefixed with its length (RFC 9460 7.1). */
 static int set_https(struct conf *conf, const struct gtm_https_conf *from,
 		     struct steer_name_conf *name)
 {
@@ -292,7 +290,7 @@ static int make_name(struct conf *conf, const struct gtm_conf *gtm,
 	return err_pass(r);
 }
 
-/* In the order of the file: a name's index is what its zone's node says. */
+/* In file order, so that a name's index matches the one in its zone node. */
 static int make_names(struct conf *conf, const struct gtm_conf *gtm, struct gtm_steering *steering)
 {
 	size_t n = 0;
@@ -380,8 +378,6 @@ static int make_ground(struct conf *conf, const struct gtm_conf *gtm, struct gtm
 		r = load_geography(conf, &gtm->geography, steering);
 	return err_pass(r == 0 ? ground_lay(ground) : r);
 }
-
-/* ---- all of it ------------------------------------------------------------------------------ */
 
 int gtm_steering_read(struct conf *conf, const struct gtm_conf *gtm,
 		      struct gtm_steering *ret_steering)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steering: what a configuration says of steered names, made ready for tables.
+ * steering: compiles the steered names, regions and overrides into the input of steering tables.
  */
 #pragma once
 
@@ -8,14 +8,14 @@
 
 struct gtm_steering {
 	struct steer_conf conf;       /* in conf's memory */
-	const uint32_t *zone_of_name; /* likewise: of each name */
+	const uint32_t *zone_of_name; /* in conf's memory; by name index */
 	struct ground ground;
 	struct geo_ranking *geo;       /* a reference; NULL: none */
-	struct country_map *countries; /* a reference; NULL: no override asks for one */
+	struct country_map *countries; /* a reference; NULL: no override needs one */
 };
 
-/* What is wrong is added to conf's errors; a database that cannot be read is not: then nobody is in
- * any country. *ret_steering stays where it is for as long as it is used. Errors: -ENOMEM. */
+/* Adds problems to conf's errors. An unreadable database is not one: no client then has a country.
+ * *ret_steering must not move while it is in use. Errors: -ENOMEM. */
 int gtm_steering_read(struct conf *conf, const struct gtm_conf *gtm,
 		      struct gtm_steering *ret_steering);
 void gtm_steering_fini(struct gtm_steering *steering);

@@ -10,7 +10,7 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 
-enum { MAX_SECRET_TEXT = 1024, MAX_HISTORY_BYTES = 16 << 20 /* of a zone */ };
+enum { MAX_SECRET_TEXT = 1024, MAX_HISTORY_BYTES = 16 << 20 /* per zone */ };
 
 /* In wire form, into conf's memory; empty if the name is invalid. */
 static int copy_name(struct conf *conf, const char *text, struct span *ret_name)
@@ -23,9 +23,7 @@ static int copy_name(struct conf *conf, const char *text, struct span *ret_name)
 	return 0;
 }
 
-/* ---- keys ---------------------------------------------------------------------------------- */
-
-/* As openssl writes it: 64 digits a line. */
+/* openssl wraps base64 at 64 characters. */
 static void drop_blanks(struct buf *text)
 {
 	size_t len = 0;
@@ -84,7 +82,7 @@ static int read_keys(struct conf *conf, const struct gtm_dns_conf *dns, struct t
 	return 0;
 }
 
-/* ---- who may have what --------------------------------------------------------------------- */
+/* ---- rules ---- */
 
 static const struct tsig_key *key_of(struct conf *conf, const struct gtm_dns_conf *dns,
 				     const struct tsig_keys *keys, const char *const *name)
@@ -157,7 +155,7 @@ int gtm_transfers_read(struct conf *conf, const struct gtm_dns_conf *dns,
 	return 0;
 }
 
-/* ---- what has changed ------------------------------------------------------------------------ */
+/* ---- IXFR history ---- */
 
 static void forget_first(struct transfer_history *history)
 {
@@ -198,12 +196,12 @@ static void remember(struct transfer_history *history, const struct zone *before
 	struct zone_diff *diff;
 
 	if (history->n && history->diffs[history->n - 1]->to != from)
-		forget_all(history); /* it has gone on since, without a reload */
+		forget_all(history); /* the zone has changed since, without a reload */
 	int r = zone_serial_is_newer(zone_serial(now), from)
 			? zone_diff_new(before, now, MAX_HISTORY_BYTES, &diff)
 			: -EINVAL;
 
-	if (r < 0) { /* a gap: what led to it leads nowhere */
+	if (r < 0) { /* a gap makes the older diffs useless */
 		forget_all(history);
 		return;
 	}
@@ -221,8 +219,8 @@ static const struct zone *zone_at(const struct zone_set *zones, struct span name
 	return zone && span_eq(zone_name(zone), name) ? zone : NULL;
 }
 
-/* Does the zone go on where the old one was? Who changes it and not its serial leaves secondaries
- * of that serial with either: no difference is right for all of them. */
+/* True if the old history still applies. If a zone changes but its serial does not, secondaries
+ * with that serial may have either version, and no diff is right for all of them. */
 static bool follows(struct transfer_history *now, const struct transfer_history *before,
 		    const struct zone *old_zone, const struct zone *new_zone)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * transfers: the secrets that a configuration shares with other name servers, and which of them
- * may have which zone.
+ * transfers: the configured TSIG keys, the zone transfer rules, and the IXFR history.
  */
 #pragma once
 
@@ -11,11 +10,11 @@
 struct gtm_transfers {
 	struct tsig_keys keys;
 	struct transfer_rules out; /* zones that have secondaries */
-	struct transfer_rules in;  /* zones that we have from primaries */
+	struct transfer_rules in;  /* zones that have primaries */
 };
 
-/* All in conf's memory, but for the histories: gtm_transfers_fini(). What is wrong is added to
- * conf's errors. Errors: -ENOMEM. */
+/* Allocates in conf's memory, except for the histories, which gtm_transfers_fini() frees. Adds
+ * problems to conf's errors. Errors: -ENOMEM. */
 int gtm_transfers_read(struct conf *conf, const struct gtm_dns_conf *dns,
 		       struct gtm_transfers *ret_transfers);
 void gtm_transfers_fini(struct gtm_transfers *transfers);
@@ -24,6 +23,6 @@ struct transfers_of {
 	const struct transfer_rules *rules;
 	const struct zone_set *zones;
 };
-/* Remembers what has changed from the zones before, for secondaries that have those. Without
- * memory, or when it is too much, they get whole zones. */
+/* Records the changes since the previous zones, for IXFR. If memory runs out or the changes are too
+ * large, secondaries get full transfers. */
 void gtm_transfers_follow(const struct transfers_of *now, const struct transfers_of *before);

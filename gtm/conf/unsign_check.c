@@ -117,9 +117,7 @@ static int read_list(const char *path, struct buf *list)
 	return r < 0 ? r : state_file_load(&list_file, path, list);
 }
 
-/* ---- checking ------------------------------------------------------------------------------- */
-
-/* NULL: the plan has no data for a zone of that name. */
+/* Returns NULL if no zone of that name is loaded. */
 static const struct zone *find_zone(const struct gtm_plan *plan, struct span name)
 {
 	const struct zone *zone = name.len ? zone_set_find(plan->zones, name) : NULL;
@@ -127,7 +125,7 @@ static const struct zone *find_zone(const struct gtm_plan *plan, struct span nam
 	return zone && span_eq(zone_name(zone), name) && !zone_is_absent(zone) ? zone : NULL;
 }
 
-/* The zone's configuration if the plan serves it unsigned without permission; else NULL. */
+/* The zone's configuration if it would be served unsigned without permission; else NULL. */
 static const struct gtm_zone_conf *find_unsigned(const struct gtm_plan *plan, struct span name)
 {
 	const struct zone *zone = find_zone(plan, name);
@@ -253,8 +251,6 @@ void signed_zones_check(const struct gtm_plan *plan, const struct gtm_plan_serve
 	else
 		check_stored_signatures(plan);
 }
-
-/* ---- saving --------------------------------------------------------------------------------- */
 
 void signed_zones_save(const struct gtm_conf *first, const struct gtm_plan *plan)
 {

@@ -15,8 +15,8 @@
 /* By the GTM, or already in the zone file. */
 bool zone_is_signed(const struct zone *zone);
 
-/* Adds errors and warnings to plan->conf. Every zone of the plan must be loaded. `served` has no
- * zones in a new process. */
+/* Adds errors and warnings to config->conf. All its zones must be loaded. `served` has no zones in
+ * a new process. */
 void signed_zones_check(const struct gtm_plan *plan, const struct gtm_plan_served *served);
 /* Writes the file, if it changes, where `first` keeps state. A failure is logged. */
 void signed_zones_save(const struct gtm_conf *first, const struct gtm_plan *plan);

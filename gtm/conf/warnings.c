@@ -431,7 +431,7 @@ static bool warn_nearest(struct conf *conf, const struct gtm_conf *gtm,
 	return true;
 }
 
-/* ---- the rest ------------------------------------------------------------------------------- */
+/* ---- other sections ---- */
 
 static void warn_dns(struct conf *conf, const struct gtm_conf *gtm)
 {

@@ -7,5 +7,5 @@
 
 #include "gtm/conf/compiled.h"
 
-/* Adds errors and warnings to plan->conf. Every zone of the plan must be loaded. */
+/* Adds errors and warnings to config->conf. All its zones must be loaded. */
 void zone_checks_run(const struct gtm_plan *plan, const struct gtm_plan_served *served);

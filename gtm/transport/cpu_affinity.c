@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cpu_affinity: see the header. No BPF program: it would choose a socket by its place in the group,
- * and places change when a successor has fewer workers.
+ * cpu_affinity: uses no BPF program, which would select a socket by its index in the SO_REUSEPORT
+ * group. The indexes change when an upgraded process has fewer workers.
  */
 #include "gtm/transport/cpu_affinity.h"
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cpu_affinity: a worker and its sockets on one processor, so that a query is answered where the
- * kernel has received it. What the kernel refuses is logged, and queries are answered all the same.
- * The control thread's.
+ * cpu_affinity: pins a worker and its sockets to one CPU, so that a query is answered on the CPU
+ * that received it. Failures are logged and not fatal. The control thread's.
  */
 #pragma once
 
@@ -10,9 +9,9 @@
 
 enum { PIN_NONE = -1 };
 
-/* The processors that we may run on, in turn. PIN_NONE: they are not known. */
+/* Assigns the allowed CPUs round robin. Returns PIN_NONE if they are unknown. */
 int pin_cpu_of(unsigned slot);
-/* Among the sockets of its address this one gets what arrives there. PIN_NONE undoes what a process
- * before us has asked for. */
+/* Gives this socket the packets for its address that arrive on `cpu`. PIN_NONE undoes the setting
+ * of a previous process. */
 void pin_socket(int fd, int cpu);
 void pin_thread(pthread_t thread, int cpu); /* PIN_NONE is fine */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * listeners: see the header. One that leaves is done with its socket at once, and stays for its
- * connections.
+ * listeners: a draining listener releases its socket at once, and stays for its connections.
  */
 #include "gtm/transport/listeners.h"
 
@@ -131,7 +130,7 @@ static bool listens_at(const struct port *port, const struct addr *local)
 	       (addr_is_any(addr) || addr_ip_eq(addr, local));
 }
 
-/* One a turn, so that all workers get some. */
+/* Takes one connection per loop iteration, to spread them over the workers. */
 static void on_handed(void *arg)
 {
 	struct ports *ports = arg;

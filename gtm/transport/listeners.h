@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * listeners: a worker's servers, one for each of its sockets. Those that a reload keeps go on
- * undisturbed; the others answer whom they have, and end. The worker's thread.
+ * listeners: a worker's UDP and TCP servers, one for each socket. Those that a reload keeps are
+ * undisturbed; the others drain their clients and close. The worker's thread.
  */
 #pragma once
 
@@ -9,26 +9,26 @@
 #include "gtm/transport/tcp.h"
 
 struct port_socket {
-	int fd; /* the registry's */
+	int fd; /* owned by the socket registry */
 	enum port_way { PORT_UDP, PORT_TCP, PORT_TLS } way;
 	struct addr addr;
 };
 
-/* Zeroed but for what stands above `all`, which is borrowed. */
+/* The caller sets the fields above `all`, which are borrowed, and zeroes the rest. */
 struct ports {
 	struct tcp_site site;
-	struct sock_registry *socks; /* gets back the sockets that are done with */
+	struct sock_registry *socks; /* gets back the sockets that are no longer used */
 	struct mailbox *control;
-	int handover_fd; /* the registry's, or HANDOVER_NONE */
+	int handover_fd; /* owned by the registry, or HANDOVER_NONE */
 	LIST_HEAD(, port) all;
 	struct loop_io handed;
-	struct mail *drained; /* NULL: nobody waits */
+	struct mail *drained; /* NULL: not draining */
 };
 
-/* These and no others from now on. Errors: -ENOMEM, those of the kernel; some are not served. */
+/* Serves exactly these sockets. Errors, which leave some unserved: -ENOMEM, the kernel's. */
 int ports_set(struct ports *ports, const struct port_socket *sockets, size_t n);
-/* Clients that a predecessor hands over are served from now on. Errors: those of the kernel. */
+/* Starts to accept the connections that the previous process hands over. Errors: the kernel's. */
 int ports_inherit(struct ports *ports);
-/* All end; then the mail goes to the control. A successor gets the clients that can be moved. */
+/* Drains all servers, then posts `drained` to `control`. A successor gets the movable clients. */
 void ports_drain(struct ports *ports, bool has_successor, struct mail *drained);
 void ports_fini(struct ports *ports);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp: see the header. All whole queries that are there are answered into one buffer, which leaves
- * in one write. A client that does not take its answers is not read: the buffer is the
- * back-pressure. While it gets a zone it is: what it asks meanwhile is answered between two
- * messages of the zone (RFC 7766 7).
+ * tcp: all complete queries are answered into one buffer, which is sent in one write. A client that
+ * does not read its responses is not read from, as back-pressure. During a zone transfer it is read
+ * from, and its queries are answered between transfer messages (RFC 7766 7).
  */
 #include "gtm/transport/tcp.h"
 
@@ -32,10 +31,10 @@ struct tcp_client {
 	struct conn *conn; /* owned */
 	int fd;            /* the conn's */
 	struct buf in, out;
-	size_t sent; /* of out */
+	size_t sent; /* bytes of `out` */
 	bool has_asked;
-	bool ended;                /* the client sends no more */
-	struct transfer *transfer; /* owned; NULL: none is under way */
+	bool ended;                /* EOF was read */
+	struct transfer *transfer; /* owned; NULL: none in progress */
 };
 LIST_HEAD(client_list, tcp_client);
 
@@ -45,11 +44,11 @@ struct tcp_server {
 	int fd;
 	bool tls;
 	struct loop_io io;
-	struct loop_timer rest; /* while the socket is parked */
+	struct loop_timer rest; /* while a drill disables the socket */
 	struct client_list clients;
 	struct crowd crowd;
 	size_t n_clients;
-	struct buf lent; /* empty, with memory: who answers has it for as long as answers wait */
+	struct buf lent; /* empty but allocated; a client borrows it while it has output */
 	bool stopping;
 	int handover_fd; /* while it is stopping */
 };
@@ -87,14 +86,14 @@ static void swap(struct buf *a, struct buf *b)
 	*b = was_a;
 }
 
-/* Room for one message; NULL: first the client has to take what there is. */
+/* Returns space for one message, or NULL if the client must read the pending output first. */
 static uint8_t *message_room(struct tcp_client *client)
 {
 	if (!client->out.at)
 		swap(&client->out, &client->server->lent);
 	uint8_t *at = buf_room(&client->out, LENGTH_BYTES + ANSWER_MAX);
 
-	client->out.failed = false; /* not an error: it waits */
+	client->out.failed = false; /* a full buffer is not an error */
 	return at ? at + LENGTH_BYTES : NULL;
 }
 
@@ -126,7 +125,7 @@ static void tell_of_transfer(const struct tcp_client *client, const struct query
 		 kv_str("type", query->type == DNS_TYPE_IXFR ? "IXFR" : "AXFR"));
 }
 
-/* One query, which may begin a transfer. False: it asks for a zone, and one is under way. */
+/* Answers one query, or starts a transfer. Returns false if it must wait for another transfer. */
 static bool answer(struct tcp_client *client, struct span packet, uint8_t *out)
 {
 	const struct serving *serving = client->server->site.serving;
@@ -150,7 +149,7 @@ static bool answer(struct tcp_client *client, struct span packet, uint8_t *out)
 	return true;
 }
 
-/* False: it cannot go on. */
+/* Returns false if the transfer failed. */
 static bool transfer_on(struct tcp_client *client, uint8_t *out)
 {
 	int len = transfer_write(client->transfer, out);
@@ -163,7 +162,7 @@ static bool transfer_on(struct tcp_client *client, uint8_t *out)
 	return len >= 0;
 }
 
-/* The first of `bytes`, with its length before it. False: it is not whole. */
+/* Takes the first length-prefixed message of `bytes`. Returns false if it is incomplete. */
 static bool cut_query(struct span bytes, struct span *ret_query)
 {
 	size_t len = bytes.len >= LENGTH_BYTES ? wire_get_u16(bytes.at) : 0;
@@ -176,7 +175,7 @@ static bool cut_query(struct span bytes, struct span *ret_query)
 
 enum progress { ALL_ANSWERED, MORE_TO_ANSWER, CANNOT_ANSWER };
 
-/* *done: bytes of `in` that are answered. */
+/* *done counts the answered bytes of `in`. */
 static enum progress answer_from(struct tcp_client *client, size_t *done)
 {
 	for (;;) {
@@ -206,7 +205,7 @@ static enum progress answer_all(struct tcp_client *client)
 	return progress;
 }
 
-/* False: the client was closed. */
+/* Returns false if the client was closed. */
 static bool flush(struct tcp_client *client)
 {
 	while (client->sent < client->out.len) {
@@ -227,9 +226,9 @@ static bool flush(struct tcp_client *client)
 	return true;
 }
 
-/* Of a server that stops. Only who has asked for our keepalive can be told to leave, and a close
- * loses the query that is on its way: so whom no successor takes has time to fall silent. True: he
- * has gone to the successor, and is freed. */
+/* Only a client that sent the keepalive option can be asked to leave, and a close loses a query in
+ * flight. A client that is not handed over therefore gets time to go idle. Returns true if the
+ * client was handed over and freed. */
 static bool see_off(struct tcp_client *client)
 {
 	const struct tcp_server *server = client->server;
@@ -269,7 +268,7 @@ static void rest(struct tcp_client *client, bool more)
 	conn_want(client->conn, asks_on && !client->ended, waits);
 }
 
-/* A buffer full a turn: what is more goes on when the kernel has room, and others had their turn.
+/* Writes one buffer per loop iteration, for fairness. The rest follows when the socket is writable.
  */
 static void serve(struct tcp_client *client)
 {
@@ -362,7 +361,7 @@ static void count_leave(_Atomic uint32_t *count)
 		atomic_fetch_sub_explicit(count, 1, memory_order_relaxed);
 }
 
-/* fd is moved. `count` has counted it (NULL: nobody). */
+/* `fd` is moved. `count` (may be NULL) already includes this connection. */
 static void client_new(struct tcp_server *server, int fd, const struct addr *from,
 		       _Atomic uint32_t *count)
 {
@@ -394,7 +393,7 @@ static void client_new(struct tcp_server *server, int fd, const struct addr *fro
 	client_touch(client);
 }
 
-/* One more of this client's, until count_leave(*ret_count). False: there is no place for it. */
+/* Counts the connection until count_release(*ret_count). Returns false if a limit refuses it. */
 static bool client_enter(struct tcp_server *server, const struct addr *from,
 			 _Atomic uint32_t **ret_count)
 {
@@ -453,8 +452,8 @@ static void on_acceptable(void *arg)
 		if (fd < 0 && errno == EINVAL)
 			server_rest(server);
 		if (fd < 0)
-			return; /* none waits, or no descriptor is free: then those that are open
-				   end first */
+			/* no connection is pending, or no descriptor is free until others close */
+			return;
 		struct addr from = addr_from_sockaddr((struct sockaddr *)&ss, len);
 		tcp_server_admit(server, fd, &from);
 	}
@@ -487,7 +486,7 @@ void tcp_server_stop(struct tcp_server *server, int handover_fd)
 {
 	struct tcp_client *client, *next;
 
-	on_acceptable(server); /* whom the kernel has greeted for us */
+	on_acceptable(server); /* empties the accept queue */
 	loop_io_stop(&server->io);
 	loop_timer_stop(&server->rest);
 	server->stopping = true;

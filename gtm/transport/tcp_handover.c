@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp_handover: see the header. A message is one descriptor and no bytes: the kernel knows the
- * rest.
+ * tcp_handover: a message is one descriptor and no data; the kernel knows the addresses.
  */
 #include "gtm/transport/tcp_handover.h"
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp_handover: the way by which clients' TCP connections go from a GTM to its successor. DNS
- * cannot tell every client to move, and a close loses the queries that are on their way; but
- * between two queries a connection without TLS is nothing but its descriptor.
+ * tcp_handover: passes clients' TCP connections to the new process in a binary upgrade. DNS cannot
+ * ask every client to reconnect, and a close loses queries in flight. Between two queries, a
+ * connection without TLS has no state except its descriptor.
  *
- * It is a unix datagram socket that is connected to itself: a queue that those alone can use who
- * have it, and that is taken over with all other sockets. Any thread; nothing here waits.
+ * The queue is a Unix datagram socket connected to itself, so only its holders can use it. It is
+ * inherited with the other sockets. Any thread; nothing blocks.
  */
 #pragma once
 
@@ -13,15 +13,15 @@
 
 enum { HANDOVER_NONE = -1 };
 
-/* Makes a queue of the socket that is bound to `addr`, unless it is one. Errors: the kernel's. */
+/* Connects the socket bound to `addr` to itself, if it is not yet. Errors: the kernel's. */
 int handover_open(int queue_fd, const struct addr *addr);
-/* `fd` stays the caller's, who must do nothing more with it than close it. False: the queue is
- * full, and the connection is still his. */
+/* On success, the caller must only close `fd`. Returns false if the queue is full; the caller then
+ * keeps the connection. */
 bool handover_give(int queue_fd, int fd);
 
 struct handed {
 	int fd; /* owned */
 	struct addr from, local;
 };
-/* False: nothing waits, or a connection that has ended meanwhile. */
+/* Returns false if the queue is empty, or the connection has closed meanwhile. */
 bool handover_take(int queue_fd, struct handed *ret_handed);

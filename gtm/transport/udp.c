@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * udp: see the header. The arrays of a batch are set up once: a turn touches lengths alone. A
- * socket bound to no address in particular learns each query's destination (IP_PKTINFO) and answers
- * from there.
+ * udp: the batch arrays are set up once, and each batch only resets lengths. A wildcard socket
+ * learns each query's destination (IP_PKTINFO), and responds from that address.
  */
 #include "gtm/transport/udp.h"
 
@@ -16,10 +15,11 @@
 enum {
 	BATCH = 64,
 	MAX_BATCHES_A_TURN = 16,
-	MANY = 16, /* queries at once: more will come */
+	MANY = 16, /* a batch this large predicts more queries */
 	LISTEN_AGAIN_MS = 10,
 	MAX_QUERY = 1024,
-	QUERY_ROOM = MAX_QUERY + 64, /* an odd number of cache lines: else all fall on a few sets */
+	/* an odd number of cache lines spreads them over all cache sets */
+	QUERY_ROOM = MAX_QUERY + 64,
 	CONTROL_BYTES = 64,
 };
 
@@ -40,13 +40,12 @@ struct udp_server {
 	struct mmsghdr in[BATCH], out[BATCH];
 	struct slot slots[BATCH];
 	uint8_t queries[BATCH][QUERY_ROOM];
-	uint8_t answers[BATCH * DNS_MAX_UDP]; /* one behind the other */
+	uint8_t answers[BATCH * DNS_MAX_UDP]; /* packed back to back */
 };
 
 #define UDP_KIND OBJ_KIND('u', 'd', 'p', 's')
 
-/* The destination that came with the query is the source of the answer; the interface is the
- * kernel's choice. */
+/* The query's destination becomes the response's source. The kernel chooses the interface. */
 static void answer_from_there(struct msghdr *out, struct msghdr *in)
 {
 	for (struct cmsghdr *c = CMSG_FIRSTHDR(in); c; c = CMSG_NXTHDR(in, c)) {
@@ -63,7 +62,7 @@ static void read_one(struct udp_server *server, unsigned i)
 {
 	const struct msghdr *in = &server->in[i].msg_hdr;
 	struct slot *slot = &server->slots[i];
-	size_t len = in->msg_flags & MSG_TRUNC ? 0 : server->in[i].msg_len; /* 0: no query */
+	size_t len = in->msg_flags & MSG_TRUNC ? 0 : server->in[i].msg_len; /* 0: ignored */
 
 	slot->from.len = in->msg_namelen;
 	answer_read(server->serving, span_of(server->queries[i], len), &slot->question);
@@ -88,7 +87,7 @@ static void answer_one(struct udp_server *server, unsigned i, uint8_t **at, unsi
 	(*n_out)++;
 }
 
-/* What the kernel does not take is lost, as on any network: the asker asks again. */
+/* A response that the kernel rejects is dropped; the client retries. */
 static void send_all(struct udp_server *server, unsigned n)
 {
 	unsigned at = 0;
@@ -106,7 +105,7 @@ static void send_all(struct udp_server *server, unsigned n)
 	}
 }
 
-/* In three rounds: while one query's names come from memory the next ones are read. */
+/* Three passes, so that one query's cache misses overlap with work on the next ones. */
 static void answer_all(struct udp_server *server, unsigned n)
 {
 	uint8_t *at = server->answers;
@@ -121,7 +120,7 @@ static void answer_all(struct udp_server *server, unsigned n)
 	send_all(server, n_out);
 }
 
-/* The number of queries read. */
+/* Returns the number of queries read. */
 static unsigned run_batch(struct udp_server *server)
 {
 	int n = recvmmsg(server->fd, server->in, BATCH, MSG_DONTWAIT, NULL);
@@ -129,7 +128,7 @@ static unsigned run_batch(struct udp_server *server)
 	if (n <= 0)
 		return 0;
 	answer_all(server, (unsigned)n);
-	for (int i = 0; i < n; i++) { /* as the kernel changed it */
+	for (int i = 0; i < n; i++) { /* the kernel overwrote these */
 		server->in[i].msg_hdr.msg_namelen = sizeof(struct sockaddr_in6);
 		server->in[i].msg_hdr.msg_controllen = server->any_address ? CONTROL_BYTES : 0;
 	}
@@ -144,7 +143,7 @@ static void run_batches(struct udp_server *server)
 	}
 }
 
-/* Without memory for it the kernel is asked again a little later. */
+/* Retries shortly if the event cannot be registered for lack of memory. */
 static void listen_on(void *arg)
 {
 	struct udp_server *server = OBJ_CAST(struct udp_server, arg, UDP_KIND);
@@ -154,8 +153,8 @@ static void listen_on(void *arg)
 			       mono_add_ms(loop_now(server->io.loop), LISTEN_AGAIN_MS));
 }
 
-/* A socket that somebody waits for wakes him for each packet that comes and each that has left: a
- * tenth of what a query costs. So while there is much to do nobody waits. */
+/* A polled socket triggers a wake-up for each packet received or sent, which is a tenth of a
+ * query's cost. The socket is therefore not polled while it is busy. */
 static void on_readable(void *arg)
 {
 	struct udp_server *server = OBJ_CAST(struct udp_server, arg, UDP_KIND);
@@ -197,9 +196,9 @@ static int learn_destinations(const struct udp_server *server, const struct addr
 	return 0;
 }
 
-/* Strangers could replace a fragment, and forge how long one may be (RFC 9715 3.1). No answer needs
- * any: the longest passes where IPv6 does. Without them the kernel draws no number for a packet
- * either, which costs as much as all that we look up. */
+/* An attacker could spoof fragments and the path MTU (RFC 9715 3.1). No response needs fragments,
+ * as the largest fits the IPv6 minimum MTU. The kernel then also generates no IP ID, which costs as
+ * much as the whole lookup. */
 static int never_fragment(const struct udp_server *server, const struct addr *listen)
 {
 	bool v4 = listen->any.sa_family == AF_INET;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * udp: queries in batches: one recvmmsg, answers made in place, one sendmmsg. A worker has one for
- * each address it listens on. The worker's thread.
+ * udp: DNS over UDP in batches: one recvmmsg, responses built in place, one sendmmsg. A worker has
+ * one server per listen address. The worker's thread.
  */
 #pragma once
 
@@ -10,8 +10,8 @@
 
 struct udp_server;
 
-/* `fd` is the socket registry's and stays it; `serving` is borrowed and read anew for each batch.
- * Errors: -ENOMEM, those of setsockopt(). */
+/* The socket registry owns `fd`. `ctx` is borrowed, and read again for each batch. Errors: -ENOMEM,
+ * those of setsockopt(). */
 int udp_server_new(struct loop *loop, int fd, const struct addr *listen,
 		   const struct serving *serving, struct udp_server **ret_server);
 /* Answers what the kernel has queued, then reads no more. */

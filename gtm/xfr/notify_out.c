@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * notify_out: see the header. One socket a family; an answer is known by its id and who sends it.
- * When many zones change at once they are told in portions, a few a tick, so that no socket
- * overflows.
+ * notify_out: one socket per address family; a response is matched by its ID and source. When many
+ * zones change at once, only a few messages are sent per tick, so that no socket overflows.
  */
 #include "gtm/xfr/notify_out.h"
 
@@ -35,7 +34,7 @@ struct notifier {
 	uint32_t kind;
 	struct loop *loop;
 	struct gtm_plan *plan;  /* a reference: notices borrow from it */
-	struct notice *notices; /* room for one to each secondary of each zone */
+	struct notice *notices; /* space for one per secondary of each zone */
 	size_t n;
 	struct rng rng;
 	struct loop_timer timer;
@@ -51,8 +50,6 @@ static void drop(struct notifier *notifier, size_t i)
 {
 	notifier->notices[i] = notifier->notices[--notifier->n];
 }
-
-/* ---- answers ------------------------------------------------------------------------------- */
 
 static void log_refusal(const struct notice *notice, unsigned rcode)
 {
@@ -121,9 +118,9 @@ static void on_v6(void *arg)
 	read_answers(notifier, notifier->v6.fd);
 }
 
-/* ---- notices ------------------------------------------------------------------------------- */
+/* ---- sending ---- */
 
-/* -1: there is none, which was logged. */
+/* Returns -1, and logs it, if no socket can be opened. */
 static int socket_for(struct notifier *notifier, const struct addr *to)
 {
 	int family = to->any.sa_family;
@@ -228,7 +225,7 @@ static void log_unsent(const struct notice *notice, int r)
 			       "dns.notify_source is an address of this host"));
 }
 
-/* What the network does not take now it may take at the next try. */
+/* A failed send is repeated at the next try. */
 static void send_notice(struct notifier *notifier, struct notice *notice)
 {
 	const struct addr *to = &notice->peer->address;
@@ -280,7 +277,7 @@ static void on_timer(void *arg)
 		loop_timer_set(&notifier->timer, mono_max(next, mono_add_ms(now, TICK_MS)));
 }
 
-/* ---- from plan to plan ---------------------------------------------------------------------- */
+/* ---- zone changes ---- */
 
 static bool has_changed(const struct gtm_plan *plan, const struct gtm_plan *old_plan,
 			struct span name)
@@ -293,7 +290,7 @@ static bool has_changed(const struct gtm_plan *plan, const struct gtm_plan *old_
 	return !old || !span_eq(zone_name(old), name) || zone_serial(old) != zone_serial(zone);
 }
 
-/* Somebody has not yet said that it has heard of the last change. */
+/* True if a secondary has not yet acknowledged the last change. */
 static bool is_untold(const struct notifier *notifier, struct span zone)
 {
 	for (size_t i = 0; i < notifier->n; i++) {
@@ -312,7 +309,7 @@ static size_t count_peers(const struct transfer_rules *rules)
 	return n;
 }
 
-/* One for each secondary of a zone, behind n others; how many there are then. */
+/* Appends a notice for each secondary after the first `n`, and returns the new count. */
 static size_t add_notices(struct notifier *notifier, const struct transfer_rule *rule,
 			  struct notice *notices, size_t n)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * notify_out: tells secondaries that a zone has changed (RFC 1996), again and again until they say
- * that they have heard. The control thread's.
+ * notify_out: sends NOTIFY to secondaries (RFC 1996), with retries. The control thread's.
  */
 #pragma once
 
@@ -13,8 +12,8 @@ struct notifier;
 /* Errors: -ENOMEM. */
 int notifier_new(struct loop *loop, struct notifier **ret_notifier);
 void notifier_free(struct notifier *notifier); /* NULL is fine */
-/* Of the zones of `plan` that `old_plan` (NULL: none) has not, or with another serial. */
+/* Notifies for the zones that are new since `old_config` (NULL: none), or have another serial. */
 void notifier_tell(struct notifier *notifier, struct gtm_plan *plan,
 		   const struct gtm_plan *old_plan);
-/* Of one zone of the plan that was told of last, which has changed since. */
+/* Notifies for one changed zone of the configuration that was last passed in. */
 void notifier_tell_of(struct notifier *notifier, struct span zone);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * refresh: see the header. A zone's file says by its time when a primary has last confirmed it, so
- * that this is known after a restart, too.
+ * refresh: a zone file's mtime is the last confirmation by a primary, so it survives a restart.
  */
 #include "gtm/xfr/refresh.h"
 
@@ -18,14 +17,13 @@
 
 enum {
 	MIN_WAIT_S = 2,
-	RETRY_S = 60, /* while we have no SOA that says it */
+	RETRY_S = 60, /* until an SOA provides the value */
 	TIMES_BYTES = 20,
-	MAX_BUSY = 32, /* zones of a primary at a time: name servers limit it, too */
+	MAX_BUSY = 32, /* concurrent zones per primary; name servers limit this too */
 	N_LANES = 64,
 };
 
-/* The primaries whose addresses have one hash: who waits for one that says nothing does not hold up
- * the zones of others. */
+/* The primaries whose addresses share a hash. An unresponsive one does not delay other lanes. */
 struct lane {
 	size_t n_busy;
 	TAILQ_HEAD(, followed) waiting;
@@ -36,15 +34,14 @@ struct followed {
 	struct follower *follower;
 	const struct transfer_rule *rule;
 	const char *file;
-	uint32_t n_told; /* that we have acted on */
+	uint32_t n_told; /* already handled */
 	size_t next_primary;
-	bool is_here; /* we have the zone: */
+	bool is_here; /* the zone has data, and these SOA values: */
 	uint32_t serial, refresh_s, retry_s, expire_s;
-	int64_t confirmed_s; /* since 1970 */
-	struct pull *pull;   /* NULL: none is under way */
-	bool wants_whole;    /* what had changed could not be used */
-	/* Of the primary that is asked, until what it has said is read, or that is waited for.
-	 * NULL: neither. */
+	int64_t confirmed_s; /* Unix time */
+	struct pull *pull;   /* NULL: none in progress */
+	bool wants_whole;    /* IXFR failed */
+	/* Set while the zone waits for a primary, is transferred or is loaded; else NULL. */
 	struct lane *lane;
 	struct loop_timer timer;
 };
@@ -79,9 +76,9 @@ static void ask_in(struct followed *zone, uint32_t wait_s)
 		       mono_add_ms(loop_now(loop), MAX(wait_s, (uint32_t)MIN_WAIT_S) * MS_PER_S));
 }
 
-/* ---- whose turn it is ----------------------------------------------------------------------- */
+/* ---- concurrency limit ---- */
 
-/* False: others are before it, and it is asked for later. */
+/* Returns false if the lane is full; the zone is then queued. */
 static bool enter(struct followed *zone)
 {
 	const struct transfer_peer *peer = &zone->rule->peers[zone->next_primary];
@@ -109,7 +106,7 @@ static void leave(struct followed *zone)
 	loop_timer_set(&next->timer, loop_now(next->follower->setup.loop));
 }
 
-/* ---- what we have --------------------------------------------------------------------------- */
+/* ---- SOA timers ---- */
 
 static void read_times(struct followed *zone, const struct zone *loaded)
 {
@@ -124,14 +121,13 @@ static void read_times(struct followed *zone, const struct zone *loaded)
 	zone->expire_s = wire_get_u32(times + 12);
 }
 
-/* What changed while we asked was not in the answer. */
+/* A NOTIFY during the transfer may announce a change that it missed. */
 static void confirm(struct followed *zone)
 {
 	zone->confirmed_s = now_s(zone);
 	ask_in(zone, *zone->rule->n_told == zone->n_told ? zone->refresh_s : MIN_WAIT_S);
 }
 
-/* Nobody can say any more whether it is still so. */
 static void expire(struct followed *zone)
 {
 	char name[ZONE_MAX_NAME * 4];
@@ -148,10 +144,10 @@ static void expire(struct followed *zone)
 				      zone->follower->setup.arg);
 }
 
-/* ---- what primaries say --------------------------------------------------------------------- */
+/* ---- transfers ---- */
 
-/* Another plan may have come since, which has read the file before or after. NULL: it does not have
- * the zone from others, or keeps it elsewhere. */
+/* A reload may have happened meanwhile, and read either version of the file. Returns NULL if the
+ * zone no longer has primaries, or uses another file. */
 static struct followed *find_followed(const struct follower *follower,
 				      const struct arrival *arrival)
 {
@@ -162,7 +158,6 @@ static struct followed *find_followed(const struct follower *follower,
 	return zone && strcmp(zone->file, arrival->conf->file) == 0 ? zone : NULL;
 }
 
-/* What has changed was no good: all of it may be. */
 static void ask_for_whole(struct followed *zone, struct span why)
 {
 	char name[ZONE_MAX_NAME * 4];
@@ -178,7 +173,7 @@ static void ask_next_primary(struct followed *zone)
 {
 	zone->next_primary = (zone->next_primary + 1) % zone->rule->n_peers;
 	expire(zone);
-	/* All of them in a row, and then a pause. */
+	/* Tries all primaries in a row, then waits for the retry interval. */
 	ask_in(zone, zone->next_primary ? MIN_WAIT_S : zone->is_here ? zone->retry_s : RETRY_S);
 }
 
@@ -316,7 +311,7 @@ static void on_bell(struct mail *mail, bool dropped)
 	}
 }
 
-/* ---- from plan to plan ---------------------------------------------------------------------- */
+/* ---- reload ---- */
 
 static void forget(struct follower *follower)
 {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * xfr_in: see the header. Both questions go over one connection. Of an answer in many messages some
- * may be unsigned: they are kept until the next signature, which is over all of them (RFC
- * 8945 5.3.1).
+ * xfr_in: the SOA query and the transfer share one connection. Unsigned messages of a response are
+ * buffered until the next TSIG signature, which covers them (RFC 8945 5.3.1).
  */
 #include "gtm/xfr/xfr_in.h"
 
@@ -39,7 +38,7 @@ struct pull {
 	uint8_t query[LENGTH_BYTES + MAX_QUERY];
 	size_t query_len, sent;
 	uint16_t id;
-	uint16_t asked; /* the last question's type */
+	uint16_t asked; /* of the last query */
 };
 
 #define PULL_KIND OBJ_KIND('p', 'u', 'l', 'l')
@@ -72,9 +71,9 @@ static void be_patient(struct pull *pull)
 	conn_set_deadline(pull->conn, mono_add_ms(loop_now(pull->conf.loop), PATIENCE_MS));
 }
 
-/* ---- questions ------------------------------------------------------------------------------ */
+/* ---- queries ---- */
 
-/* Which version we have: a SOA of which the serial alone counts (RFC 1995 3). The new length. */
+/* Appends an SOA of which only the serial matters (RFC 1995 3). Returns the new length. */
 static size_t add_version(const struct pull *pull, uint8_t *message, size_t len)
 {
 	uint8_t *data = message + len + IMAGE_RECORD_HEAD;
@@ -101,7 +100,7 @@ static void compose(struct pull *pull, uint16_t type)
 	pull->sent = 0;
 }
 
-/* False: that was the end. */
+/* This and the other bool functions return false if the transfer has ended and is freed. */
 static bool send_query(struct pull *pull)
 {
 	while (pull->sent < pull->query_len) {
@@ -136,14 +135,13 @@ static bool ask(struct pull *pull, uint16_t type)
 	return send_query(pull);
 }
 
-/* ---- answers -------------------------------------------------------------------------------- */
+/* ---- responses ---- */
 
 static bool is_newer(const struct pull *pull, uint32_t serial)
 {
 	return !pull->conf.has_zone || zone_serial_is_newer(serial, pull->conf.serial);
 }
 
-/* False: that was the end. */
 static bool take_soa(struct pull *pull, struct span message)
 {
 	if (!incoming_read_serial(message, &pull->incoming.theirs)) {
@@ -157,7 +155,6 @@ static bool take_soa(struct pull *pull, struct span message)
 	return ask(pull, pull->conf.has_zone && !pull->conf.whole ? DNS_TYPE_IXFR : DNS_TYPE_AXFR);
 }
 
-/* False: that was the end. */
 static bool take_zone(struct pull *pull, struct span message)
 {
 	struct incoming *incoming = &pull->incoming;
@@ -176,7 +173,7 @@ static bool take_zone(struct pull *pull, struct span message)
 	return false;
 }
 
-/* NULL: the message is the primary's own. */
+/* Returns NULL if the message is the primary's response, else the reason. */
 static const char *check(struct pull *pull, struct span message)
 {
 	if (message.len < IMAGE_QUESTION_AT || wire_get_u16(message.at) != pull->id ||
@@ -188,14 +185,13 @@ static const char *check(struct pull *pull, struct span message)
 	return NULL;
 }
 
-/* False: that was the end. */
 static bool on_message(struct pull *pull, struct span message)
 {
 	const char *why = check(pull, message);
 	bool refused = !why && message.at[3] & RCODE_MASK;
 
 	if (refused && pull->asked == DNS_TYPE_IXFR)
-		return ask(pull, DNS_TYPE_AXFR); /* it knows no differences */
+		return ask(pull, DNS_TYPE_AXFR); /* the primary lacks IXFR */
 	if (refused)
 		why = "the primary refused the request; check that it has the zone and allows this "
 		      "address and key";

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * xfr_load: see the header. What was read is the file's next version, beside it; it replaces the
- * file if it is good: the one that is there is what we have after a restart.
+ * xfr_load: the new version is written beside the zone file and replaces it only if it loads,
+ * because a restart serves that file.
  */
 #include "gtm/xfr/xfr_load.h"
 
@@ -16,7 +16,7 @@
 
 enum { MAX_ERRORS_BYTES = 4096, FILE_MODE = 0644 };
 
-/* Makes the next file out of ours and of what has changed, which `text` is. */
+/* Replaces the IXFR changes in `text` with the patched contents of the zone file. */
 static int change_file(const char *path, struct buf *text, struct buf *errors)
 {
 	struct buf ours, next;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * xfr_parse: see the header. Each record is one line, written the same way whenever it comes, so
- * that what a difference removes can be found in the file.
+ * xfr_parse: each record is one line in a canonical form, so that a record that IXFR removes can be
+ * found in the file.
  */
 #include "gtm/xfr/xfr_parse.h"
 
@@ -39,10 +39,8 @@ void incoming_begin(struct incoming *incoming, const uint32_t *ours)
 	incoming->ours = ours ? *ours : 0;
 }
 
-/* ---- a line --------------------------------------------------------------------------------- */
-
-/* What is not plain by its number: ldns leaves quotes in names as they are, and a dollar at the
- * beginning of a line is a directive. */
+/* Escapes special characters as \DDD: ldns leaves quotes in names unescaped, and a dollar sign at
+ * the start of a line is a directive. */
 static void add_name(struct buf *text, const ldns_rdf *name, bool lower)
 {
 	const uint8_t *label = ldns_rdf_data(name);
@@ -89,8 +87,8 @@ static bool reads_as(struct zone_rdata *reader, const ldns_rr *rr, struct span f
 	return zone_rdata_reads_as(reader, type, fields, data);
 }
 
-/* ldns does not read all that it writes, and reads some of it as other data: that stands there byte
- * by byte (RFC 3597 5). */
+/* ldns cannot parse all the text that it writes, and parses some as different data. Such RDATA is
+ * written in the generic form (RFC 3597 5). */
 static bool add_data(struct incoming *incoming, const ldns_rr *rr)
 {
 	struct buf *text = &incoming->text;
@@ -113,7 +111,7 @@ static bool add_data(struct incoming *incoming, const ldns_rr *rr)
 	return !text->failed;
 }
 
-/* `mark`: in front of the line. NULL, or why not. */
+/* `mark` is the line's prefix. Returns NULL, or an error. */
 static const char *add_line(struct incoming *incoming, const char *mark, const ldns_rr *rr)
 {
 	ldns_buffer *word = incoming->word;
@@ -131,9 +129,9 @@ static const char *add_line(struct incoming *incoming, const char *mark, const l
 		       : "the zone is too large, or has a record that cannot be parsed";
 }
 
-/* ---- record by record ----------------------------------------------------------------------- */
+/* ---- records ---- */
 
-/* ldns takes a SOA without data for a good one. */
+/* ldns accepts an SOA without RDATA. */
 static bool read_serial(const ldns_rr *rr, uint32_t *ret_serial)
 {
 	if (ldns_rr_get_type(rr) != LDNS_RR_TYPE_SOA || ldns_rr_rd_count(rr) != SOA_FIELDS)
@@ -142,7 +140,7 @@ static bool read_serial(const ldns_rr *rr, uint32_t *ret_serial)
 	return true;
 }
 
-/* The second record says what the answer is. */
+/* The second record distinguishes IXFR from a full zone. */
 static const char *take_second(struct incoming *incoming, const ldns_rr *rr, uint32_t serial,
 			       bool is_soa)
 {
@@ -155,7 +153,7 @@ static const char *take_second(struct incoming *incoming, const ldns_rr *rr, uin
 	return add_line(incoming, "", rr);
 }
 
-/* The SOA in the middle of a difference: of the version that what follows leads to. */
+/* The SOA in the middle of a diff has the serial that the additions lead to. */
 static const char *take_version(struct incoming *incoming, uint32_t serial)
 {
 	if (!zone_serial_is_newer(serial, incoming->at))
@@ -165,7 +163,7 @@ static const char *take_version(struct incoming *incoming, uint32_t serial)
 	return NULL;
 }
 
-/* The SOA behind what was added: all is said, or the next difference begins. */
+/* The SOA after the additions ends the transfer, or begins the next diff. */
 static const char *take_next(struct incoming *incoming, uint32_t serial)
 {
 	if (serial != incoming->at)

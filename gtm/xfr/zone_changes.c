@@ -17,13 +17,13 @@ struct zone_changes {
 	void (*on_zones)(struct zone_set *zones, void *arg);
 	void *arg;
 	struct gtm_plan *plan; /* a reference; NULL: none yet */
-	struct zone **changed; /* owned; one for each zone of the plan, NULL: it is as it was */
+	struct zone **changed; /* owned; one for each zone; NULL: unchanged */
 	size_t n;
 };
 
 #define CHANGES_KIND OBJ_KIND('z', 'c', 'h', 'g')
 
-/* Takes what has changed. */
+/* Moves the changed zones into the new set. */
 static int make_set(struct zone_changes *changes, struct zone_set **ret_zones)
 {
 	const struct zone_set *old = changes->plan->zones;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_changes: zones that become others one by one, while the rest stay as they are. Workers get
- * one new set for all that came within a tenth of a second: with ten thousand zones a set is much
- * to make. The control thread's.
+ * zone_changes: batches updates of single zones into one new zone set per 100 ms, because a set of
+ * ten thousand zones is expensive to build. The control thread's.
  */
 #pragma once
 
@@ -10,14 +9,13 @@
 
 struct zone_changes;
 
-/* `on_zones` gets the zones of the plan with what has changed; a reference is moved. Errors:
- * -ENOMEM. */
+/* `on_zones` gets the updated zone set; a reference is moved. Errors: -ENOMEM. */
 int zone_changes_new(struct loop *loop, void (*on_zones)(struct zone_set *zones, void *arg),
 		     void *arg, struct zone_changes **ret_changes);
 void zone_changes_free(struct zone_changes *changes); /* NULL is fine */
-/* From now on those of this plan; what is not served yet is forgotten. Errors: -ENOMEM: changes are
- * dropped until the next plan. */
+/* Switches to this configuration, and discards pending updates. Errors: -ENOMEM, after which
+ * updates are dropped until the next call. */
 int zone_changes_watch(struct zone_changes *changes, struct gtm_plan *plan);
-/* The i-th zone of `plan` is another now: moved. Nothing happens if another plan has come since. */
+/* Queues a new version of the i-th zone; moved. It is discarded if `config` has been replaced. */
 void zone_changes_add(struct zone_changes *changes, const struct gtm_plan *plan, size_t i,
 		      struct zone *zone);
