@@ -7,13 +7,12 @@
 
 #include "core/event/loop.h"
 #include "core/metrics/metrics.h"
+#include "gtm/answer/cookie.h"
 #include "gtm/answer/dnstap.h"
 #include "gtm/answer/query.h"
 #include "gtm/answer/query_log.h"
 #include "gtm/answer/query_stats.h"
 #include "gtm/answer/rrl.h"
-#include "gtm/answer/server_identity.h"
-#include "gtm/answer/tcp_limits.h"
 #include "gtm/answer/tsig.h"
 #include "gtm/dnssec/online_denial.h"
 #include "gtm/steer/steer.h"
@@ -23,6 +22,26 @@ struct overlay;
 struct tls_context;
 struct transfer_rules;
 struct notify_bell;
+
+/* The server's identity and cookie secrets. A span has at most 255 bytes; empty: not set. */
+struct server_self {
+	struct span nsid;              /* RFC 5001 */
+	struct span identity;          /* id.server and hostname.bind in class CH (RFC 4892) */
+	struct span version;           /* version.server and version.bind */
+	struct cookie_secrets cookies; /* if n is 0, the process's secrets apply */
+};
+
+static inline const struct cookie_secrets *server_cookies(const struct server_self *self)
+{
+	return self->cookies.n ? &self->cookies : cookie_secrets_now();
+}
+
+/* RFC 7766 6.2. A reload changes these for all connections. */
+struct tcp_limits {
+	uint32_t max_conns;        /* per worker and address; idle ones are closed first */
+	uint32_t max_client_conns; /* per IPv4 address or IPv6 /64, on all workers; 0: no limit */
+	int64_t idle_timeout_ms;   /* without a complete query, or without reading a response */
+};
 
 struct audience {
 	struct dnstap *tap;    /* NULL: none */

@@ -8,6 +8,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "gtm/answer/gtm_metrics.h"
 #include "gtm/answer/query.h"
 
 enum { ZONE_QUERIES, ZONE_NO_NAME, ZONE_FAILED, ZONE_N };
@@ -131,3 +132,11 @@ void tally_region(struct tally *tally, int region)
 	if (region >= 0)
 		metric_add(tally->regions[region], 0, 1);
 }
+
+/* clang-format off */
+const struct metric_def gtm_metric_defs[GTM_METRIC_N] = {
+#define X(ID, kind_, name_, help_) { .name = (name_), .kind = METRIC_##kind_, .help = (help_) },
+#include "gtm/answer/gtm_metrics.def"
+#undef X
+};
+/* clang-format on */

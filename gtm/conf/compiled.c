@@ -6,14 +6,14 @@
  */
 #include "gtm/conf/compiled.h"
 
+#include "core/base/crypto.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/base/small_file.h"
 #include "core/log/log.h"
 #include "core/tls/tls.h"
 #include "gtm/conf/acme_dns01.h"
 #include "gtm/conf/secondary_view.h"
-#include "gtm/conf/server_identity.h"
-#include "gtm/conf/sign_tables.h"
 #include "gtm/conf/unsign_check.h"
 #include "gtm/conf/warnings.h"
 #include "gtm/conf/zone_checks.h"
@@ -21,7 +21,7 @@
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_load.h"
 
-enum { MAX_ERROR_BYTES = 256 * 1024 };
+enum { MAX_ERROR_BYTES = 256 * 1024, MAX_SAID_BYTES = 255, MAX_SECRETS_BYTES = 4096 };
 
 static void plan_free(struct snapshot *snapshot)
 {
@@ -114,6 +114,69 @@ void gtm_plan_set_book(struct gtm_plan *plan, struct sign_book *book)
 {
 	snapshot_unref(sign_book_snapshot(plan->book));
 	plan->book = book;
+}
+
+struct gtm_seal {
+	const struct gtm_plan *plan;
+	const struct zone_set *zones; /* the current versions */
+	struct sign_book *book;       /* NULL: no steered name is in a signed zone */
+};
+
+/* Returns false if the GTM does not sign the name's zone. */
+static bool find_whom(const struct gtm_seal *seal, size_t name, uint8_t wire[ZONE_MAX_NAME],
+		      struct sign_whom *ret_whom)
+{
+	const struct gtm_plan *plan = seal->plan;
+	const struct zone *zone = zone_set_at(seal->zones, plan->steering.zone_of_name[name]);
+	const struct gtm_signing *signing = gtm_signing_of(zone);
+
+	if (!signing)
+		return false;
+	*ret_whom = (struct sign_whom){
+		.signer = &signing->signer,
+		.zone = zone,
+		.name = span_of(wire,
+				zone_name_from_text(plan->steering.conf.names[name].name, wire)),
+	};
+	return true;
+}
+
+static int sign(const void *arg, size_t name, const struct rr_image *const *records, size_t n,
+		const struct rr_image **ret_signatures)
+{
+	const struct gtm_seal *seal = arg;
+	uint8_t wire[ZONE_MAX_NAME];
+	struct sign_whom whom;
+
+	if (!find_whom(seal, name, wire, &whom))
+		return 0;
+	return err_pass(sign_book_set(seal->book, &whom, records, n, ret_signatures));
+}
+
+static int deny(const void *arg, size_t name, bool lacks_a, bool lacks_aaaa,
+		const struct zone_node **ret_denier)
+{
+	const struct gtm_seal *seal = arg;
+	uint8_t wire[ZONE_MAX_NAME];
+	struct sign_whom whom;
+
+	if (!find_whom(seal, name, wire, &whom))
+		return 0;
+	return err_pass(sign_book_deny(seal->book, &whom, (struct sign_lack){ lacks_a, lacks_aaaa },
+				       ret_denier));
+}
+
+/* Before the table is shared, on the thread that owns the cache. Errors: -ENOMEM, -EIO. */
+static int gtm_seal(const struct gtm_seal *seal, struct steer_table *table)
+{
+	const struct steer_signer signer = {
+		.sign = sign,
+		.deny = deny,
+		.arg = seal,
+		.keeper = seal->book ? sign_book_snapshot(seal->book) : NULL,
+	};
+
+	return seal->book ? err_pass(steer_table_sign(table, &signer)) : 0;
 }
 
 int gtm_plan_rehearse(const struct gtm_plan *plan, const struct zone_set *zones, struct view *view,
@@ -305,6 +368,49 @@ static int load_zones(struct gtm_plan *plan, const struct gtm_plan_served *serve
 }
 
 /* ---- compiling ---- */
+
+static struct span said(struct conf *conf, const char *const *value)
+{
+	struct span text = *value ? span_str(*value) : SPAN_NONE;
+
+	if (text.len > MAX_SAID_BYTES)
+		conf_fault(conf, value, "expected at most %d bytes, found %zu", MAX_SAID_BYTES,
+			   text.len);
+	return text;
+}
+
+static int read_secrets(struct conf *conf, const char *const *path,
+			struct cookie_secrets *ret_secrets)
+{
+	struct buf text;
+
+	buf_init(&text, MAX_SECRETS_BYTES);
+	int r = small_file_check_private(*path);
+	if (r == 0)
+		r = small_file_read(*path, &text);
+	if (r == -EPERM)
+		conf_fault(conf, path, "%s: " SMALL_FILE_NOT_PRIVATE, *path);
+	else if (r < 0 && r != -ENOMEM)
+		conf_fault(conf, path, "%s cannot be read: %s", *path, err_text(r));
+	else if (r == 0 && !cookie_secrets_read(buf_span(&text), ret_secrets))
+		conf_fault(conf, path, "%s: expected 1 to %d lines of %d hexadecimal digits", *path,
+			   COOKIE_MAX_SECRETS, 2 * SIPHASH_KEY_BYTES);
+	crypto_wipe(text.at, text.len);
+	buf_fini(&text);
+	return r == -ENOMEM ? err_pass(r) : 0;
+}
+
+/* Borrows from the configuration, and adds problems to conf's errors. Errors: -ENOMEM, -EIO. */
+static int gtm_self_read(struct conf *conf, const struct gtm_dns_conf *dns,
+			 struct server_self *ret_self)
+{
+	ret_self->nsid = said(conf, &dns->nsid);
+	ret_self->identity = said(conf, &dns->identity);
+	ret_self->version = said(conf, &dns->version);
+	if (!dns->cookie_secrets)
+		return cookie_secrets_now() ? 0 : err_new(-EIO);
+	return err_pass(read_secrets(conf, &dns->cookie_secrets, &ret_self->cookies));
+}
 
 static int load_certificate(struct gtm_plan *plan)
 {

@@ -6,7 +6,6 @@
 #pragma once
 
 #include "gtm/answer/overlay.h"
-#include "gtm/answer/server_identity.h"
 #include "gtm/conf/dnssec.h"
 #include "gtm/conf/gtm_conf.h"
 #include "gtm/conf/steering.h"

@@ -8,10 +8,7 @@
 #include "cluster/conf/cluster_conf.h"
 #include "core/conf/common_conf.h"
 #include "core/process/process_conf.h"
-#include "gtm/answer/dnstap.h"
-#include "gtm/answer/query_log.h"
-#include "gtm/answer/rrl.h"
-#include "gtm/answer/tcp_limits.h"
+#include "gtm/answer/answer.h"
 #include "gtm/conf/probe.h"
 #include "gtm/steer/steer.h"
 
