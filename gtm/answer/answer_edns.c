@@ -12,14 +12,6 @@ enum {
 	KEEPALIVE_BYTES = 6,
 	PADDED_TO = 468,
 	OPTION_BYTES = 4, /* code and length */
-	OPTION_NSID = 3,
-	OPTION_ECS = 8,
-	OPTION_COOKIE = 10,
-	OPTION_KEEPALIVE = 11,
-	OPTION_PADDING = 12,
-	OPTION_EDE = 15,
-	FLAG_DO = 0x8000,
-	FLAG_CO = 0x4000, /* RFC 9824 5.1 */
 };
 
 /* Padding keeps the length from identifying an encrypted response (RFC 8467 4.1). */

@@ -7,13 +7,6 @@
 #include "gtm/answer/answer.h"
 #include "gtm/zone/wire.h"
 
-enum {
-	FLAG_QR = 0x8000,
-	FLAG_AA = 0x0400,
-	FLAG_TC = 0x0200,
-	FLAG_RD = 0x0100,
-};
-
 enum section { SECTION_ANSWER, SECTION_AUTHORITY, SECTION_ADDITIONAL, N_SECTIONS };
 
 /* RFC 8914 4 */
@@ -77,8 +70,7 @@ void proofs_of_no_address(struct proofs *proofs, const struct zone_node *denier)
 /* Proves that no name matches more closely than the wildcard. */
 void proofs_of_wildcard(struct proofs *proofs, struct span labels, const struct zone_node *wild,
 			bool has_type);
-/* Writes the authority section. If a proof is missing, returns false and makes the response
- * truncated (UDP) or SERVFAIL. */
+/* Fills the authority section. A missing proof returns false, and sets TC (UDP) or SERVFAIL. */
 bool proofs_write(const struct proofs *proofs, struct answer *a, size_t zone_at);
 
 /* The maximum size of the OPT record (RFC 6891 6.1.1), and its writer. No-ops without EDNS. */

@@ -71,8 +71,7 @@ static bool was_named(const struct image_name *names, size_t i)
 	return false;
 }
 
-/* Adds the addresses of one target name. They are optional, except for glue below the zone cut
- * itself (RFC 9471 3). */
+/* A target's addresses are optional, except for glue below the zone cut itself (RFC 9471 3). */
 static bool add_addresses(struct answer *a, const struct zone_node *node, size_t owner_at)
 {
 	static const uint16_t types[] = { DNS_TYPE_A, DNS_TYPE_AAAA };

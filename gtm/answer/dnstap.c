@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * dnstap: see the header.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
 #include "gtm/answer/dnstap.h"
 
 #include <fstrm.h>
@@ -107,8 +104,6 @@ int dnstap_new(const struct dnstap_conf *conf, struct dnstap **ret_tap)
 	return 0;
 }
 
-/* ---- shutdown ---- */
-
 static struct {
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
@@ -160,8 +155,6 @@ void dnstap_wait_for_ends(int64_t max_ms)
 		r = pthread_cond_timedwait(&ending.changed, &ending.lock, &until);
 	pthread_mutex_unlock(&ending.lock);
 }
-
-/* ---- messages ---- */
 
 static ProtobufCBinaryData bytes_of(struct span s)
 {

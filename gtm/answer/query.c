@@ -10,21 +10,12 @@
 #include "gtm/zone/wire.h"
 
 enum {
-	FLAG_QR = 0x8000,
-	FLAG_RD = 0x0100,
 	OPCODE_SHIFT = 11,
 	OPCODE_NOTIFY = 4,
 	MAX_ADDITIONAL = 8,
 	QUESTION_TAIL = 4, /* type, class */
 	RECORD_HEAD = 10,  /* type, class, TTL, length */
 	OPTION_HEAD = 4,   /* code, length */
-	OPTION_NSID = 3,
-	OPTION_ECS = 8,
-	OPTION_COOKIE = 10,
-	OPTION_KEEPALIVE = 11,
-	OPTION_PADDING = 12,
-	FLAG_DO = 0x8000,
-	FLAG_CO = 0x4000,
 };
 
 typedef uint8_t letters __attribute__((vector_size(16)));

@@ -22,6 +22,16 @@ enum { /* RFC 1035 4.1.1, 2136 2.2, 6891 9 */
 };
 
 enum { CLASS_IN = 1, CLASS_CH = 3 };
+enum { FLAG_QR = 0x8000, FLAG_AA = 0x0400, FLAG_TC = 0x0200, FLAG_RD = 0x0100 };
+enum { FLAG_DO = 0x8000, FLAG_CO = 0x4000 }; /* in the OPT; CO: RFC 9824 5.1 */
+enum {
+	OPTION_NSID = 3,
+	OPTION_ECS = 8,
+	OPTION_COOKIE = 10,
+	OPTION_KEEPALIVE = 11,
+	OPTION_PADDING = 12,
+	OPTION_EDE = 15,
+};
 
 struct query {
 	uint16_t id;

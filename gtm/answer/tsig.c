@@ -82,8 +82,6 @@ static bool read_record(struct span packet, size_t at, struct tsig_session *sess
 	return !c.failed && c.rest.len == 0 && ret_record->algorithm.len;
 }
 
-/* ---- the MAC ---- */
-
 /* RFC 8945 4.3.3; after a response's first message, only the timers (5.3.1). */
 static size_t put_variables(const struct tsig_session *session, const struct record *record,
 			    uint8_t *to)
@@ -140,8 +138,6 @@ static bool make_mac(const struct tsig_session *session, const struct to_sign *w
 	return crypto_hmac(session->key->algorithm->digest, session->key->secret, parts, n, ret_mac,
 			   ret_len) == 0;
 }
-
-/* ---- verifying ---- */
 
 /* A MAC truncated to less than half is BADTRUNC (RFC 8945 5.2.2.1). */
 static uint16_t check_mac(const struct tsig_session *session, struct span before_it,
@@ -245,8 +241,6 @@ bool tsig_check_answer(struct tsig_session *session, struct span message,
 	buf_empty(unsigned_before);
 	return true;
 }
-
-/* ---- signing ------------------------------------------------------------------------------- */
 
 size_t tsig_room(const struct tsig_session *session)
 {

@@ -52,8 +52,6 @@ struct transfer {
 
 #define TRANSFER_KIND OBJ_KIND('x', 'f', 'e', 'r')
 
-/* ---- access rules ---- */
-
 int transfer_rule_compare(const void *a, const void *b)
 {
 	const struct transfer_rule *x = a, *y = b;
@@ -161,8 +159,6 @@ void transfer_free(struct transfer *transfer)
 	OBJ_FREE(transfer);
 }
 
-/* ---- records ---- */
-
 static void read_set(struct transfer *transfer, const struct rr_image *set)
 {
 	image_read_begin(&transfer->reader, zone_name(transfer->zone), set, transfer->packet);
@@ -256,8 +252,6 @@ static bool next_record(struct transfer *transfer)
 	}
 	return true;
 }
-
-/* ---- messages ---- */
 
 /* Appends the record after `len` bytes. Returns the new length, or 0 if it does not fit. */
 static size_t put_record(struct transfer *transfer, uint8_t *out, size_t len, size_t room)

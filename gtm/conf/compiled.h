@@ -43,8 +43,7 @@ struct gtm_plan_served {
 	const struct transfer_rules *secondaries; /* of `zones`; may be NULL */
 	struct buf *ret_included; /* gets `included` of an invalid configuration; may be NULL */
 };
-/* Reads the file and all files it names. Blocks. `served` may be NULL. Errors: -ENOMEM, -ECANCELED.
- */
+/* Also reads the files it names. Blocks. `served` may be NULL. Errors: -ENOMEM, -ECANCELED. */
 int gtm_plan_read(const char *path, const struct gtm_plan_served *served, struct buf *errors,
 		  struct gtm_plan **ret_plan);
 /* Compiles a file that is already parsed, with or without errors. `conf` is moved. */
@@ -57,8 +56,7 @@ int gtm_plan_begin(struct gtm_plan *plan);
 const struct audience *gtm_plan_audience(const struct gtm_plan *plan);
 struct gtm_plan *gtm_plan_ref(struct gtm_plan *plan);
 void gtm_plan_unref(struct gtm_plan *plan); /* NULL is fine */
-/* Replaces the zones with newer versions, for later worker configurations. Moved. Control thread.
- */
+/* Sets newer versions of the zones, for later worker configurations. Moved. Control thread. */
 void gtm_plan_set_zones(struct gtm_plan *plan, struct zone_set *zones);
 /* Releases the zones of a replaced configuration; its settings remain. Control thread. */
 void gtm_plan_retire(struct gtm_plan *plan);
@@ -78,8 +76,7 @@ struct gtm_world {
 	struct steer_table *steer; /* a reference */
 	struct overlay *overlay;   /* a reference, added before workers see it; NULL: none */
 };
-/* `decision` is for the steering of `config`. `before` (may be NULL) saves work. Errors: -ENOMEM.
- */
+/* `decision` must belong to `config`. `before` (may be NULL) saves work. Errors: -ENOMEM. */
 int gtm_world_new(struct gtm_plan *plan, struct course *course, const struct gtm_world *before,
 		  struct gtm_world **ret_world);
 void gtm_world_unref(struct gtm_world *world); /* NULL is fine */

@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * dnssec: see the header.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
 #include "gtm/conf/dnssec.h"
 
 #include <time.h>
@@ -108,8 +105,6 @@ int gtm_signing_number(struct gtm_signing *signing, struct zone **zone)
 	signing->signer.first_serial = zone_serial(*zone);
 	return err_pass(number(signing, zone));
 }
-
-/* ---- key rollover ---- */
 
 static int rekey(const struct gtm_conf *gtm, size_t i, const struct zone *zone,
 		 struct gtm_signing *signing, struct zone **ret_fresh)
@@ -230,8 +225,6 @@ bool gtm_signs_online(const struct gtm_conf *gtm)
 	}
 	return false;
 }
-
-/* ---- steered names ------------------------------------------------------------------------- */
 
 static void add(struct zone_steered *steered, size_t ip_len)
 {

@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * key_directory: see the header.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
 #include "gtm/conf/key_directory.h"
 
 #include <errno.h>
@@ -145,8 +142,6 @@ void gtm_keys_fini(struct gtm_keys *keys)
 	dnskeys_free(&keys->keys);
 }
 
-/* ---- first keys ---- */
-
 static bool has_new(const struct dnskeys *keys)
 {
 	for (size_t i = 0; i < keys->n; i++) {
@@ -194,8 +189,6 @@ int gtm_keys_begin(const struct gtm_zone_conf *zone, struct gtm_keys *keys)
 				   "the GTM generates keys"));
 	return err_pass(r);
 }
-
-/* ---- polling ---- */
 
 int64_t gtm_keys_wait_s(const struct gtm_zone_conf *zone, const struct gtm_keys *keys,
 			int64_t now_s)
@@ -300,8 +293,6 @@ int gtm_keys_follow(const struct gtm_zone_conf *zone, struct gtm_keys *before, i
 	gtm_keys_fini(&keys);
 	return GTM_KEYS_SAME;
 }
-
-/* ---- the parent's DS ---- */
 
 static int note_ds(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s,
 		   struct dnskeys *keys)

@@ -21,8 +21,6 @@ enum fitness {
 	SERVES,
 };
 
-/* --- a region's addresses ------------------------------------------------------------------- */
-
 struct choice {
 	enum fitness fitness;
 	struct family {
@@ -97,8 +95,6 @@ static void offer_edge(struct choice *choice, const struct gtm_region_conf *regi
 	}
 }
 
-/* ---- a service's regions ---- */
-
 static bool is_among(const char *region, const char *const *regions, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
@@ -132,8 +128,6 @@ static bool service_goes_to(const struct gtm_conf *gtm, const char *service, con
 	}
 	return false;
 }
-
-/* ---- per-region requests ---- */
 
 struct asking {
 	const struct gtm_conf *gtm;
@@ -234,8 +228,6 @@ int probe_asks_pack(const struct gtm_conf *gtm, const struct view *view, struct 
 		*ret_n_left_out = asking.n - n;
 	return err_pass(r);
 }
-
-/* --- the request for per-address probes ------------------------------------------------------ */
 
 _Static_assert((int)STEER_MAX_REGIONS <= (int)REACH_MAX_REGIONS, "a request has all regions");
 

@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * steering: see the header.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
 #include "gtm/conf/steering.h"
 
 #include "core/base/error.h"

@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * transfers: see the header.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
 #include "gtm/conf/transfers.h"
 
 #include <stdlib.h>
@@ -82,8 +79,6 @@ static int read_keys(struct conf *conf, const struct gtm_dns_conf *dns, struct t
 	return 0;
 }
 
-/* ---- rules ---- */
-
 static const struct tsig_key *key_of(struct conf *conf, const struct gtm_dns_conf *dns,
 				     const struct tsig_keys *keys, const char *const *name)
 {
@@ -154,8 +149,6 @@ int gtm_transfers_read(struct conf *conf, const struct gtm_dns_conf *dns,
 	ret_transfers->in = (struct transfer_rules){ in, n_in };
 	return 0;
 }
-
-/* ---- IXFR history ---- */
 
 static void forget_first(struct transfer_history *history)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * unsign_check: see the header. Whether a transferred zone is signed is up to its primary.
+ * unsign_check: whether a transferred zone is signed is up to its primary.
  */
 #include "gtm/conf/unsign_check.h"
 
@@ -24,8 +24,6 @@ bool zone_is_signed(const struct zone *zone)
 	const struct zone_node *apex = zone_first(zone);
 	return zone_node_signatures(apex, zone_node_set(apex, DNS_TYPE_SOA)) != NULL;
 }
-
-/* ---- key-signing keys ----------------------------------------------------------------------- */
 
 struct key_tags {
 	uint16_t at[DNSKEYS_MAX];
@@ -96,8 +94,6 @@ static const char *tags_text(const struct key_tags *tags, char text[TAGS_TEXT])
 		len += (size_t)snprintf(text + len, TAGS_TEXT - len, " %u", tags->at[i]);
 	return text;
 }
-
-/* ---- the file ------------------------------------------------------------------------------- */
 
 /* False: this GTM has no place for state. */
 static bool find_path(const struct gtm_conf *gtm, char path[SMALL_FILE_PATH_MAX])

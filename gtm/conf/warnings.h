@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * warnings: names the settings of a valid GTM configuration that have no effect, or are
- * truncated.
+ * warnings: finds the settings of a valid configuration that have no effect or are truncated.
  */
 #pragma once
 

@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * zone_checks: see the header.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
 #include "gtm/conf/zone_checks.h"
 
 #include <stdio.h>
@@ -63,8 +60,6 @@ static void check_serial(struct conf *conf, const struct gtm_zone_conf *zone_con
 			  "%u, so its secondaries keep the old data: raise the SOA serial",
 			  zone_conf->name, zone_serial(zone), zone_serial(old));
 }
-
-/* ---- pre-signed zones ----------------------------------------------------------------------- */
 
 /* From worst to best: the best signature of an RRset counts. */
 enum signed_state { UNSIGNED, EXPIRED, NOT_YET_VALID, VALID };

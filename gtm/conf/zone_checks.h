@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_checks: compares loaded zones with their configuration, and with the zones that they
- * replace.
+ * zone_checks: compares loaded zones with their configuration, and with the zones they replace.
  */
 #pragma once
 

@@ -268,8 +268,7 @@ static void rest(struct tcp_client *client, bool more)
 	conn_want(client->conn, asks_on && !client->ended, waits);
 }
 
-/* Writes one buffer per loop iteration, for fairness. The rest follows when the socket is writable.
- */
+/* One buffer per loop iteration, for fairness. The rest follows when the socket is writable. */
 static void serve(struct tcp_client *client)
 {
 	enum progress progress = answer_all(client);

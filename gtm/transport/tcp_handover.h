@@ -15,8 +15,7 @@ enum { HANDOVER_NONE = -1 };
 
 /* Connects the socket bound to `addr` to itself, if it is not yet. Errors: the kernel's. */
 int handover_open(int queue_fd, const struct addr *addr);
-/* On success, the caller must only close `fd`. Returns false if the queue is full; the caller then
- * keeps the connection. */
+/* The caller must then only close `fd`. If the queue is full (false), it keeps the connection. */
 bool handover_give(int queue_fd, int fd);
 
 struct handed {

@@ -12,10 +12,8 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
-#include "core/event/thread_pool.h"
 #include "core/log/log.h"
 #include "core/state/format_version.h"
-#include "gtm/conf/compiled.h"
 #include "gtm/xfr/xfr_in.h"
 #include "gtm/zone/ixfr_apply.h"
 #include "gtm/zone/wire.h"
@@ -66,9 +64,9 @@ struct follower {
 
 #define FOLLOWER_KIND OBJ_KIND('f', 'l', 'l', 'w')
 
-static void name_of(const struct followed *zone, char *text, size_t room)
+static const char *name_of(const struct followed *zone, char text[ZONE_MAX_NAME * 4])
 {
-	zone_name_to_text(zone->rule->zone, text, room);
+	return zone_name_to_text(zone->rule->zone, text, (size_t)ZONE_MAX_NAME * 4);
 }
 
 static int64_t now_s(const struct followed *zone)
@@ -144,8 +142,7 @@ static void expire(struct followed *zone)
 	if (!zone->is_here || now_s(zone) - zone->confirmed_s <= zone->expire_s ||
 	    zone_new_absent(zone->rule->zone, &absent) < 0)
 		return;
-	name_of(zone, name, sizeof(name));
-	LOG_ERROR("zone.expired", kv_str("zone", name),
+	LOG_ERROR("zone.expired", kv_str("zone", name_of(zone, name)),
 		  kv_str("then", "queries get SERVFAIL until a primary answers"));
 	zone->is_here = false;
 	zone->follower->setup.on_zone(zone->follower->plan, zone->rule->zone_index, absent,
@@ -276,8 +273,7 @@ static void ask_for_whole(struct followed *zone, struct span why)
 {
 	char name[ZONE_MAX_NAME * 4];
 
-	name_of(zone, name, sizeof(name));
-	LOG_WARN("zone.difference", kv_str("zone", name), kv_span("reason", why),
+	LOG_WARN("zone.difference", kv_str("zone", name_of(zone, name)), kv_span("reason", why),
 		 kv_str("then", "a full transfer follows"));
 	zone->wants_whole = true;
 	ask_in(zone, MIN_WAIT_S);
@@ -295,9 +291,9 @@ static void refuse_zone(struct followed *zone, int r, struct span why)
 {
 	char name[ZONE_MAX_NAME * 4];
 
-	name_of(zone, name, sizeof(name));
-	LOG_ERROR("zone.pull", kv_str("zone", name), kv_str("file", zone->file), kv_err(r),
-		  kv_span("reason", why), kv_str("then", "the previous version stays in use"));
+	LOG_ERROR("zone.pull", kv_str("zone", name_of(zone, name)), kv_str("file", zone->file),
+		  kv_err(r), kv_span("reason", why),
+		  kv_str("then", "the previous version stays in use"));
 	ask_next_primary(zone);
 }
 
@@ -307,8 +303,8 @@ static void take_zone(struct followed *zone, struct arrival *arrival)
 	struct zone *loaded = TAKE(arrival->zone);
 	char name[ZONE_MAX_NAME * 4];
 
-	name_of(zone, name, sizeof(name));
-	LOG_INFO("zone.pulled", kv_str("zone", name), kv_uint("serial", zone_serial(loaded)),
+	LOG_INFO("zone.pulled", kv_str("zone", name_of(zone, name)),
+		 kv_uint("serial", zone_serial(loaded)),
 		 kv_bool("whole", arrival->outcome == PULL_NEW));
 	zone->wants_whole = false;
 	read_times(zone, loaded);
@@ -380,8 +376,7 @@ static void on_pull_end(const struct pull_result *result, void *arg)
 		ask_for_whole(zone, span_str(result->why));
 		return;
 	}
-	name_of(zone, name, sizeof(name));
-	LOG_WARN("zone.primary", kv_str("zone", name),
+	LOG_WARN("zone.primary", kv_str("zone", name_of(zone, name)),
 		 kv_str("primary", addr_text(&peer->address, address)),
 		 kv_str("reason", result->why));
 	ask_next_primary(zone);

@@ -71,8 +71,6 @@ static void be_patient(struct pull *pull)
 	conn_set_deadline(pull->conn, mono_add_ms(loop_now(pull->conf.loop), PATIENCE_MS));
 }
 
-/* ---- queries ---- */
-
 /* Appends an SOA of which only the serial matters (RFC 1995 3). Returns the new length. */
 static size_t add_version(const struct pull *pull, uint8_t *message, size_t len)
 {
@@ -134,8 +132,6 @@ static bool ask(struct pull *pull, uint16_t type)
 	be_patient(pull);
 	return send_query(pull);
 }
-
-/* ---- responses ---- */
 
 static bool is_newer(const struct pull *pull, uint32_t serial)
 {
@@ -228,8 +224,6 @@ static void on_readable(struct conn *conn, void *arg)
 	}
 	buf_drop_front(&pull->in, pull->in.len - rest.len);
 }
-
-/* ---- the connection ------------------------------------------------------------------------- */
 
 static void on_open(struct conn *conn, void *arg)
 {

@@ -129,8 +129,6 @@ static const char *add_line(struct incoming *incoming, const char *mark, const l
 		       : "the zone is too large, or has a record that cannot be parsed";
 }
 
-/* ---- records ---- */
-
 /* ldns accepts an SOA without RDATA. */
 static bool read_serial(const ldns_rr *rr, uint32_t *ret_serial)
 {

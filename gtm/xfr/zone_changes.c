@@ -1,7 +1,4 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * zone_changes: see the header.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
 #include "gtm/xfr/zone_changes.h"
 
 #include "core/base/error.h"
