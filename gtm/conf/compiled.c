@@ -13,7 +13,6 @@
 #include "core/log/log.h"
 #include "core/tls/tls.h"
 #include "gtm/conf/acme_dns01.h"
-#include "gtm/conf/secondary_view.h"
 #include "gtm/conf/unsign_check.h"
 #include "gtm/conf/warnings.h"
 #include "gtm/conf/zone_checks.h"

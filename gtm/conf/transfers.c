@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "core/base/arena.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
@@ -243,4 +244,84 @@ void gtm_transfers_follow(const struct transfers_of *now, const struct transfers
 		if (zone_serial(old_zone) != zone_serial(new_zone))
 			remember(rule->history, old_zone, new_zone);
 	}
+}
+
+/* ---- the zone as secondaries get it ---- */
+
+struct faults {
+	const char *zone;
+	struct buf *errors;
+};
+
+static void on_fault(struct zone_place place, const char *why, void *arg)
+{
+	const struct faults *faults = arg;
+
+	(void)place; /* the zone file itself was valid */
+	buf_printf(faults->errors, "zone %s, in the version for secondaries: %s\n", faults->zone,
+		   why);
+}
+
+/* Appends the records of one name after the first `n`, and returns the new count. */
+static size_t add_name(const struct gtm_steer_conf *steer, const struct gtm_fallback_conf *fallback,
+		       uint8_t wire[ZONE_MAX_NAME], struct zone_record *records, size_t n)
+{
+	struct span name = span_of(wire, zone_name_from_text(steer->name, wire));
+
+	for (size_t i = 0; i < fallback->n_addresses; i++) {
+		struct span ip = addr_ip(&fallback->addresses[i]);
+		records[n++] = (struct zone_record){
+			.name = name,
+			.type = ip.len == 4 ? DNS_TYPE_A : DNS_TYPE_AAAA,
+			.ttl_s = (uint32_t)(steer->ttl_ms / MS_PER_S),
+			.rdata = ip,
+		};
+	}
+	return n;
+}
+
+static int collect(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
+		   struct arena *arena, struct zone_plain_source *source)
+{
+	size_t n_all = 0;
+
+	for (size_t i = 0; i < gtm->n_fallback; i++)
+		n_all += gtm->fallback[i].n_addresses;
+	struct zone_record *records = arena_take(arena, (n_all + 1) * sizeof(*records));
+	if (!records)
+		return err_new(-ENOMEM);
+	source->records = records;
+	for (size_t i = 0; i < conf->n_steer; i++) {
+		const struct gtm_fallback_conf *fallback =
+			gtm_fallback_of(gtm, conf->steer[i].name);
+		uint8_t *wire = fallback ? arena_take_bytes(arena, ZONE_MAX_NAME) : NULL;
+		if (fallback && !wire)
+			return err_new(-ENOMEM);
+		if (fallback)
+			source->n_records = add_name(&conf->steer[i], fallback, wire, records,
+						     source->n_records);
+	}
+	return 0;
+}
+
+int gtm_plain_make(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
+		   const struct gtm_signing *signing, struct buf *errors, struct zone *zone)
+{
+	struct zone_signer signer = signing ? signing->signer : (struct zone_signer){ 0 };
+	struct faults faults = { conf->name, errors };
+	struct zone_plain_source source = { .sign = signing ? zone_sign : NULL,
+					    .signer = &signer,
+					    .fault = on_fault,
+					    .arg = &faults };
+	struct arena arena;
+
+	if (!conf->n_steer || !conf->n_secondaries)
+		return 0;
+	signer.old = zone; /* most signatures can be reused */
+	arena_init(&arena, SIZE_MAX);
+	int r = collect(gtm, conf, &arena, &source);
+	if (r == 0)
+		r = zone_make_plain(zone, &source);
+	arena_fini(&arena);
+	return r == -EINVAL ? 0 : err_pass(r);
 }

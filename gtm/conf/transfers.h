@@ -5,7 +5,7 @@
 #pragma once
 
 #include "gtm/answer/xfr_out.h"
-#include "gtm/conf/gtm_conf.h"
+#include "gtm/conf/dnssec.h"
 
 struct gtm_transfers {
 	struct tsig_keys keys;
@@ -26,3 +26,9 @@ struct transfers_of {
 /* Records the changes since the previous zones, for IXFR. If memory runs out or the changes are too
  * large, secondaries get full transfers. */
 void gtm_transfers_follow(const struct transfers_of *now, const struct transfers_of *before);
+
+/* Makes the zone's version for secondaries, in which steered names have their `fallback`; a no-op
+ * without steered names or secondaries. The zone must have its serial. Adds a line to `errors` for
+ * each problem. `signing` is NULL for an unsigned zone. Blocks. Errors: -ENOMEM, -EIO. */
+int gtm_plain_make(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
+		   const struct gtm_signing *signing, struct buf *errors, struct zone *zone);
