@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * document_root: one name after the other, as the configuration has them, until there is a file.
+ * document_root: tries the configured paths in order until one names a file.
  */
 #include "edge/files/document_root.h"
 
@@ -13,31 +13,30 @@
 #include "core/log/log.h"
 #include "edge/http/path.h"
 
-/* A name to be tried: what stands before the request's path, and behind it. */
+/* An entry of `try`: the text before and after the request path. */
 struct
 try {
 	struct span before, after;
 	bool has_path;
-	bool folder; /* it ends with a slash: an index in it */
+	bool folder; /* ends with a slash: look for an index file */
 };
 
 struct files {
 	const struct files_conf *conf;
-	uint64_t id; /* of no other, also of those that have gone: it is in the shelf's keys */
+	uint64_t id; /* never reused, because it is part of the open file cache's keys */
 	struct span prefix;
 	struct file_types *types;
 	struct try *tries;
 	size_t n_tries;
-	unsigned status; /* when none of them is there */
+	unsigned status; /* sent when no entry matches */
 	enum http_coding codings[HTTP_N_CODINGS];
 	size_t n_codings;
-	char *cache_control; /* NULL: nothing is said */
+	char *cache_control; /* NULL: no header */
 };
 
-/* ---- made of a configuration -------------------------------------------------------------------
- */
+/* ---- configuration ---- */
 
-/* Those that files are compressed in ahead, and how their names end. */
+/* The codings of precompressed files, and their file name suffixes. */
 static const struct coding {
 	struct span name, ending;
 } codings[HTTP_N_CODINGS] = {
@@ -57,7 +56,7 @@ bool files_coding_find(struct span name, enum http_coding *ret_coding)
 	return false;
 }
 
-/* "404"; 0: it is none. */
+/* Returns 0 unless the text is a status from 400 to 599. */
 static unsigned status_of(const char *text)
 {
 	uint64_t status;
@@ -65,7 +64,7 @@ static unsigned status_of(const char *text)
 	return span_to_u64(span_str(text), 599, &status) && status >= 400 ? (unsigned)status : 0;
 }
 
-/* Errors: a text for the user. */
+/* Returns an error message, or NULL. */
 static const char *try_read(const char *text, struct try *try)
 {
 	static const struct span variable = { (const uint8_t *)"$path", 5 };
@@ -118,7 +117,6 @@ static int tries_make(struct files *files, const void **ret_place, char *reterr)
 	return 0;
 }
 
-/* Each once. */
 static void codings_make(struct files *files)
 {
 	const struct files_conf *conf = files->conf;
@@ -197,13 +195,12 @@ struct span files_cache_control(const struct files *files)
 	return span_str(files->cache_control);
 }
 
-/* ---- one name ----------------------------------------------------------------------------------
- */
+/* ---- opening one name ---- */
 
-/* `key`: the files' id, then the name: "/docs/index.html", or nothing for the root; and a NUL. */
+/* `key` is the root's id, the name ("/docs/index.html", or empty for the root), and a NUL. */
 struct search {
 	const struct files *files;
-	struct file_shelf *shelf; /* NULL: it may wait */
+	struct file_shelf *shelf; /* NULL: the search may block */
 	struct file *root;        /* a reference */
 	struct span path;
 	bool refused;
@@ -221,7 +218,7 @@ static struct span key_of(const struct search *search)
 	return span_of(search->key, sizeof(uint64_t) + search->len);
 }
 
-/* Cuts the name to `len` and appends. False: it is too long for a name. */
+/* Truncates the name to `len` and appends `text`. Returns false if the result is too long. */
 static bool name_add(struct search *search, size_t len, struct span text)
 {
 	if (text.len >= PATH_MAX - len)
@@ -246,7 +243,7 @@ static int name_open(struct search *search, struct file **ret_file)
 	return err_pass(file_open(&place, ret_file));
 }
 
-/* "x" becomes "x-gzip": no coding of a file has the tag of another, whatever their times. */
+/* "x" becomes "x-gzip", so that two codings of a file never share an ETag, whatever their times. */
 static void etag_mark(struct file *coded, struct span name)
 {
 	size_t end = strlen(coded->etag) - 1;
@@ -254,8 +251,8 @@ static void etag_mark(struct file *coded, struct span name)
 	snprintf(coded->etag + end, sizeof(coded->etag) - end, "-%.*s\"", SPAN_FMT(name));
 }
 
-/* A compressed one that is older than what it was made of is of no use. Some tools keep whole
- * seconds only. FILE_OPEN, whether there are any or not, or FILE_LATER. */
+/* Ignores a precompressed file that is older than the original. Whole seconds are compared, because
+ * some tools store no more. Returns FILE_WOULD_BLOCK, or FILE_OPEN even if none exists. */
 static int coded_find(struct search *search, struct file *file)
 {
 	size_t len = search->len;
@@ -281,7 +278,7 @@ static int coded_find(struct search *search, struct file *file)
 	return r == FILE_LATER ? FILE_LATER : FILE_OPEN;
 }
 
-/* The file of the present name; a reference. */
+/* Returns a reference to the file with the current name. */
 static int file_find(struct search *search, struct file **ret_file)
 {
 	const struct files *files = search->files;
@@ -326,8 +323,7 @@ static int root_find(struct search *search)
 	return err_pass(r);
 }
 
-/* ---- one try -----------------------------------------------------------------------------------
- */
+/* ---- one entry of `try` ---- */
 
 static int outcome_of(struct search *search, int r)
 {
@@ -348,7 +344,7 @@ static int outcome_of(struct search *search, int r)
 	UNREACHABLE();
 }
 
-/* A folder without an index is there, but not to be seen. */
+/* A directory without an index is refused, not reported as missing. */
 static int folder_see(struct search *search)
 {
 	struct file *file = NULL;
@@ -381,7 +377,7 @@ static int index_find(struct search *search, struct file **ret_file)
 	return err_pass(folder_see(search));
 }
 
-/* The name that it stands for; a folder's without its last slash. False: none for this path. */
+/* Builds the file name, without a trailing slash. Returns false if the entry does not apply. */
 static bool try_compose(struct search *search, const struct try *try)
 {
 	static const struct span slash = { (const uint8_t *)"/", 1 };
@@ -389,7 +385,7 @@ static bool try_compose(struct search *search, const struct try *try)
 
 	if (try->has_path && !span_starts(try->after, slash) &&
 	    (path.len == 0 || span_ends(path, slash)))
-		return false; /* it speaks of a folder, and this try of a file */
+		return false; /* the path names a directory, but this entry a file */
 	if (!name_add(search, 0, try->before) || !name_add(search, search->len, path) ||
 	    !name_add(search, search->len, try->after))
 		return false;
@@ -412,10 +408,9 @@ static int try_find(struct search *search, const struct try *try, struct file **
 	return FILES_SLASH;
 }
 
-/* ---- all of them -------------------------------------------------------------------------------
- */
+/* ---- the search ---- */
 
-/* What is behind the prefix, from its slash on: none but whole segments go. */
+/* Strips whole path segments only, and keeps the leading slash. */
 static bool prefix_strip(const struct files *files, struct span *path)
 {
 	struct span prefix = files->prefix;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * document_root: which file of a folder answers a request for a path. Made once for a route, then
- * read by any thread: a worker looks without ever waiting for a disk, and where that does not do, a
- * thread of thread_pool.h looks in the same way and may.
+ * document_root: maps a request path to a static file (root, index, try). Built once per route,
+ * then read by any thread. A worker searches without blocking on the disk; if that fails, a thread
+ * of thread_pool.h repeats the search and may block.
  */
 #pragma once
 
@@ -12,19 +12,19 @@
 struct files_conf {
 	bool set;
 	const char *root;
-	bool strip_prefix;  /* the route's prefix is no part of the files' paths */
-	const char **index; /* names; not set: index.html */
+	bool strip_prefix;  /* removes the route's prefix from the path */
+	const char **index; /* file names; default: index.html */
 	size_t n_index;
 	bool index_set;
-	const char **try; /* not given: $path, $path/ */
+	const char **try; /* default: $path, $path/ */
 	size_t n_try;
-	int64_t expires_ms;         /* 0: nothing is said */
-	const char *cache_control;  /* NULL: with `expires` "public" */
-	const char **precompressed; /* codings, of equals the first */
+	int64_t expires_ms;         /* 0: no max-age */
+	const char *cache_control;  /* NULL: "public" if `expires` is set */
+	const char **precompressed; /* content codings; the first wins a tie */
 	size_t n_precompressed;
-	int symlinks; /* enum file_links */
+	int symlinks; /* enum file_symlinks */
 	bool hidden;
-	bool growing; /* files may become longer while they are sent */
+	bool growing; /* files may grow while they are sent */
 	struct file_type_conf *types;
 	size_t n_types;
 	const char *default_type, *charset;
@@ -34,22 +34,22 @@ struct files;
 
 enum { FILES_TEXT = 160 };
 
-/* The configuration is borrowed. `prefix` of the paths goes before a file is looked for; empty: it
- * stays. `reterr` has FILES_TEXT bytes, and *ret_place is the value that is wrong. Errors: -EINVAL,
- * -ENOMEM. */
+/* Borrows `conf`. `prefix` is stripped from request paths, and may be empty. On error, `reterr`
+ * (FILES_ERROR_BYTES) has the message and *ret_place the invalid value. Errors: -EINVAL, -ENOMEM.
+ */
 int files_new(const struct files_conf *conf, struct span prefix, struct files **ret_files,
 	      const void **ret_place, char *reterr);
 void files_free(struct files *files); /* NULL is fine */
 const struct files_conf *files_conf(const struct files *files);
-/* Cache-Control; empty: nothing is said. */
+/* Empty: no Cache-Control header is sent. */
 struct span files_cache_control(const struct files *files);
 
 enum files_outcome {
 	FILES_FOUND = 0,
-	FILES_SLASH = 1,   /* it is a folder that has an index, and the path lacks its last slash */
-	FILES_NONE = 2,    /* `status` */
-	FILES_REFUSED = 3, /* something is there that is not given out */
-	FILES_LATER = 4,   /* not without waiting for a disk */
+	FILES_SLASH = 1,   /* a directory with an index, but the path lacks its trailing slash */
+	FILES_NONE = 2,    /* respond with `status` */
+	FILES_REFUSED = 3, /* the path exists but must not be served */
+	FILES_LATER = 4,   /* the search would block on the disk */
 };
 
 struct files_found {
@@ -57,12 +57,12 @@ struct files_found {
 	unsigned status;   /* FILES_NONE */
 };
 
-/* `path`: in its normal form (path_normalize). With a shelf it never waits; without one it may, and
- * what it finds is for the shelf. Errors: -EMFILE, -EIO and the like. */
+/* `path` must be normalized (path_normalize). With a cache the call never blocks. Without one it
+ * may, and the result should be put into the cache. Errors: -EMFILE, -EIO and similar. */
 int files_find(const struct files *files, struct span path, struct file_shelf *shelf,
 	       struct files_found *ret_found);
-/* Of the codings that the file has, the one that the client likes best; NULL: as it is. */
+/* Returns the precompressed variant that the client prefers, or NULL for the file itself. */
 struct file *files_coded(const struct files *files, const struct file *file,
 			 const struct http_head *request, struct span *ret_name);
-/* Of a configuration: "br", "gzip", "zstd"; false: none that is known. */
+/* Parses "br", "gzip" or "zstd". Returns false for any other name. */
 bool files_coding_find(struct span name, enum http_coding *ret_coding);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * file: open, look at what it is, and read it if it is small.
+ * file: opens a file, computes its validators, and reads it if it is small.
  *
- * An entity tag is of the time of the last change, to the nanosecond, and the size: so all edges
- * that have the same files say the same, as the inode would not. A file that was changed in this
- * very second may change again and keep its time: its tag is weak, and joins no parts.
+ * The ETag consists of the modification time in nanoseconds and the size. It omits the inode, so
+ * that all edges with the same files agree. A file modified within the last second may change again
+ * with the same timestamp, so its ETag is weak and cannot be used to combine ranges.
  */
 #include "edge/files/file.h"
 
@@ -24,13 +24,10 @@
 #endif
 
 enum {
-	MAX_TRIES = 8, /* while somebody renames folders, or writes */
-	/* Times of files that nobody has set: 0, and 1 of package managers that fix it. */
+	MAX_TRIES = 8, /* during concurrent renames or writes */
+	/* Timestamps 0 (unset) and 1 (fixed by some package managers) are meaningless. */
 	LEAST_TIME_S = 2,
 };
-
-/* ---- opening ----------------------------------------------------------------------------------
- */
 
 static int open_at(int folder_fd, const char *name, uint64_t flags, uint64_t resolve)
 {
@@ -92,9 +89,6 @@ bool file_can_open(void)
 	return fd != -ENOSYS && fd != -EPERM;
 }
 
-/* ---- what is said of it ------------------------------------------------------------------------
- */
-
 static void describe(struct file *file, const struct stat *stat)
 {
 	bool dated = stat->st_mtim.tv_sec >= LEAST_TIME_S;
@@ -107,11 +101,11 @@ static void describe(struct file *file, const struct stat *stat)
 	snprintf(file->etag, sizeof(file->etag), "%s\"%llx.%lx-%llx\"", fresh ? "W/" : "",
 		 (unsigned long long)tag->tv_sec, (unsigned long)tag->tv_nsec,
 		 (unsigned long long)stat->st_size);
-	if (dated) /* RFC 9110 8.8.2.1: not later than now */
+	if (dated) /* RFC 9110 8.8.2.1: never in the future */
 		(void)http_date(MIN(stat->st_mtim.tv_sec, now_s), file->last_modified);
 }
 
-/* What is known here is enough: no server of files is asked. */
+/* Uses cached attributes, so it never waits for a network file system. */
 bool file_is_unchanged(const struct file *file, bool may_grow)
 {
 	struct statx now;
@@ -125,9 +119,6 @@ bool file_is_unchanged(const struct file *file, bool may_grow)
 	       now.stx_mtime.tv_nsec == file->modified.tv_nsec;
 }
 
-/* ---- memory ------------------------------------------------------------------------------------
- */
-
 static void file_release(struct slice_owner *owner)
 {
 	struct file *file = CONTAINER_OF(owner, struct file, owner);
@@ -138,7 +129,7 @@ static void file_release(struct slice_owner *owner)
 	free(file);
 }
 
-/* fd is moved; behind the struct there are the key and so many bytes. */
+/* Takes ownership of `fd`. The key and `n_bytes` for the content follow the struct. */
 static int file_new(int fd, struct span key, size_t n_bytes, struct file **ret_file)
 {
 	struct file *file = malloc(sizeof(*file) + key.len + n_bytes);
@@ -157,7 +148,7 @@ static int file_new(int fd, struct span key, size_t n_bytes, struct file **ret_f
 	return 0;
 }
 
-/* All of it, into the memory that is there for it. FILE_LATER, or an error. */
+/* Reads the whole file into its buffer. Returns FILE_OPEN, FILE_WOULD_BLOCK or an error. */
 static int content_read(struct file *file, bool may_wait)
 {
 	uint8_t *at = (uint8_t *)(file + 1) + file->key.len;
@@ -169,8 +160,8 @@ static int content_read(struct file *file, bool may_wait)
 	if (n < 0)
 		return err_new(-errno);
 	if ((uint64_t)n < file->size && !may_wait)
-		return FILE_LATER; /* only its beginning was there */
-	/* It shrinks, or is being written: who looks again finds it whole. */
+		return FILE_LATER; /* only the start was in the page cache */
+	/* The file is being truncated or written; the caller retries. */
 	if ((uint64_t)n < file->size || !file_is_unchanged(file, false))
 		return err_new(-EAGAIN);
 	fd_drop(&file->fd);
@@ -210,7 +201,7 @@ int file_open(const struct file_place *place, struct file **ret_file)
 	uint64_t resolve = resolve_of(place->links) | (place->may_wait ? 0 : RESOLVE_CACHED);
 	int r = -EAGAIN;
 
-	/* Of a FIFO no writer is waited for, and no terminal becomes ours. */
+	/* Do not wait for a FIFO's writer, and do not acquire a controlling terminal. */
 	for (int i = 0; i < MAX_TRIES && r == -EAGAIN; i++) {
 		int fd = open_at(place->folder_fd, place->name, O_RDONLY | O_NONBLOCK | O_NOCTTY,
 				 resolve);

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * file: a regular file as it was when it was opened, with what a response says of it.
+ * file: an open regular file, with its size, ETag and Last-Modified at the time of opening.
  *
- * A small one is in memory whole; of a large one the descriptor is kept, and what is read from it
- * is only good while file_is_unchanged(). It never leaves the folder below which it was asked for:
- * the kernel sees to that (openat2(2), Linux 5.6).
+ * A small file is held in memory. For a large one the descriptor stays open, and data read from it
+ * is valid only while file_is_unchanged(). The kernel confines path resolution to the given
+ * directory (openat2(2), Linux 5.6).
  *
- * Opened on any thread; its references are plain, and one worker's.
+ * Any thread may open a file. Its references are not atomic, and belong to one worker.
  */
 #pragma once
 
@@ -26,46 +26,46 @@ enum {
 };
 
 struct file {
-	struct slice_owner owner; /* file_ref(), file_unref(): slices of its bytes hold it, too */
-	int fd;                   /* -1: all is in `bytes` */
+	struct slice_owner owner; /* reference count; slices of its bytes also count */
+	int fd;                   /* -1: the content is in `bytes` */
 	const uint8_t *bytes;     /* NULL: not in memory */
 	uint64_t size;
 	struct timespec modified;
 	char etag[FILE_ETAG_BYTES];
-	char last_modified[HTTP_DATE_BYTES + 1]; /* "": its time says nothing */
-	struct span type;                        /* borrowed: Content-Type; empty: none is said */
-	struct file *coded[HTTP_N_CODINGS];      /* references: the same, compressed ahead */
-	bool is_coded;                           /* there is one of these */
-	/* ---- for the shelf ---- */
+	char last_modified[HTTP_DATE_BYTES + 1]; /* "": no meaningful modification time */
+	struct span type;                        /* borrowed: Content-Type; empty: none */
+	struct file *coded[HTTP_N_CODINGS];      /* references: precompressed variants */
+	bool is_coded;                           /* at least one variant exists */
+	/* ---- for open_file_cache.c ---- */
 	UT_hash_handle hh;
 	TAILQ_ENTRY(file) link;
 	mono_t shelved_at;
-	struct span key; /* in the same memory */
+	struct span key; /* in the same allocation */
 };
 
 enum file_outcome {
 	FILE_OPEN = 0,
-	FILE_NONE = 1,    /* there is nothing of this name */
-	FILE_FOLDER = 2,  /* it is a folder */
-	FILE_REFUSED = 3, /* no permission, a link that may not be followed, a device or the like */
-	FILE_LATER = 4,   /* not without waiting for a disk */
+	FILE_NONE = 1,
+	FILE_FOLDER = 2,
+	FILE_REFUSED = 3, /* no permission, a forbidden symlink, or a special file */
+	FILE_LATER = 4,   /* opening would block on the disk */
 };
 
 enum file_links { FILE_LINKS_INSIDE, FILE_LINKS_NONE, FILE_LINKS_ANYWHERE };
 
 struct file_place {
 	int folder_fd;
-	const char *name; /* below the folder, without ".." */
+	const char *name; /* relative to the directory, without ".." */
 	enum file_links links;
-	bool may_wait; /* for a disk; else FILE_LATER */
+	bool may_wait; /* false: return FILE_WOULD_BLOCK instead */
 	struct span key;
 };
 
-/* Errors: -EMFILE, -ENOMEM, -EIO and the like. */
+/* Errors: -EMFILE, -ENOMEM, -EIO and similar. */
 int file_open(const struct file_place *place, struct file **ret_file);
-/* A folder to look in, as a file that has a descriptor alone. */
+/* Opens a directory to search in. The result has only a descriptor. */
 int file_open_folder(const char *path, bool may_wait, struct span key, struct file **ret_folder);
-/* Does this kernel keep files in their folder? A container's profile may refuse what it could. */
+/* Tests whether openat2(2) works. A container's seccomp profile may block it on a new kernel. */
 bool file_can_open(void);
 
 static inline struct file *file_ref(struct file *file)
@@ -79,6 +79,6 @@ static inline void file_unref(struct file *file) /* NULL is fine */
 		slice_owner_unref(&file->owner);
 }
 
-/* Of a file with a descriptor: it is as it was, or has only become longer, if that is said to do.
- * What was read before the call was good. */
+/* For a file with a descriptor: true if it is unchanged or, with `may_grow`, has not shrunk. Data
+ * read before the call is then valid. */
 bool file_is_unchanged(const struct file *file, bool may_grow);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * mime_types: one sorted array of texts that are ready to be sent.
+ * mime_types: a sorted array of complete Content-Type values.
  */
 #include "edge/files/mime_types.h"
 
@@ -10,7 +10,7 @@
 #include "core/base/obj.h"
 
 struct entry {
-	const char *extension; /* borrowed; "": what has no other */
+	const char *extension; /* borrowed; "": the default type */
 	char *type;
 };
 
@@ -31,14 +31,13 @@ static int compare(const void *a, const void *b)
 			  ((const struct entry *)b)->extension);
 }
 
-/* RFC 6838 4.2.1, and the XML that is none by its name. */
+/* RFC 6838 4.2.1, plus XML types outside text/. */
 static bool is_text(struct span type)
 {
 	return span_starts(type, SPAN_LIT("text/")) || span_ends(type, SPAN_LIT("/xml")) ||
 	       span_ends(type, SPAN_LIT("+xml"));
 }
 
-/* What says its charset itself is left as it is. */
 static char *type_compose(const char *type, const char *charset)
 {
 	char *text = NULL;

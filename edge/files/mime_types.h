@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * mime_types: what a file is, by the end of its name: what the configuration says, then our own
- * table (mime_types.def). Any thread.
+ * mime_types: maps a file extension to its Content-Type. Configured types take precedence over the
+ * built-in mime_types.def. Built once, then read by any thread.
  */
 #pragma once
 
@@ -12,13 +12,12 @@ struct file_type_conf {
 	const char *type;
 };
 
-/* Content-Type for files by extensions. Made once, then read by any thread. */
 struct file_types;
 
-/* `charset` goes behind types that are text; NULL: none does. `initial`: of what has no other; may
- * be NULL: nothing is said. Errors: -ENOMEM. */
+/* `charset`, unless NULL, is appended to text types. `default_type` applies to unknown extensions;
+ * with NULL they get no type. Errors: -ENOMEM. */
 int file_types_new(const struct file_type_conf *confs, size_t n_confs, const char *charset,
 		   const char *initial, struct file_types **ret_types);
 void file_types_free(struct file_types *types); /* NULL is fine */
-/* Borrowed from the types; case does not count. */
+/* Case-insensitive. The result is borrowed from `types`. */
 struct span file_type_find(const struct file_types *types, struct span extension);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * open_file_cache: all stay equally long, so they leave in the order in which they came.
+ * open_file_cache: all entries have the same lifetime, so they expire in FIFO order.
  */
 #include "edge/files/open_file_cache.h"
 
@@ -12,7 +12,7 @@
 struct file_shelf {
 	uint32_t kind;
 	struct loop *loop;
-	struct file *files; /* by their keys */
+	struct file *files; /* by key */
 	TAILQ_HEAD(, file) order;
 	size_t n;
 	struct loop_timer timer;

@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * compress_rules: one look at the response's fields, then at the request's Accept-Encoding.
+ * compress_rules: one pass over the response headers, then the request's Accept-Encoding.
  */
 #include "edge/filter/compress_rules.h"
 
 #include "core/base/obj.h"
 #include "edge/http/accept_encoding.h"
-
-/* ---- types -------------------------------------------------------------------------------------
- */
 
 static const char *const usual_types[] = {
 	"text/*",           "application/json",  "application/javascript", "application/xml",
@@ -26,7 +23,7 @@ bool compress_is_events(struct span content_type)
 	return span_ieq(essence(content_type), SPAN_LIT("text/event-stream"));
 }
 
-/* An endless response takes a coder for as long: it has to be named. */
+/* An endless response holds an encoder indefinitely, so wildcards do not match its type. */
 static bool is_endless(struct span type)
 {
 	return compress_is_events(type);
@@ -50,7 +47,7 @@ static bool type_is_worth_it(const struct compress_conf *conf, struct span conte
 	size_t n = conf->types_set ? conf->n_types : ARRAY_LEN(usual_types);
 	struct span type = essence(content_type);
 
-	/* gRPC compresses its messages by itself, and its clients know no other way. */
+	/* gRPC compresses its own messages, and its clients do not support Content-Encoding. */
 	if (span_ieq(span_first(type, 16), SPAN_LIT("application/grpc")))
 		return false;
 	for (size_t i = 0; i < n; i++) {
@@ -59,9 +56,6 @@ static bool type_is_worth_it(const struct compress_conf *conf, struct span conte
 	}
 	return false;
 }
-
-/* ---- a response --------------------------------------------------------------------------------
- */
 
 static bool says_no_transform(struct span cache_control)
 {
@@ -74,8 +68,7 @@ static bool says_no_transform(struct span cache_control)
 	return false;
 }
 
-/* It is coded already, or says something of its bytes that would not be true any more (RFC 9530).
- */
+/* The body is already encoded, or has a digest that compression would invalidate (RFC 9530). */
 static bool speaks_of_bytes(struct span name)
 {
 	static const struct span names[] = {
@@ -117,9 +110,6 @@ bool compress_fits(const struct compress_conf *conf, const struct http_head *res
 	}
 	return type.len && type_is_worth_it(conf, type);
 }
-
-/* ---- for a client ------------------------------------------------------------------------------
- */
 
 bool compress_choose(const struct compress_conf *conf, const struct http_head *request,
 		     enum coding *ret_coding)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * compress_rules: what a route says of compression, and what that means for one response. Only
- * read, by any thread.
+ * compress_rules: decides whether to compress a response, and with which content coding. Read-only;
+ * any thread.
  */
 #pragma once
 
@@ -10,11 +10,11 @@
 
 struct compress_conf {
 	bool set;
-	int *codings; /* enum coding: of those that a client takes alike, the first */
+	int *codings; /* enum coding; the first wins a tie in Accept-Encoding */
 	size_t n_codings;
-	const char **types; /* one "*" may stand in each for anything */
+	const char **types; /* each may contain one "*" wildcard */
 	size_t n_types;
-	bool types_set; /* else the usual ones */
+	bool types_set; /* false: the default types */
 	uint64_t min_bytes;
 	struct compress_levels_conf {
 		uint32_t zstd, br, gzip;
@@ -22,13 +22,13 @@ struct compress_conf {
 	} levels;
 };
 
-/* May this response be compressed, and is it worth it? Then what answers varies by Accept-Encoding,
- * whatever this client takes. */
+/* True if the response may be compressed and is worth it. It then varies by Accept-Encoding,
+ * whatever this client accepts. */
 bool compress_fits(const struct compress_conf *conf, const struct http_head *response);
-/* The best coding of those that the route has and the client takes. False: as it is. */
+/* Selects the best coding that the route and the client share. Returns false for identity. */
 bool compress_choose(const struct compress_conf *conf, const struct http_head *request,
 		     enum coding *ret_coding);
 unsigned compress_level(const struct compress_conf *conf, enum coding coding);
 
-/* Every event is to reach the client at once. */
+/* True for server-sent events, each of which must be flushed at once. */
 bool compress_is_events(struct span content_type);

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cookie_flags: a Set-Cookie is read as browsers read it: up to each semicolon, whatever is quoted.
- * What needs nothing is left as it came.
+ * cookie_flags: Set-Cookie is split at every semicolon, even inside quotes, as browsers do. A
+ * cookie that needs no change is passed on byte for byte.
  */
 #include "edge/filter/cookie_flags.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-/* Which attributes a cookie has. */
 struct attributes {
 	bool secure, http_only, same_site;
 };
@@ -23,7 +22,7 @@ static struct attributes attributes_of(struct span rest)
 	struct attributes has = { 0 };
 	struct span attribute;
 
-	span_cut(&rest, ';', &attribute); /* its name and value */
+	span_cut(&rest, ';', &attribute); /* skips name=value */
 	while (span_cut(&rest, ';', &attribute)) {
 		struct span name = attribute_name(attribute);
 		has.secure |= span_ieq(name, SPAN_LIT("Secure"));
@@ -44,11 +43,11 @@ static bool is_excepted(const struct cookies_conf *conf, struct span cookie)
 	return false;
 }
 
-/* The last of a name would count; but who reads it so? */
+/* The last SameSite attribute should win, but clients cannot be relied on to implement that. */
 static struct span same_site_remove(struct span cookie, struct arena *arena)
 {
 	uint8_t *copy = arena_take_bytes(arena, cookie.len);
-	size_t n = span_find(cookie, ';'); /* its name and value, which may be none */
+	size_t n = span_find(cookie, ';'); /* name=value, which may be empty */
 	struct span rest = span_from(cookie, n + 1), attribute;
 
 	if (copy)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cookie_flags: attributes that every cookie of a response has, whatever its origin thought of (RFC
- * 6265bis 4.1.2). Pure.
+ * cookie_flags: adds Secure, HttpOnly and SameSite to Set-Cookie headers (RFC 6265bis 4.1.2). Pure.
  */
 #pragma once
 
@@ -11,10 +10,10 @@ enum cookies_site { COOKIES_AS_THEY_SAY, COOKIES_LAX, COOKIES_STRICT, COOKIES_CR
 
 struct cookies_conf {
 	bool set;
-	bool secure;         /* Secure, on responses that go by https */
-	bool http_only;      /* HttpOnly */
-	int same_site;       /* enum cookies_site; in place of what was said */
-	const char **except; /* names of cookies that stay as they are */
+	bool secure; /* only on HTTPS responses */
+	bool http_only;
+	int same_site;       /* enum cookies_same_site; replaces the origin's value */
+	const char **except; /* names of cookies to leave unchanged */
 	size_t n_except;
 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cors: a response says one origin, the one that asks, or "*"; where it depends on who asks, Vary
- * says so also to who did not ask from a page, for caches beyond us.
+ * cors: a response allows either the requesting origin or "*". In the first case it has Vary:
+ * Origin for downstream caches, even if the request had no Origin header.
  */
 #include "edge/filter/cors.h"
 
@@ -18,15 +18,14 @@ enum { MAX_LIST_BYTES = 64 * 1024, MAX_SECONDS_TEXT = 24 };
 
 struct cors {
 	const struct cors_conf *conf;     /* borrowed */
-	char *methods, *headers, *expose; /* owned: as lists */
+	char *methods, *headers, *expose; /* owned: comma-separated lists */
 	char max_age[MAX_SECONDS_TEXT];
 	bool all_origins, all_headers;
 };
 
 static const char prefix[] = "Access-Control-";
 
-/* ---- made of the configuration -----------------------------------------------------------------
- */
+/* ---- configuration ---- */
 
 static char *list_of(const char *const *words, size_t n)
 {
@@ -92,8 +91,8 @@ static bool is_host_or_port(struct span text)
 	return text.len > 0;
 }
 
-/* As browsers write them: no path, letters small. A star stands for whole labels or for a port, for
- * `*example.com` would also be evilexample.com. */
+/* Requires the form that browsers send: lower case, without a path. A wildcard replaces whole
+ * labels or a port, because `*example.com` would also match evilexample.com. */
 bool cors_origin_is_valid(struct span origin)
 {
 	bool plain = span_starts(origin, SPAN_LIT("http://"));
@@ -118,10 +117,9 @@ bool cors_origin_is_valid(struct span origin)
 	return end ? end == host.len - 1 : is_host_or_port(host);
 }
 
-/* ---- asked -------------------------------------------------------------------------------------
- */
+/* ---- the request ---- */
 
-/* Empty: there is none, or there are several. */
+/* Returns an empty span if the header is absent or repeated. */
 static struct span field_value(const struct http_head *head, struct span name)
 {
 	struct span value = SPAN_NONE;
@@ -158,8 +156,7 @@ static bool may_read(const struct cors *cors, struct span origin)
 	return false;
 }
 
-/* ---- said --------------------------------------------------------------------------------------
- */
+/* ---- the response ---- */
 
 static void theirs_remove(struct http_head *response)
 {
@@ -183,7 +180,7 @@ static int preflight_say(const struct cors *cors, const struct http_head *reques
 {
 	struct span headers = span_str(cors->headers);
 
-	/* A star would not be taken for Authorization, nor for anything with credentials. */
+	/* Browsers do not apply "*" to Authorization, or to requests with credentials. */
 	if (cors->all_headers)
 		headers = field_value(request, SPAN_LIT("Access-Control-Request-Headers"));
 	int r = say(response, SPAN_LIT("Access-Control-Allow-Methods"), span_str(cors->methods));

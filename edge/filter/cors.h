@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cors: which other sites' pages may read responses, and what they may ask for (the Fetch standard,
- * "CORS protocol"). The edge says it in place of what an origin says; so what is stored is right
- * for whoever asks. Compiled once, then only read: any thread.
+ * cors: answers preflight requests and sets Access-Control-* headers (the Fetch standard, "CORS
+ * protocol"). The edge replaces the origin's headers on delivery, so a cached response is correct
+ * for every requester. Compiled once, then read by any thread.
  */
 #pragma once
 
@@ -10,33 +10,31 @@
 
 struct cors_conf {
 	bool set;
-	/* As browsers write them; "*." before the host for all below it, "*" for every port; "*"
-	 * alone: all. */
+	/* In the form that browsers send. "*." before the host matches subdomains, "*" as the port
+	 * matches any port, and "*" alone matches every origin. */
 	const char **origins;
 	size_t n_origins;
-	const char **methods; /* besides GET, HEAD and POST, which need no leave */
+	const char **methods; /* in addition to GET, HEAD and POST, which are always allowed */
 	size_t n_methods;
-	const char **headers; /* that a request may have; "*": whatever it asks for */
+	const char **headers; /* allowed request headers; "*": all that the preflight lists */
 	size_t n_headers;
-	const char **expose; /* fields of responses that pages may read */
+	const char **expose; /* response headers that pages may read */
 	size_t n_expose;
-	bool credentials; /* with cookies; never with "*" among the origins */
+	bool credentials; /* allows cookies; never with the origin "*" */
 	int64_t max_age_ms;
 };
 
 struct cors;
 
-/* Borrowed is the configuration. Errors: -ENOMEM. */
+/* Borrows `conf`. Errors: -ENOMEM. */
 int cors_new(const struct cors_conf *conf, struct cors **ret_cors);
 void cors_free(struct cors *cors); /* NULL is fine */
 
-/* Does a browser ask for leave? Such a request has neither cookies nor credentials, and is not for
- * an origin. */
+/* A preflight request has no cookies or credentials, and is not forwarded to an origin. */
 bool cors_is_preflight(const struct http_head *request);
-/* Puts what the policy says of this request into the response in place of what is there. Errors:
- * -ENOBUFS. */
+/* Replaces the response's CORS headers with those of the policy. Errors: -ENOBUFS. */
 int cors_apply(const struct cors *cors, const struct http_head *request,
 	       struct http_head *response);
 
-/* May it stand among the origins? */
+/* Validates an entry of `origins`. */
 bool cors_origin_is_valid(struct span origin);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * encoder: gzip is two libraries' work. ISA-L's levels cost a fourth of zlib's for the same size,
- * but end where zlib's thorough ones begin (docs/internals/proxy.md).
+ * encoder: gzip has two backends. ISA-L needs a quarter of zlib's CPU for the same output size, but
+ * lacks the high levels (docs/internals/proxy.md).
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -66,7 +66,7 @@ int coder_begin(struct coder *coder)
 int coder_run(struct coder *coder, struct coder_io *io, enum coder_want want)
 {
 	MUST(io->room >= CODER_MIN_ROOM && (want == CODER_TAKE || io->in.len == 0));
-	/* Some libraries would write an empty block each time. */
+	/* Some libraries would write an empty block on each flush. */
 	if (want == CODER_FLUSH && !coder->held)
 		return CODER_DONE;
 	int r = coder->ops->run(coder, io, want);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * encoder: a body's compression, as it passes or all at once, in one of three content codings (RFC
- * 9110 8.4.1). Which library does it is nobody else's business.
+ * encoder: compresses a body, streamed or whole, with zstd, brotli or gzip (RFC 9110 8.4.1). It
+ * hides which library does the work.
  *
- * A coder belongs to one thread, and to one body at a time: coder_begin() makes it ready for the
- * next, without new memory in steady state.
+ * An encoder belongs to one thread, and to one body at a time. encoder_begin() resets it for the
+ * next body, without allocating in steady state.
  */
 #pragma once
 
@@ -13,7 +13,7 @@
 /* clang-format off */
 #define CODINGS(X) /* X(ID, name, highest level) */ \
 	X(ZSTD, "zstd", 6) \
-	X(BR,   "br",   6)  /* from 7 on a state takes 10 MiB and more; likewise zstd */ \
+	X(BR,   "br",   6)  /* from level 7, brotli and zstd need 10 MiB or more */ \
 	X(GZIP, "gzip", 9)
 /* clang-format on */
 enum coding {
@@ -32,30 +32,30 @@ struct span coding_name(enum coding coding); /* "gzip" */
 
 struct coder;
 
-/* `level`: from 1 to the coding's highest: how long to look for what is alike. Errors: -ENOMEM. */
+/* `level` ranges from 1 to the coding's maximum. Errors: -ENOMEM. */
 int coder_new(enum coding coding, unsigned level, struct coder **ret_coder);
 void coder_free(struct coder *coder); /* NULL is fine */
 
-/* The next body, whatever became of the last. Errors: -ENOMEM. */
+/* Starts a new body, even if the previous one was not finished. Errors: -ENOMEM. */
 int coder_begin(struct coder *coder);
 
 enum coder_want {
-	CODER_TAKE,  /* the input; what comes of it may be held back */
-	CODER_FLUSH, /* no input: all that was taken can be decoded from what has come out */
-	CODER_END,   /* no input: and that was all */
+	CODER_TAKE,  /* consumes input; the output may be buffered */
+	CODER_FLUSH, /* no input; makes everything consumed so far decodable */
+	CODER_END,   /* no input; ends the stream */
 };
 
 enum coder_outcome {
 	CODER_DONE = 0,
-	CODER_FULL = 1, /* more comes out: again, with room; a flush or an end until it is done */
+	CODER_FULL = 1, /* call again with more space; repeat a flush or an end until done */
 };
 
 struct coder_io {
-	struct span in; /* goes on behind what was taken */
-	uint8_t *out;   /* likewise */
-	size_t room;    /* CODER_MIN_ROOM at least, so that it gets on */
+	struct span in; /* advanced past the consumed input */
+	uint8_t *out;   /* advanced past the output */
+	size_t room;    /* at least ENCODER_MIN_SPACE, to guarantee progress */
 };
 enum { CODER_MIN_ROOM = 64 };
 
-/* Errors: -ENOMEM, -EIO: the body is lost. */
+/* Errors: -ENOMEM, -EIO. The body cannot be continued after an error. */
 int coder_run(struct coder *coder, struct coder_io *io, enum coder_want want);

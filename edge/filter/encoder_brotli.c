@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * encoder_brotli: the library has no way to begin anew: each body takes a state of its own. So the
- * memory that it gives back is kept here, for the next one asks for the same sizes.
+ * encoder_brotli: the library cannot reset a state, so each body needs a new one. Freed blocks are
+ * cached here, because the next state allocates the same sizes.
  */
 #include <brotli/encode.h>
 
@@ -14,12 +14,12 @@ enum { WINDOW_LOG = 18, MAX_KEPT = 32 };
 struct kept {
 	void *at; /* owned; NULL: none */
 	size_t size;
-	bool out; /* the library has it */
+	bool out; /* by the library */
 };
 
 struct brotli_coder {
 	struct coder base;
-	BrotliEncoderState *state; /* NULL: none was begun */
+	BrotliEncoderState *state; /* NULL: no body was started */
 	struct kept kept[MAX_KEPT];
 };
 
@@ -27,9 +27,6 @@ static struct brotli_coder *brotli_of(struct coder *coder)
 {
 	return CONTAINER_OF(coder, struct brotli_coder, base);
 }
-
-/* ---- memory ------------------------------------------------------------------------------------
- */
 
 static void *take(void *arg, size_t size)
 {
@@ -67,9 +64,6 @@ static void give(void *arg, void *at)
 	}
 	free(at);
 }
-
-/* ---- a body ------------------------------------------------------------------------------------
- */
 
 static void end(struct brotli_coder *coder)
 {

@@ -11,7 +11,7 @@
 struct igzip_coder {
 	struct coder base;
 	struct isal_zstream stream;
-	uint8_t level_bytes[]; /* what the level needs */
+	uint8_t level_bytes[]; /* the level's work buffer */
 };
 
 static size_t level_size(unsigned level)
@@ -32,12 +32,12 @@ static int begin(struct coder *coder)
 {
 	struct isal_zstream *stream = &igzip_of(coder)->stream;
 
-	stream->gzip_flag = IGZIP_GZIP; /* writing the head has changed it */
+	stream->gzip_flag = IGZIP_GZIP; /* writing the gzip header changed it */
 	isal_deflate_reset(stream);
 	return 0;
 }
 
-/* All has left it: it stands before the next block, or behind the last. */
+/* True if all output is written: the stream is before the next block, or after the last. */
 static bool is_out(const struct isal_zstream *stream, enum coder_want want)
 {
 	enum isal_zstate_state state = stream->internal_state.state;
@@ -51,7 +51,7 @@ static int run(struct coder *coder, struct coder_io *io, enum coder_want want)
 {
 	struct isal_zstream *stream = &igzip_of(coder)->stream;
 
-	memcpy(&stream->next_in, &io->in.at, sizeof(stream->next_in)); /* it lacks a const */
+	memcpy(&stream->next_in, &io->in.at, sizeof(stream->next_in)); /* drops the const */
 	stream->avail_in = (uint32_t)io->in.len;
 	stream->next_out = io->out;
 	stream->avail_out = (uint32_t)io->room;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * encoder_pool: the one that was used last is in the processor's cache, and so it is the next.
+ * encoder_pool: reuse is LIFO, because the last encoder used is still in the CPU cache.
  */
 #include "edge/filter/encoder_pool.h"
 
@@ -11,7 +11,7 @@
 enum { MAX_IDLE_BYTES = 16 << 20 };
 
 struct coder_pool {
-	TAILQ_HEAD(coder_idle, coder) idle; /* owned; the last used first */
+	TAILQ_HEAD(coder_idle, coder) idle; /* owned; most recently used first */
 	uint64_t idle_bytes, out_bytes, max_bytes;
 };
 

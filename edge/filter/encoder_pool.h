@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * encoder_pool: a worker's coders. A few that are idle stay for the next body; those that are at
- * work take no more memory than the pool may: who gets none sends its body as it is.
- *
- * One thread.
+ * encoder_pool: reuses a worker's encoders and limits the memory of those in use. A response that
+ * gets no encoder is sent uncompressed. Single-threaded.
  */
 #pragma once
 
@@ -13,11 +11,11 @@ struct coder_pool;
 
 /* Errors: -ENOMEM. */
 int coder_pool_new(uint64_t max_bytes, struct coder_pool **ret_pool);
-void coder_pool_free(struct coder_pool *pool); /* NULL is fine; no coder may be out */
-/* From now on; 0: none. Those that are out stay until they are given back. */
+void coder_pool_free(struct coder_pool *pool); /* NULL is fine; no encoder may be in use */
+/* 0 disables compression. Encoders in use stay until they are released. */
 void coder_pool_set_max(struct coder_pool *pool, uint64_t max_bytes);
 
-/* A coder that has begun. NULL: the pool may take no more memory, or there is none. */
+/* Returns an encoder that is ready for a body, or NULL at the limit or without memory. */
 struct coder *coder_pool_take(struct coder_pool *pool, enum coding coding, unsigned level);
-/* Wherever its body stands. NULL is fine. */
+/* The body need not be finished. NULL is fine. */
 void coder_pool_give(struct coder *coder);

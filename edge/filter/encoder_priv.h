@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * encoder_priv: what a library's side of a coder is. Each embeds struct coder.
+ * encoder_priv: the interface of the compression backends. Each embeds struct encoder.
  */
 #pragma once
 
@@ -10,7 +10,7 @@
 
 struct coder_ops {
 	int (*begin)(struct coder *coder);
-	/* As coder_run(), but never to flush nothing. */
+	/* Like encoder_run(), but never called for an empty flush. */
 	int (*run)(struct coder *coder, struct coder_io *io, enum coder_want want);
 	void (*free)(struct coder *coder);
 };
@@ -19,14 +19,14 @@ struct coder {
 	const struct coder_ops *ops;
 	enum coding coding;
 	unsigned level;
-	size_t bytes;            /* of memory that it takes, roughly */
-	bool held;               /* something was taken since the last flush */
+	size_t bytes;            /* approximate memory use */
+	bool held;               /* input was consumed since the last flush */
 	TAILQ_ENTRY(coder) idle; /* encoder_pool.c */
-	struct coder_pool *pool; /* likewise */
+	struct coder_pool *pool; /* encoder_pool.c */
 };
 
-/* `ops` and `bytes` are set; the rest is coder_new()'s. Errors: -ENOMEM. */
-int igzip_coder_new(unsigned level, struct coder **ret_coder); /* gzip, from 1 to 3 */
+/* These set `ops` and `bytes`; encoder_new() sets the rest. Errors: -ENOMEM. */
+int igzip_coder_new(unsigned level, struct coder **ret_coder); /* gzip 1 to 3 */
 int zlib_coder_new(unsigned level, struct coder **ret_coder);  /* gzip */
 int brotli_coder_new(unsigned level, struct coder **ret_coder);
 int zstd_coder_new(unsigned level, struct coder **ret_coder);

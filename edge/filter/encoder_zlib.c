@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * encoder_zlib: the thorough levels of gzip.
+ * encoder_zlib: the high levels of gzip.
  */
 #define ZLIB_CONST
 #include <zlib.h>
@@ -42,7 +42,7 @@ static int run(struct coder *coder, struct coder_io *io, enum coder_want want)
 	stream->next_out = io->out;
 	stream->avail_out = (uInt)io->room;
 	int r = deflate(stream, flushes[want]);
-	if (r != Z_OK && r != Z_STREAM_END && r != Z_BUF_ERROR) /* the last: nothing was left */
+	if (r != Z_OK && r != Z_STREAM_END && r != Z_BUF_ERROR) /* Z_BUF_ERROR: nothing to do */
 		return err_new(-EIO);
 	io->in = span_from(io->in, io->in.len - stream->avail_in);
 	io->out = stream->next_out;

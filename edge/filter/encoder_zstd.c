@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * encoder_zstd: with tables and a window that suit what pages are made of. The library's own are
- * for archives, and take four times the memory for a hundredth of the size.
+ * encoder_zstd: uses tables and a window sized for web content. The library's defaults suit
+ * archives, and take four times the memory to save 1% of the size.
  */
 #include <zstd.h>
 
@@ -13,7 +13,7 @@ enum {
 	WINDOW_LOG = 18,
 	HASH_LOG = 16,
 	CHAIN_LOG = 16,
-	STATE_BYTES = 1500 << 10, /* as ZSTD_sizeof_CCtx() says */
+	STATE_BYTES = 1500 << 10, /* from ZSTD_sizeof_CCtx() */
 };
 
 struct zstd_coder {
@@ -47,7 +47,7 @@ static int run(struct coder *coder, struct coder_io *io, enum coder_want want)
 	io->in = span_from(io->in, in.pos);
 	io->out += out.pos;
 	io->room -= out.pos;
-	if (want == CODER_TAKE) /* what is left may stay */
+	if (want == CODER_TAKE) /* output may stay buffered */
 		return io->in.len ? CODER_FULL : CODER_DONE;
 	return left ? CODER_FULL : CODER_DONE;
 }

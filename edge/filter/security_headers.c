@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * security_headers: an origin that says one of the fields by itself knows more of its pages than a
- * set does, so what is there stays.
+ * security_headers: a preset never replaces a header that the origin set, because the origin knows
+ * its pages better.
  */
 #include "edge/filter/security_headers.h"
 
@@ -13,19 +13,19 @@
 struct polish {
 	enum security_headers security_headers;
 	struct cors *cors;                  /* owned; NULL: none */
-	const struct cookies_conf *cookies; /* borrowed; NULL: they stay as they are */
+	const struct cookies_conf *cookies; /* borrowed; NULL: unchanged */
 	bool hide_server;
 };
 
 struct said {
-	enum security_headers from; /* this set on */
+	enum security_headers from; /* applies to this preset and stricter ones */
 	struct span name, value;
 };
 
 /* clang-format off */
 #define SAID(from, name, value) { SECURITY_HEADERS_##from, { (const uint8_t *)(name), sizeof(name) - 1 }, { (const uint8_t *)(value), sizeof(value) - 1 } }
-/* The stricter first: of one name the first counts. After OWASP's list of secure headers; without
- * Cross-Origin-Embedder-Policy, which breaks what embeds anything of others, and without what
+/* The first row for a name wins, so stricter rows come first. Based on OWASP's secure headers,
+ * without Cross-Origin-Embedder-Policy, which breaks third-party embeds, and without those that
  * browsers have dropped (X-XSS-Protection, Expect-CT). */
 static const struct said security_fields[] = {
 	SAID(BASIC,  "X-Content-Type-Options", "nosniff"),
@@ -119,8 +119,8 @@ static void server_remove(struct http_head *response)
 int polish_apply(const struct polish *polish, const struct http_head *request, bool https,
 		 struct http_head *response)
 {
-	/* A 304 renews the fields of what the client has (RFC 9111 4.3.4), and leaves out many that
-	 * the 200 had: what is not there may be there. */
+	/* A 304 updates the client's stored headers (RFC 9111 4.3.4) and omits many that the 200
+	 * had, so a preset could overwrite the origin's value. */
 	bool whole = response->status >= 200 && response->status != 304;
 	int r = 0;
 

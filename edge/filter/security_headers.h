@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * security_headers: fields that protect who reads a response, in sets under a name, so that nobody
- * has to know them by heart; and those that tell too much. A service says it, a route may say it
- * otherwise. Compiled once, then only read: any thread.
+ * security_headers: a route's response header policy: security header presets, hiding of the Server
+ * header, CORS and cookie flags. A route's settings override its service's. Compiled once, then
+ * read by any thread.
  */
 #pragma once
 
@@ -10,7 +10,7 @@
 #include "edge/filter/cors.h"
 
 enum security_headers {
-	SECURITY_HEADERS_UNSAID, /* a route: as its service; a service: none */
+	SECURITY_HEADERS_UNSAID, /* a route inherits from its service; a service has none */
 	SECURITY_HEADERS_NONE,
 	SECURITY_HEADERS_BASIC,
 	SECURITY_HEADERS_STRICT,
@@ -20,19 +20,19 @@ struct polish_conf {
 	int security_headers; /* enum security_headers */
 	struct cors_conf cors;
 	struct cookies_conf cookies;
-	bool hide_server;     /* Server, and its kin */
-	bool hide_server_set; /* else a route follows its service */
+	bool hide_server;     /* removes Server, X-Powered-By and similar headers */
+	bool hide_server_set; /* false: a route inherits from its service */
 };
 
 struct polish;
 
-/* What holds for a route (NULL: for what none is found for) of a service; *ret_polish is NULL when
- * nothing does. Borrowed is the configuration. Errors: -ENOMEM. */
+/* Builds the policy of a route, or with `route` NULL that for unmatched requests. *ret_policy is
+ * NULL if there is nothing to apply. Borrows the configuration. Errors: -ENOMEM. */
 int polish_new(const struct polish_conf *service, const struct polish_conf *route,
 	       struct polish **ret_polish);
 void polish_free(struct polish *polish); /* NULL is fine */
 
-/* A browser asks whether it may ask: it gets 204, and polish_apply() says the rest. */
+/* True for a CORS preflight: the edge answers 204, and header_policy_apply() adds the headers. */
 bool polish_answers(const struct polish *polish, const struct http_head *request);
 /* Errors: -ENOBUFS. */
 int polish_apply(const struct polish *polish, const struct http_head *request, bool https,

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * access: `guards[].access[]`: the first that fits decides; whom none fits may pass. What costs
- * most is asked last. A dry run changes nothing for anybody, so the next rule is asked behind it.
+ * access: `guards[].access[]`: allow and deny rules by IP address, country, header and client
+ * certificate. The first matching rule decides, and a request that matches none passes. Costly
+ * conditions are tested last. A dry-run rejection continues with the next rule.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -10,7 +11,7 @@
 #include "edge/http/edge_metrics.h"
 #include "edge/match/wildcard.h"
 
-/* What is found out about a client once, for the first rule that asks. */
+/* Client properties that are looked up once, when a rule first needs them. */
 struct asked {
 	const struct access *access;
 	struct guard_visit *visit;
@@ -20,11 +21,10 @@ struct asked {
 	struct tls_peer peer;
 };
 
-/* ---- does a rule fit? --------------------------------------------------------------------------
- */
+/* ---- matching ---- */
 
-/* There was no memory to find out, or an expression took more steps than it may: a client can bring
- * that about. So a rule that refuses fits then, and one that lets in does not. */
+/* The result if memory ran out or a regular expression hit its step limit. A client can cause
+ * either, so a rejecting rule then matches and an allowing rule does not. */
 static bool fits_in_doubt(const struct access_entry *entry)
 {
 	return entry->conf->action != ACCESS_ALLOW && entry->conf->action != ACCESS_EXEMPT;
@@ -136,7 +136,7 @@ static void on_held_long(void *arg)
 	guard_resume(held->visit, GUARD_REFUSED);
 }
 
-/* False: there are enough, or there is no room. */
+/* Returns false if the tarpit is full or there is no memory. */
 static bool hold(struct access_entry *entry, struct guard_visit *visit)
 {
 	struct held *held = visit->site ? ARENA_NEW(visit->arena, struct held) : NULL;

@@ -12,10 +12,8 @@ enum { MAX_FILE_BYTES = 256 << 20 };
 
 int access_rules_make(struct guard_make *make);
 
-/* ---- one rule ----------------------------------------------------------------------------------
- */
+/* ---- configuration ---- */
 
-/* The rule of that name before the reload. */
 static const struct access_entry *entry_before(const struct guard_make *make, const char *name)
 {
 	struct guard_rule *rule = guard_before(make, &access_kind, 0);
@@ -78,7 +76,7 @@ static int headers_make(struct guard_make *make, struct access_entry *entry)
 	return err_pass(match_new(&entry->match_conf, &entry->match, &make->place, make->text));
 }
 
-/* "AB:CD" and "abcd" are one. They have been checked. */
+/* Strips the colons. The fingerprints have already been validated. */
 static int fingerprints_make(struct access_entry *entry)
 {
 	const struct access_certificate_conf *conf = &entry->conf->certificate;
@@ -112,9 +110,6 @@ static int entry_make(struct guard_make *make, struct access *access, struct acc
 		r = headers_make(make, entry);
 	return r < 0 ? err_pass(r) : err_pass(fingerprints_make(entry));
 }
-
-/* ---- all of a guard ----------------------------------------------------------------------------
- */
 
 void access_free(struct guard_rule *rule)
 {

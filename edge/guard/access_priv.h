@@ -9,23 +9,23 @@
 #include "edge/guard/client_list.h"
 #include "edge/guard/rule.h"
 
-enum { FINGERPRINT_BYTES = 64 }; /* as hex */
+enum { FINGERPRINT_BYTES = 64 }; /* in hex */
 
 struct access_entry {
 	const struct access_conf *conf; /* borrowed */
 	const struct guard_mark *mark;
-	struct prefix_set *clients; /* owned; NULL: it names none */
-	struct kept **lists;        /* owned; references to conf->n_lists */
+	struct prefix_set *clients; /* owned; NULL: none configured */
+	struct kept **lists;        /* owned; conf->n_lists references */
 	country_code *countries;    /* owned */
 	struct match_conf match_conf;
-	struct match *match; /* owned: of the headers; NULL: it names none */
+	struct match *match; /* owned; matches the headers; NULL: none configured */
 	char (*fingerprints)[FINGERPRINT_BYTES + 1]; /* owned; lower case */
-	_Atomic uint32_t n_held;                     /* in the tarpit */
+	_Atomic uint32_t n_held;                     /* requests in the tarpit */
 };
 
 struct access {
 	struct guard_rule rule;
-	const struct country_map *countries; /* borrowed; NULL: nobody asks for them */
+	const struct country_map *countries; /* borrowed; NULL: no rule uses countries */
 	size_t n;
 	struct access_entry entries[];
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * apr1: crypt(5)'s $1$ with another word mixed in.
+ * apr1: the $1$ algorithm of crypt(5), with a different magic string.
  */
 #include "edge/guard/apr1.h"
 
@@ -18,7 +18,7 @@ bool apr1_is(const char *hash)
 	return strncmp(hash, prefix, sizeof(prefix) - 1) == 0;
 }
 
-/* The digest repeated to the password's length, then a byte for each bit of that. */
+/* Hashes a digest repeated to the password's length, then one byte per bit of that length. */
 static bool first_digest(struct span password, struct span salt, uint8_t *digest)
 {
 	const struct span twice[] = { password, salt, password };
@@ -58,7 +58,7 @@ static bool rounds(struct span password, struct span salt, uint8_t *digest)
 	return true;
 }
 
-/* Its own order, and its own alphabet. */
+/* The format has its own byte order and base64 alphabet. */
 static void digest_write(const uint8_t *digest, char *text)
 {
 	static const char alphabet[] =

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * auth_cache: a check belongs to the worker that began it: its list of who waits is touched there
- * alone. It owns all that its thread reads, for the rule may go meanwhile.
+ * auth_cache: a check belongs to the worker that started it, and only that worker touches its
+ * waiters. It owns everything that its thread reads, because the rule may be freed meanwhile.
  */
 #include "edge/guard/auth_cache.h"
 
@@ -12,7 +12,7 @@
 
 enum {
 	N_CLIENTS = 256,
-	LOOK_MS = 100, /* whether a newer text has come, and for how long: */
+	LOOK_MS = 100, /* interval and timeout of the wait for newer source data */
 	PATIENCE_MS = 5000,
 };
 
@@ -23,19 +23,19 @@ struct proofs {
 	struct proof_table *table;
 	uint8_t secret[CRYPTO_KEY_BYTES];
 	pthread_mutex_t lock;
-	LIST_HEAD(, check) checks; /* under way */
+	LIST_HEAD(, check) checks; /* in flight */
 	_Atomic uint32_t n_checks;
-	_Atomic uint32_t n_of_clients[N_CLIENTS]; /* by a hash of the address: some share one */
+	_Atomic uint32_t n_of_clients[N_CLIENTS]; /* by address hash, so clients may collide */
 };
 
 struct check {
 	struct errand errand;
 	LIST_ENTRY(check) link;
-	const struct guard_site *site; /* of the worker that it belongs to */
+	const struct guard_site *site; /* of the owning worker */
 	struct proofs *proofs;         /* a reference */
-	struct kept_text *by;          /* likewise */
+	struct kept_text *by;          /* a reference */
 	uint8_t digest[CRYPTO_HASH_BYTES];
-	size_t client; /* its place in n_of_clients */
+	size_t client; /* index into n_by_client */
 	TAILQ_HEAD(, waiter) waiters;
 	int verdict;
 	struct buf identity;
@@ -43,17 +43,17 @@ struct check {
 	uint8_t credentials[];
 };
 
-/* For a check, or for a newer text. In its visit's arena. */
+/* Waits for a check, or for newer source data. Allocated in the request's arena. */
 struct waiter {
 	TAILQ_ENTRY(waiter) link;
-	struct check *check; /* NULL: for a text */
+	struct check *check; /* NULL: waiting for data */
 	struct proofs *proofs;
 	struct guard_rule *rule;
 	struct guard_visit *visit;
 	struct span credentials;
-	struct loop_timer timer; /* for a text: */
-	uint64_t n_answers;      /* of the URL when it began */
-	mono_t until;            /* MONO_ZERO: none was waited for yet */
+	struct loop_timer timer; /* these three are for the wait for data */
+	uint64_t n_answers;      /* the source's count when the wait began */
+	mono_t until;            /* MONO_ZERO: has not waited yet */
 };
 
 static bool ask(struct waiter *waiter, struct proof *ret_proof);
@@ -66,8 +66,7 @@ static void wait_end(struct waiter *waiter, const struct proof *proof)
 	guard_resume(waiter->visit, outcome);
 }
 
-/* ---- a newer text ------------------------------------------------------------------------------
- */
+/* ---- waiting for newer source data ---- */
 
 static void on_look(void *arg)
 {
@@ -89,7 +88,7 @@ static bool wants_text(const struct proof *proof)
 	return proof->verdict == PROOF_UNKNOWN || proof->verdict == PROOF_NO_TEXT;
 }
 
-/* False: none is to come soon, or it was waited for already. */
+/* Returns false if no fetch is due soon, or if this request has already waited once. */
 static bool text_wait(struct waiter *waiter)
 {
 	struct loop *loop = waiter->visit->site->loop;
@@ -183,7 +182,7 @@ static void on_checked(struct mail *mail, bool dropped)
 	check_free(check);
 }
 
-/* Of this worker. */
+/* Finds only checks of this worker. */
 static struct check *check_find(struct proofs *proofs, const struct guard_site *site,
 				const uint8_t *digest)
 {
@@ -248,10 +247,9 @@ static int check_begin(struct waiter *waiter, struct kept_text *by, const uint8_
 	return 0;
 }
 
-/* ---- a visit -----------------------------------------------------------------------------------
- */
+/* ---- a request ---- */
 
-/* Another basis, another digest: what was found out before is forgotten. */
+/* The digest includes the version, so a new version invalidates the cached results. */
 static int digest_make(const struct proofs *proofs, struct kept_text *by, struct span credentials,
 		       uint8_t *ret_digest)
 {
@@ -267,7 +265,7 @@ static int digest_make(const struct proofs *proofs, struct kept_text *by, struct
 	return err_pass(r);
 }
 
-/* Not worth another thread. */
+/* For checks that are too fast to be worth a thread. */
 static void check_now(const struct waiter *waiter, struct kept_text *by, const uint8_t *digest,
 		      struct proof *ret_proof)
 {
@@ -285,7 +283,7 @@ static void check_now(const struct waiter *waiter, struct kept_text *by, const u
 	buf_fini(&identity);
 }
 
-/* True: *ret_proof says it. False: the waiter stands in a check's list. */
+/* Returns true if *ret_result is set, and false if the waiter was queued on a check. */
 static bool ask_by(struct waiter *waiter, struct kept_text *by, struct proof *ret_proof)
 {
 	uint8_t digest[CRYPTO_HASH_BYTES];
@@ -358,8 +356,7 @@ void proof_identify(const struct proof *proof, struct guard_visit *visit)
 	visit->identity.claims = rest;
 }
 
-/* ---- life --------------------------------------------------------------------------------------
- */
+/* ---- life cycle ---- */
 
 static struct proofs *proofs_make(const struct proofs_kind *kind, struct kept *kept)
 {

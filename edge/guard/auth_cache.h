@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * auth_cache: what credentials have proved (a password, a token), found out once and remembered; on
- * a thread for what takes CPU, where that takes long. All workers share it, and so does the next
- * rule after a reload.
+ * auth_cache: verifies passwords and tokens, and caches the results. Slow checks run on the CPU
+ * thread pool. All workers share the cache, and it survives a reload.
  *
- * Credentials are remembered by a keyed hash alone. Who sends the same while they are looked at
- * waits with the first. How much may wait is bounded, in all and of each client, so that a flood of
- * wrong ones holds up neither a worker nor who is known.
+ * Only a keyed hash of the credentials is cached. Requests with identical credentials wait for one
+ * check. Pending checks are limited in total and per client, so that a flood of wrong credentials
+ * delays neither a worker nor a cached user.
  */
 #pragma once
 
@@ -15,51 +14,50 @@
 enum proof_verdict { /* or negative: -ENOMEM, -ENOBUFS */
 		     PROOF_TRUE,
 		     PROOF_FALSE,
-		     PROOF_UNKNOWN,     /* a newer text may have what it takes to say */
-		     PROOF_NO_TEXT,     /* nothing is known yet that it could be checked with */
-		     PROOF_CLIENT_BUSY, /* this client has sent too many that wait */
-		     PROOF_BUSY,        /* too many wait */
+		     PROOF_UNKNOWN,     /* unknown key; newer source data may have it */
+		     PROOF_NO_TEXT,     /* the source has not been loaded yet */
+		     PROOF_CLIENT_BUSY, /* this client has too many pending checks */
+		     PROOF_BUSY,        /* too many checks are pending */
 };
 
 struct proof {
 	int verdict;
-	/* Of PROOF_TRUE: the user, NUL, then claims as facts_identity has them. In the visit's
-	 * arena. */
+	/* For AUTH_VALID: the user, NUL, then the claims. In the request's arena. */
 	struct span identity;
 };
 
-/* Static. */
 struct proofs_kind {
-	/* On any thread: one of the first three verdicts, and whom they prove. Errors: -ENOMEM.
-	 */
+	/* Runs on any thread. Returns one of the first three verdicts, and writes the identity.
+	 * Errors: -ENOMEM. */
 	int (*check)(struct kept_text *by, struct span credentials, struct buf *identity);
-	/* Another number whenever check() may say something else of them; what was found out holds
-	 * as long as it is the same. NULL: the text's version. */
+	/* Returns a number that changes whenever the result of check() may change; cached results
+	 * are valid while it stays the same. NULL: the version of the data is used. */
 	uint64_t (*basis)(struct kept_text *by, struct span credentials);
-	/* On the worker's, for whom proofs_ask() has let wait: what guard_resume() is to hear. */
+	/* Runs on the worker after auth_cache_verify() had to wait. Returns the outcome for
+	 * guard_resume(). */
 	enum guard_outcome (*proved)(struct guard_rule *rule, struct guard_visit *visit,
 				     const struct proof *proof);
-	unsigned max_waiting, max_waiting_client; /* checks */
+	unsigned max_waiting, max_waiting_client; /* pending checks */
 };
 
 enum { PROOF_MAX_IDENTITY = 32 * 1024 }; /* bytes */
 
 struct proofs;
 
-/* `setup`: of what they are checked with. As kept_new(). */
+/* `setup` describes the source of users or keys. Otherwise like cred_source_new(). */
 int proofs_new(const struct proofs_kind *kind, const struct kept_setup *setup,
 	       struct proofs *before, struct proofs **ret_proofs, char *reterr);
 void proofs_unref(struct proofs *proofs);              /* any thread; NULL is fine */
 struct kept *proofs_kept(const struct proofs *proofs); /* borrowed */
 bool proofs_tend(struct proofs *proofs, struct kept_care *care);
 
-/* True: *ret_proof is set. False: say GUARD_WAITS; proved() follows. The credentials are borrowed
- * for as long as the visit. */
+/* Returns true if *ret_result is set. Otherwise the rule must return GUARD_WAITS, and on_result()
+ * follows. The credentials are borrowed for the life of the request. */
 bool proofs_ask(struct proofs *proofs, struct guard_rule *rule, struct guard_visit *visit,
 		struct span credentials, struct proof *ret_proof);
-/* In proved(): what was asked about. */
+/* For on_result(): the credentials that were checked. */
 struct span proofs_credentials(const struct guard_visit *visit);
-/* For a visit that waits. */
+/* Only for a request that is waiting. */
 void proofs_cancel(struct guard_visit *visit);
-/* Puts it into the visit. */
+/* Sets the request's user and claims. */
 void proof_identify(const struct proof *proof, struct guard_visit *visit);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * auth_cache_table: shards with a short lock each, of sets of a few places. The digest is a good
- * hash already: its first bytes say where.
+ * auth_cache_table: set-associative, with a lock per shard. The digest's first bytes are the index.
  */
 #include "edge/guard/auth_cache_table.h"
 
@@ -14,7 +13,7 @@ enum { N_SHARDS = 16, N_SETS = 256, N_WAYS = 4 };
 
 struct place {
 	uint8_t digest[CRYPTO_HASH_BYTES];
-	uint64_t used; /* the shard's count then; 0: empty */
+	uint64_t used; /* the shard's n_used at the last use; 0: empty */
 	int verdict;
 	uint8_t *identity; /* owned */
 	size_t identity_bytes;
@@ -23,7 +22,7 @@ struct place {
 struct shard {
 	pthread_mutex_t lock;
 	uint64_t n_used;
-	/* The first of each set is for what was wrong. */
+	/* The first slot of each set is for failures. */
 	struct place sets[N_SETS][N_WAYS];
 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * basic_auth: `guards[].basic`: a name and its password, by the file of users.
+ * basic_auth: `guards[].basic`: HTTP Basic authentication against an htpasswd file.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -11,7 +11,8 @@ int basic_rules_make(struct guard_make *make);
 
 enum {
 	MAX_FILE_BYTES = 16 << 20,
-	/* Each may take a tenth of a second. A browser has one at a time, whatever it opens. */
+	/* A check can take 100 ms. A browser causes one at a time, however many requests it sends.
+	 */
 	MAX_WAITING = 64,
 	MAX_WAITING_CLIENT = 8,
 };
@@ -36,7 +37,7 @@ static int check(struct kept_text *by, struct span credentials, struct buf *iden
 	return r == USERS_RIGHT ? PROOF_TRUE : PROOF_FALSE;
 }
 
-/* Who is known stays so when the file changes in the line of somebody else. */
+/* A cached user stays valid when another user's line changes. */
 static uint64_t basis(struct kept_text *by, struct span credentials)
 {
 	return users_basis(by, span_first(credentials, span_find(credentials, ':')));

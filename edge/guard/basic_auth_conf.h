@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * basic_auth_conf: `guards[].basic`: a name and its password (RFC 7617).
+ * basic_auth_conf: `guards[].basic`: HTTP Basic authentication (RFC 7617).
  */
 #pragma once
 
@@ -9,8 +9,8 @@
 struct basic_conf {
 	bool set;
 	const char *name;  /* of the rule */
-	const char *realm; /* that the client shows to who is to type */
-	const char *users; /* file: NAME:HASH, a line each */
-	bool forward;      /* the origin gets the password, too */
+	const char *realm; /* shown in the client's password prompt */
+	const char *users; /* file of NAME:HASH lines */
+	bool forward;      /* forwards the password to the origin */
 	bool dry_run;
 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * client_list: lines as people write them and as block lists come: Windows' line ends, a byte order
- * mark, blanks. One bad line spoils the file, for whom it meant nobody knows.
+ * client_list: accepts CRLF, byte order marks and blanks, as in published block lists. One invalid
+ * line fails the whole file, because the clients that it was meant for are unknown.
  */
 #include "edge/guard/client_list.h"
 
@@ -24,7 +24,7 @@ struct reading {
 	struct prefix *prefixes; /* owned */
 	size_t n, room;
 	unsigned line, n_bad, first_bad;
-	struct span bad; /* the first */
+	struct span bad; /* the first invalid line */
 };
 
 static int reading_add(struct reading *reading, const struct prefix *prefix)

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * client_list: a file of prefixes, one a line; what stands behind '#' or ';' is for people.
+ * client_list: an IP allow or block list file, with one prefix per line. '#' and ';' start
+ * comments.
  */
 #pragma once
 
 #include "core/base/addr.h"
 #include "edge/guard/credential_source.h"
 
-/* For struct kept_setup. The first line that is wrong is named. */
+/* A cred_setup's read(). The error message names the first invalid line. */
 int client_list_read(struct span text, int arg, struct kept_text **ret_made, char *reterr);
-/* Is it in one of them? `list` is one that was read so. */
+/* `list` must come from client_list_read(). */
 bool client_list_has(struct kept_text *list, const struct addr *client);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * credential_source: files are read on background threads. The control thread frees what was
- * replaced when no worker can be looking at it any more.
+ * credential_source: files are read on background threads. The control thread frees replaced data
+ * once no worker can be using it.
  */
 #include "edge/guard/credential_source.h"
 
@@ -17,29 +17,29 @@
 
 enum {
 	FETCH_TIMEOUT_MS = 10000,
-	PAUSE_MS = 10000, /* between two that somebody wants early, and after one that failed */
+	PAUSE_MS = 10000, /* between early fetches, and after a failed one */
 };
 
 struct kept {
 	_Atomic uint32_t n_refs;
-	struct kept_setup setup;       /* of these texts: */
+	struct kept_setup setup;       /* its strings point to these copies */
 	char *file, *url, *ca_file;    /* owned */
-	struct kept_text *_Atomic now; /* a reference; NULL: nothing yet */
-	pthread_mutex_t lock;          /* for setup.refresh_ms, and these: */
+	struct kept_text *_Atomic now; /* a reference; NULL: not loaded yet */
+	pthread_mutex_t lock;          /* guards setup.refresh_ms and the next fields */
 	uint64_t n_answers;
 	bool wanted, fetching;
 	mono_t asked_at;       /* MONO_ZERO: never */
-	struct kept_text *old; /* references: workers may be looking at them */
+	struct kept_text *old; /* references: workers may still be using them */
 	struct file_age age;   /* of the file */
 
-	/* For a file, under read_lock; for a URL, the control thread's. */
+	/* Guarded by read_lock for a file; used only by the control thread for a URL. */
 	pthread_mutex_t read_lock;
 	uint64_t n_versions;
-	uint64_t hash; /* of the text that `now` was made of */
+	uint64_t hash; /* of the text that `current` was parsed from */
 
-	/* The control thread's. */
+	/* Only the control thread uses these. */
 	bool is_reading; /* a read_job is in flight */
-	mono_t next_at;  /* of the URL */
+	mono_t next_at;  /* the next fetch of the URL */
 };
 
 struct read_job {
@@ -71,10 +71,9 @@ static bool is_of(const struct kept *kept, const struct kept_setup *setup)
 	       same_text(kept->setup.ca_file, setup->ca_file);
 }
 
-/* ---- what is known -----------------------------------------------------------------------------
- */
+/* ---- the current data ---- */
 
-/* What is the same keeps its version, and all that hangs on it. */
+/* Unchanged content keeps its version, so that cached results stay valid. */
 static int take(struct kept *kept, struct span text, char *reterr)
 {
 	struct kept_text *before = kept->now, *made;
@@ -98,7 +97,7 @@ static int take(struct kept *kept, struct span text, char *reterr)
 	return 0;
 }
 
-/* `care` NULL: no worker has the rule any more. */
+/* `updater` is NULL when no worker has the rule any more. */
 static void old_let_go(struct kept *kept, const struct kept_care *care)
 {
 	pthread_mutex_lock(&kept->lock);
@@ -120,7 +119,7 @@ struct kept_text *kept_look(struct kept *kept)
 
 void kept_warn(struct kept *kept, const void *place, struct guard_warnings *warnings)
 {
-	pthread_mutex_lock(&kept->read_lock); /* no other thread replaces the text meanwhile */
+	pthread_mutex_lock(&kept->read_lock); /* no other thread replaces the data meanwhile */
 	const struct kept_text *text = kept->setup.file ? kept_look(kept) : NULL;
 	size_t n = text ? guard_warnings_stored(&text->warnings) : 0;
 
@@ -160,7 +159,7 @@ static int file_text(const char *path, struct buf *text, char *reterr)
 {
 	struct stat st;
 
-	if (stat(path, &st) == 0 && S_ISFIFO(st.st_mode)) { /* we would wait for who writes */
+	if (stat(path, &st) == 0 && S_ISFIFO(st.st_mode)) { /* reading would block */
 		snprintf(reterr, KEPT_ERROR_BYTES, "it is a pipe; use a regular file");
 		return err_new(-EINVAL);
 	}
@@ -359,8 +358,7 @@ void kept_care_end(struct kept_care *care)
 	}
 }
 
-/* ---- life --------------------------------------------------------------------------------------
- */
+/* ---- life cycle ---- */
 
 struct kept *kept_ref(struct kept *kept)
 {
@@ -383,7 +381,6 @@ void kept_unref(struct kept *kept)
 	free(kept);
 }
 
-/* False: there is no memory. */
 static bool text_copy(const char *text, char **ret_copy)
 {
 	*ret_copy = text ? strdup(text) : NULL;
@@ -424,7 +421,7 @@ int kept_new(const struct kept_setup *setup, struct kept *before, struct kept **
 	pthread_mutex_unlock(&kept->lock);
 	int r = setup->file ? file_read(kept, text) : 0;
 	if (r < 0) {
-		size_t len = strlen(place(kept)), cut = len > 60 ? len - 60 : 0; /* keep its name */
+		size_t len = strlen(place(kept)), cut = len > 60 ? len - 60 : 0; /* keeps the end */
 
 		snprintf(reterr, KEPT_ERROR_BYTES, "%s%.60s: %.90s", cut ? "..." : "",
 			 place(kept) + cut, text);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * credentials: one field, one scheme, one token68; what else comes is wrong.
+ * credentials: accepts exactly one header, with one scheme and one token68.
  */
 #include "edge/guard/credentials.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * credentials: what a request shows of who sends it (RFC 9110 11.6.2), and the ways to say that it
- * does not suffice. Reading is pure.
+ * credentials: parses the Authorization header (RFC 9110 11.6.2), and rejects requests that fail
+ * authentication. The parsers are pure.
  */
 #pragma once
 
@@ -9,17 +9,17 @@
 
 enum credentials_outcome {
 	CREDENTIALS_THERE = 0,
-	CREDENTIALS_NONE = 1,      /* no Authorization, or one of another scheme */
-	CREDENTIALS_MALFORMED = 2, /* or more than one */
+	CREDENTIALS_NONE = 1,      /* no Authorization header, or another scheme */
+	CREDENTIALS_MALFORMED = 2, /* also for a repeated header */
 };
-/* What follows the scheme, in Authorization: a token68. Borrowed from the request. */
+/* Returns the token68 after the scheme, borrowed from the request. */
 int credentials_find(const struct http_head *request, struct span scheme, struct span *ret_text);
-/* NAME:PASSWORD of RFC 7617, decoded in the arena. Errors: -ENOBUFS. */
+/* Decodes NAME:PASSWORD (RFC 7617) into the arena. Errors: -ENOBUFS. */
 int credentials_basic(struct span text, struct arena *arena, struct span *ret_pair);
 
-/* 401 with a challenge, which is borrowed as long as the arena. Errors end in 431. */
+/* Rejects with 401, or 431 on an error. The challenge must live as long as the arena. */
 enum guard_outcome credentials_refuse(struct guard_visit *visit, const struct guard_mark *mark,
 				      enum close_reason reason, struct span challenge);
-/* For a verdict that says nothing of the credentials. */
+/* Rejects with Retry-After, for a verdict that means the credentials could not be checked. */
 enum guard_outcome credentials_put_off(struct guard_visit *visit, const struct guard_mark *mark,
 				       int verdict);

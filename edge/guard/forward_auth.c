@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * forward_auth: `guards[].ask`: a service of the operator's says whether a request may pass: 2xx.
- * It may send the client away, with a challenge, to a login page, or for good.
+ * forward_auth: `guards[].ask`: an external service authorizes each request. A 2xx response allows
+ * it; a challenge, a redirect to a login page or a 403 is passed on to the client.
  */
 #include <stdlib.h>
 
@@ -18,10 +18,7 @@ struct ask {
 	const struct guard_mark *mark;
 };
 
-/* ---- what it answers ---------------------------------------------------------------------------
- */
-
-/* The client gets all fields of that name, too. */
+/* Copies all headers with this name to the client's response. */
 static int hand_on(struct guard_visit *visit, const struct http_head *answer, struct span name)
 {
 	int r = 0;
@@ -35,7 +32,6 @@ static int hand_on(struct guard_visit *visit, const struct http_head *answer, st
 	return err_pass(r);
 }
 
-/* The first of that name; empty: none. */
 static struct span field_of(const struct http_head *answer, const char *name)
 {
 	for (size_t i = 0; name && i < answer->n_fields; i++) {
@@ -45,7 +41,7 @@ static struct span field_of(const struct http_head *answer, const char *name)
 	return SPAN_NONE;
 }
 
-/* Who it is, beside what other rules have found out. */
+/* Sets the user, and adds claims to those that earlier rules found. */
 static int identify(const struct ask_conf *conf, struct guard_visit *visit,
 		    const struct http_head *answer)
 {
@@ -116,9 +112,6 @@ static enum guard_outcome judge(struct guard_visit *visit, const struct http_hea
 		return refuse(ask, visit, answer);
 	return unheard(ask, visit, status);
 }
-
-/* ---- the rule ----------------------------------------------------------------------------------
- */
 
 static enum guard_outcome ask_admit(struct guard_rule *rule, struct guard_visit *visit)
 {

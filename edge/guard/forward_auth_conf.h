@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * forward_auth_conf: `guards[].ask`: another service says whether a request may pass.
+ * forward_auth_conf: `guards[].ask`: authorization by an external service.
  */
 #pragma once
 
@@ -10,7 +10,7 @@
 
 enum ask_unheard { ASK_REFUSE, ASK_PASS };
 
-/* $claim_NAME is that field of its answer. */
+/* $claim_NAME takes the value of this header of the service's response. */
 struct ask_claim_conf {
 	const char *name, *field;
 };
@@ -20,9 +20,9 @@ struct ask_conf {
 	const char *name; /* of the rule */
 	const char *pool, *path;
 	int64_t timeout_ms;
-	const char *user; /* the field that says who it is; NULL: none does */
+	const char *user; /* the response header with the user name; NULL: none */
 	struct ask_claim_conf *claims;
 	size_t n_claims;
-	int when_unheard; /* enum ask_unheard */
+	int when_unheard; /* enum forward_auth_on_error */
 	bool dry_run;
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guard: rules in order, one after the other, until one refuses or waits.
+ * guard: runs the rules in order until one rejects the request or waits.
  */
 #include "edge/guard/guard.h"
 
@@ -26,7 +26,7 @@ struct guard {
 
 struct guard_link {
 	struct guard_rule *rule;
-	uint32_t guard; /* its place among the chain's */
+	uint32_t guard; /* the guard's index in the chain */
 };
 
 struct guard_chain {
@@ -34,8 +34,7 @@ struct guard_chain {
 	struct guard_link links[];
 };
 
-/* ---- made --------------------------------------------------------------------------------------
- */
+/* ---- building a guard ---- */
 
 /* clang-format off */
 enum guard_metric {
@@ -202,9 +201,8 @@ static const struct guard *guard_find(const struct guard_set *set, const char *n
 	return NULL;
 }
 
-/* Does a later guard have a rule that takes its place? Who is named twice, by a service and its
- * route, say, is asked once, or would count each request twice. `guards`: its own and later ones.
- */
+/* True if a later guard overrides the rule. A guard that is listed twice, such as by a service and
+ * its route, runs once, or it would count each request twice. guards[0] is the rule's own. */
 static bool is_replaced(const struct guard_rule *rule, const struct guard *const *guards, size_t n)
 {
 	for (size_t i = 1; i < n; i++) {
@@ -218,7 +216,7 @@ static bool is_replaced(const struct guard_rule *rule, const struct guard *const
 	return false;
 }
 
-/* Those of one stage behind what is there, in the order of the guards. */
+/* Appends the rules of one stage, in the order of the guards. */
 static void chain_stage(struct guard_chain *chain, const struct guard *const *guards, size_t n,
 			enum guard_stage stage)
 {
@@ -306,7 +304,7 @@ void guard_chain_free(struct guard_chain *chain)
 /* ---- a request ---------------------------------------------------------------------------------
  */
 
-/* True: the next rule is to be asked. */
+/* Returns true if the next rule should run. */
 static bool rule_passed(struct guard_visit *visit, enum guard_outcome outcome)
 {
 	if (outcome == GUARD_EXEMPT)
@@ -341,7 +339,7 @@ bool guard_lets_in(const struct guard_chain *door, const struct addr *client)
 	struct guard_visit visit = { .chain = door, .facts = &facts };
 	bool refused = door && guard_admit(&visit) == GUARD_REFUSED;
 
-	/* There is no request for the access log to tell of. */
+	/* There is no request, so the access log has no entry. */
 	if (visit.noted)
 		LOG_DEBUG("guard.connection", kv_client("client", client),
 			  kv_str("rule", visit.noted->name), kv_bool("refused", refused));

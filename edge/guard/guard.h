@@ -1,54 +1,52 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guard: who may keep a request out. A guard is a named set of rules of the configuration
- * (rule.h). A route's chain is the rules of its service's and its own guards in the one order of
- * enum guard_stage. Made once and then only read: any thread; a visit is the worker's.
+ * guard: runs access control, rate limits, authentication and the WAF on a request. A guard is a
+ * named set of rules (rule.h). A route's chain has the rules of its own and its service's guards,
+ * ordered by enum guard_stage. Any thread may read a chain; a guard_request belongs to a worker.
  */
 #pragma once
 
 #include "edge/guard/rule.h"
 
-enum { GUARD_MAX_CHAIN = 64 }; /* guards of one request */
+enum { GUARD_MAX_CHAIN = 64 }; /* guards per request */
 
-/* `before`: the guard of that name that is still in use; NULL: none. `countries` (NULL:
- * nobody knows them) is borrowed for the guard's life. Errors: -ENOMEM; -EINVAL: `ret_place` and
- * `reterr` (160 bytes) say what is wrong. */
+/* `previous` is the running guard of the same name, or NULL. `countries` (may be NULL) is borrowed
+ * for the guard's life. Errors: -ENOMEM; -EINVAL with `ret_place` and `reterr` (160 bytes). */
 int guard_new(const struct guard_conf *conf, const struct guard *before,
 	      const struct country_map *countries, struct guard **ret_guard, const void **ret_place,
 	      char *reterr);
 void guard_free(struct guard *guard); /* NULL is fine */
 const char *guard_name(const struct guard *guard);
-/* What was found in its files when it was made. */
+/* The problems that guard_new() found in the guard's files. */
 const struct guard_warnings *guard_warnings(const struct guard *guard);
 
-/* All that there are. */
 struct guard_set {
 	struct guard *const *at;
 	size_t n;
 };
 
-/* Names of the service, then of the route. *ret_chain is NULL when nothing guards it. The guards
- * are borrowed. Errors: -ENOMEM, -EINVAL (an unknown name, or too many). */
+/* *ret_chain is NULL if there are no rules. The guards are borrowed. Errors: -ENOMEM, -EINVAL (an
+ * unknown name, or too many). */
 int guard_chain_new(const struct guard_set *set, const char *const *service_names,
 		    size_t n_service_names, const char *const *route_names, size_t n_route_names,
 		    struct guard_chain **ret_chain);
-/* For a listener: what is asked when somebody connects. Errors: as above; -EINVAL also when a guard
- * has rules that need a request, as `reterr` (160 bytes) says. */
+/* Builds a listener's chain, which runs on each new connection. Errors: as above; also -EINVAL,
+ * with a message in `reterr` (160 bytes), if a rule needs a request. */
 int guard_door_new(const struct guard_set *set, const char *const *names, size_t n,
 		   struct guard_chain **ret_chain, char *reterr);
 void guard_chain_free(struct guard_chain *chain); /* NULL is fine */
 
-/* Somebody connects from there: may he? NULL: all may. Refusals are counted. A worker's thread. */
+/* Runs a listener's chain (NULL allows all) on a worker's thread, and counts rejections. */
 bool guard_lets_in(const struct guard_chain *door, const struct addr *client);
 
-/* Asks the rules from visit->next on: GUARD_PASSED (all), GUARD_REFUSED, GUARD_WAITS (decided()
- * follows), or GUARD_WANTS_BODY (call again when visit->body is whole). */
+/* Runs the rules from req->next. Returns GUARD_PASSED, GUARD_REFUSED, GUARD_WAITS (decided()
+ * follows), or GUARD_WANTS_BODY (call again when req->body is complete). */
 enum guard_outcome guard_admit(struct guard_visit *visit);
-/* The request was answered in another way: no rule is waited for. */
+/* Cancels a waiting rule, because the request was answered in another way. */
 void guard_cancel(struct guard_visit *visit);
-/* The exchange ends. */
+/* Call it when the exchange ends. */
 void guard_leave(struct guard_visit *visit);
-/* Of limits that are the region's this edge gives out so many thousandths, from 1. */
+/* Sets this edge's share of region-wide limits, in thousandths; at least 1. */
 void guard_share(struct guard *guard, uint32_t share);
-/* As kept_tend(), of what its rules keep. */
+/* Calls cred_source_update() for the sources of all rules. */
 bool guard_tend(struct guard *guard, struct kept_care *care);

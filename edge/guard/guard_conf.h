@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guard_conf: `guards[]`: named sets of rules. Services and routes name those that hold for them;
- * each kind of rule has a section here.
+ * guard_conf: `guards[]`: named sets of rules, to which services and routes refer.
  */
 #pragma once
 
@@ -15,9 +14,9 @@
 
 struct guard_conf {
 	const char *name;
-	struct access_conf *access; /* the first that fits decides */
+	struct access_conf *access; /* the first match decides */
 	size_t n_access;
-	struct limit_conf *limits; /* all of them hold */
+	struct limit_conf *limits; /* all apply */
 	size_t n_limits;
 	struct basic_conf basic;
 	struct jwt_conf jwt;

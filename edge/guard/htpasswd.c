@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * htpasswd: libxcrypt hashes.
+ * htpasswd: libxcrypt computes the hashes.
  */
 #include "edge/guard/htpasswd.h"
 
@@ -14,13 +14,13 @@
 #include "edge/guard/apr1.h"
 #include "edge/guard/secrets_file.h"
 
-/* crypt(3) wants a terminated string, and accepts none that is longer than this. */
+/* crypt(3) needs a terminated string, and accepts none that is longer than this. */
 static void hash_copy(const struct named *user, char hash[CRYPT_OUTPUT_SIZE])
 {
 	snprintf(hash, CRYPT_OUTPUT_SIZE, "%.*s", SPAN_FMT(user->secret));
 }
 
-/* What a few guesses a second would open is none: plain text, {SHA}, DES. */
+/* Rejects formats that are easy to crack: plain text, {SHA} and DES. */
 static const char *user_error(const struct named *user)
 {
 	char hash[CRYPT_OUTPUT_SIZE];
@@ -122,7 +122,7 @@ static int hash_check(const char *hash, const char *password)
 	return equal ? USERS_RIGHT : USERS_WRONG;
 }
 
-/* A name that nobody has is always compared with the hash of the same somebody. */
+/* To hide which users exist, an unknown name is always hashed against the same existing entry. */
 int users_check(struct kept_text *users, struct span name, struct span password)
 {
 	const struct named *user = named_find(users, name);

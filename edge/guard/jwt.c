@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * jwt: `guards[].jwt`: where the token stands, what its claims must be, and what is said of it (RFC
- * 6750). Its signature is verified once (auth_cache.h); its times count at every request.
+ * jwt: `guards[].jwt`: finds the bearer token, checks its claims, and reports errors as in RFC
+ * 6750. The signature check is cached (auth_cache.h); exp and nbf are checked on every request.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -11,9 +11,9 @@
 
 int jwt_rules_make(struct guard_make *make);
 
-/* Of signatures that take long; the others are verified at once. */
+/* These limit slow signature checks; fast ones run inline. */
 enum { MAX_WAITING = 1024, MAX_WAITING_CLIENT = 256 };
-/* Of the claims that become variables. They must fit the header of a rescued request. */
+/* The limit for claims that become variables. They must fit the header of a rescued request. */
 enum { MAX_VARIABLE_BYTES = 13 * 1024 };
 
 struct jwt {
@@ -45,13 +45,12 @@ static int check(struct kept_text *by, struct span credentials, struct buf *iden
 	return verdict;
 }
 
-/* ---- what is said of it ------------------------------------------------------------------------
- */
+/* ---- claims and errors ---- */
 
 struct complaint {
 	enum close_reason reason;
-	unsigned status;          /* 0: the reason's */
-	const char *error, *text; /* RFC 6750 3.1; NULL: no token came, which is no error */
+	unsigned status;          /* 0: the reason's default */
+	const char *error, *text; /* RFC 6750 3.1; NULL if the request had no token */
 };
 
 static enum guard_outcome complain(const struct jwt *jwt, struct guard_visit *visit,
@@ -111,7 +110,7 @@ static bool has_claims(const struct jwt_conf *conf, struct span claims)
 	return true;
 }
 
-/* NULL: nothing is wrong with it. */
+/* Returns NULL if the claims are acceptable. */
 static const struct complaint *claims_judge(const struct jwt_conf *conf, struct span claims,
 					    int64_t now_ms)
 {
@@ -128,10 +127,9 @@ static const struct complaint *claims_judge(const struct jwt_conf *conf, struct 
 	return has_claims(conf, claims) ? NULL : &poor;
 }
 
-/* ---- where it stands ---------------------------------------------------------------------------
- */
+/* ---- finding and forwarding the token ---- */
 
-/* NULL: the token comes in Authorization. */
+/* Returns NULL if the token comes in Authorization. */
 static const char *custom_header(const struct jwt_conf *conf)
 {
 	return conf->header && strcasecmp(conf->header, "Authorization") != 0 ? conf->header : NULL;
@@ -160,8 +158,7 @@ static int header_find(const struct http_head *request, struct span name, struct
 	return CREDENTIALS_THERE;
 }
 
-/* Where a token in a URL stands, logs and pages that are linked to would see it: it is taken out at
- * once. */
+/* A token in the query is removed at once, because it would leak to logs and through Referer. */
 static int token_find(const struct jwt_conf *conf, struct http_head *request,
 		      struct span *ret_token)
 {
@@ -206,8 +203,8 @@ static int header_hand_on(const struct jwt_conf *conf, struct http_head *request
 	return conf->cookie ? err_pass(http_cookie_drop(request, span_str(conf->cookie))) : 0;
 }
 
-/* The origin finds it in Authorization wherever it stood, and so does the cache, which then knows
- * that the answer may be for one alone (RFC 9111 3.5). What another scheme says there stays. */
+/* A forwarded token is put into Authorization, wherever it came from, so that the cache treats the
+ * response as private (RFC 9111 3.5). A header with another scheme stays unchanged. */
 static int token_hand_on(const struct jwt_conf *conf, struct http_head *request, struct span token)
 {
 	struct span text;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * jwt_key: from numbers or PEM to an EVP_PKEY, and a signature in JOSE's form before it.
+ * jwt_key: converts JWK and PEM keys to EVP_PKEY, and JOSE signatures to OpenSSL's format.
  */
 #include "edge/guard/jwt_key.h"
 
@@ -35,13 +35,12 @@ void jwt_key_fini(struct jwt_key *key)
 	free(key->kid);
 }
 
-/* ---- which algorithm ---------------------------------------------------------------------------
- */
+/* ---- algorithms ---- */
 
 struct alg_kind {
-	const char *digest; /* NULL: the algorithm has its own */
+	const char *digest; /* NULL: built into the algorithm */
 	int pkey;           /* EVP_PKEY_…; EVP_PKEY_HMAC for secrets */
-	size_t half_bytes;  /* of an elliptic signature */
+	size_t half_bytes;  /* of an ECDSA signature */
 	const char *group;
 };
 
@@ -78,7 +77,7 @@ static bool alg_fits(enum jwt_alg alg, const EVP_PKEY *pkey)
 		strcmp(group, algs[alg].group) == 0);
 }
 
-/* `alg`, or what is usual for such a key. JWT_ALG_NONE: they do not fit. */
+/* Returns `alg` or the key type's default, or JWT_ALG_NONE if it does not match the key. */
 static enum jwt_alg alg_choose(enum jwt_alg alg, const EVP_PKEY *pkey)
 {
 	static const enum jwt_alg usual[] = { JWT_RS256, JWT_ES256, JWT_ES384, JWT_ES512,
@@ -91,7 +90,7 @@ static enum jwt_alg alg_choose(enum jwt_alg alg, const EVP_PKEY *pkey)
 	return alg_fits(alg, pkey) ? alg : JWT_ALG_NONE;
 }
 
-/* The EVP_PKEY is moved, also when it fails; NULL: it was none. */
+/* Takes ownership of `pkey`, even on failure. NULL stands for a key that could not be parsed. */
 static int key_take(EVP_PKEY *pkey, enum jwt_alg alg, struct jwt_key *ret_key, char *reterr)
 {
 	int bits = pkey ? EVP_PKEY_get_bits(pkey) : 0;
@@ -213,8 +212,8 @@ struct number {
 	size_t len;
 };
 
-/* RFC 7518 asks for base64url without padding. Issuers also publish padding, the standard alphabet
- * and line breaks. `ret_bytes` has room for `max` bytes. */
+/* RFC 7518 requires base64url without padding. Issuers also publish padding, the standard alphabet
+ * and line breaks. `ret_bytes` holds `max` bytes. */
 static bool base64_read(const char *text, uint8_t *ret_bytes, size_t max, size_t *ret_len)
 {
 	size_t len = 0;
@@ -251,7 +250,6 @@ static bool coordinate_read(const json_t *jwk, const char *name, uint8_t *ret_by
 	return true;
 }
 
-/* The parameters are the caller's to free. */
 static EVP_PKEY *pkey_from(const char *type, OSSL_PARAM *params)
 {
 	EVP_PKEY_CTX *ctx = EVP_PKEY_CTX_new_from_name(NULL, type, NULL);
@@ -297,7 +295,7 @@ static const struct alg_kind *curve_find(const char *crv)
 static EVP_PKEY *ec_read(const json_t *jwk)
 {
 	const struct alg_kind *curve = curve_find(json_string_value(json_object_get(jwk, "crv")));
-	uint8_t point[1 + 2 * 66] = { 4 }; /* both coordinates follow */
+	uint8_t point[1 + 2 * 66] = { 4 }; /* uncompressed point */
 	size_t half = curve ? curve->half_bytes : 0;
 
 	if (!curve || !coordinate_read(jwk, "x", point + 1, half) ||
@@ -374,8 +372,7 @@ int jwt_key_from_jwk(const json_t *jwk, enum jwt_alg alg, struct jwt_key *ret_ke
 	return err_new(-ENOMEM);
 }
 
-/* ---- a signature -------------------------------------------------------------------------------
- */
+/* ---- signatures ---- */
 
 static bool secret_verifies(const struct jwt_key *key, const struct jwt_token *token)
 {
@@ -388,8 +385,7 @@ static bool secret_verifies(const struct jwt_key *key, const struct jwt_token *t
 	       crypto_equal(span_of(code, len), span_of(token->signature, token->signature_bytes));
 }
 
-/* Two numbers of equal length (RFC 7518 3.4) as OpenSSL wants them; owned by the caller. NULL: they
- * are none. */
+/* Converts R and S (RFC 7518 3.4) to DER, which the caller frees. Returns NULL if malformed. */
 static uint8_t *der_from_halves(const struct jwt_token *token, size_t half, size_t *ret_len)
 {
 	ECDSA_SIG *pair = ECDSA_SIG_new();
@@ -415,7 +411,7 @@ static bool pkey_verifies(const struct jwt_key *key, struct span text, struct sp
 {
 	const char *digest = algs[key->alg].digest;
 	EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-	EVP_PKEY_CTX *pkey_ctx; /* the other's */
+	EVP_PKEY_CTX *pkey_ctx; /* owned by ctx */
 
 	bool good = ctx && EVP_DigestVerifyInit_ex(ctx, &pkey_ctx, digest, NULL, NULL, key->pkey,
 						   NULL) == 1;
@@ -425,7 +421,7 @@ static bool pkey_verifies(const struct jwt_key *key, struct span text, struct sp
 	good = good && EVP_DigestVerify(ctx, signature.at, signature.len, text.at, text.len) == 1;
 	EVP_MD_CTX_free(ctx);
 	if (!good)
-		ERR_clear_error(); /* what the next one on this thread would find */
+		ERR_clear_error(); /* or this thread's next OpenSSL caller would see it */
 	return good;
 }
 

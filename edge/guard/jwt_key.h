@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * jwt_key: one key that signatures of tokens are verified with. It has one algorithm, which comes
- * from the key or its configuration: what a token says of that is only compared with it. Immutable;
- * any thread. OpenSSL's part in edge/guard/.
+ * jwt_key: one key for verifying JWT signatures, with OpenSSL. Its algorithm comes from the key or
+ * the configuration; a token's `alg` is only compared with it. Immutable; any thread.
  */
 #pragma once
 
@@ -10,9 +9,9 @@
 
 struct jwt_key {
 	enum jwt_alg alg;
-	char *kid; /* owned; NULL: it has none */
-	bool slow; /* a signature takes it longer than some 50 us */
-	/* One of them: */
+	char *kid; /* owned; may be NULL */
+	bool slow; /* a verification takes longer than about 50 us */
+	/* Exactly one of these is set. */
 	struct evp_pkey_st *pkey; /* owned */
 	uint8_t *secret;          /* owned */
 	size_t secret_bytes;
@@ -20,16 +19,14 @@ struct jwt_key {
 
 void jwt_key_fini(struct jwt_key *key);
 
-/* All of these: *ret_key is the caller's to fini. `reterr` (160 bytes) says what is wrong, and
- * nothing of a secret. Errors: -EINVAL, -ENOMEM. */
+/* The caller must release each key with jwt_key_fini(). `reterr` (160 bytes) never contains a
+ * secret. Errors: -EINVAL, -ENOMEM. */
 
-/* `text` is the secret. */
 int jwt_key_from_secret(struct span text, enum jwt_alg alg, struct jwt_key *ret_key, char *reterr);
-/* One of a JWK set (RFC 7517), other than a secret. `alg`: for keys that do not name theirs;
- * JWT_ALG_NONE: what is usual for such a key. */
+/* Parses a public JWK (RFC 7517). `alg` applies if the key names no algorithm; JWT_ALG_NONE selects
+ * the default for the key type. */
 int jwt_key_from_jwk(const json_t *jwk, enum jwt_alg alg, struct jwt_key *ret_key, char *reterr);
-/* Public keys in PEM or, if there are none, certificates: each key is given to fn, which owns it.
- */
+/* Parses PEM public keys or, if there are none, certificates. `fn` takes ownership of each key. */
 int jwt_keys_from_pem(struct span text, enum jwt_alg alg, int (*fn)(void *arg, struct jwt_key *key),
 		      void *arg, char *reterr);
 

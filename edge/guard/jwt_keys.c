@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * jwt_keys: an array that is walked: issuers have a handful.
+ * jwt_keys: the array is searched linearly, because issuers have few keys.
  */
 #include "edge/guard/jwt_keys.h"
 
@@ -199,7 +199,7 @@ int jwt_keys_read(struct span text, int alg, struct kept_text **ret_made, char *
 	return 0;
 }
 
-/* A key without a name may be any, and so may that of a token that names none: a few are tried. */
+/* If the key or the token has no kid, up to MAX_TRIES keys are tried. */
 int jwt_keys_verify(struct kept_text *text, const struct jwt_token *token)
 {
 	const struct jwt_keys *keys = CONTAINER_OF(text, struct jwt_keys, kept);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * jwt_token: three parts in base64url with dots between, two of them JSON.
+ * jwt_token: a token is three base64url parts joined by dots; the first two are JSON.
  */
 #include "edge/guard/jwt_token.h"
 
@@ -85,7 +85,6 @@ static json_t *json_read(struct span text)
 	return json_from(buf_span(&quoted), JWT_MAX_BYTES, reterr, sizeof(reterr));
 }
 
-/* NULL: it is no JSON object. */
 static json_t *object_read(struct span text)
 {
 	uint8_t *bytes = malloc(text.len + 1);
@@ -137,7 +136,7 @@ void jwt_token_fini(struct jwt_token *token)
 /* ---- claims as text ----------------------------------------------------------------------------
  */
 
-/* No byte of it can end what it stands in. */
+/* Replaces control characters, so that a value cannot end its claim or a header. */
 static void text_add(struct buf *out, const char *text)
 {
 	for (; *text; text++) {
@@ -210,7 +209,7 @@ bool jwt_token_identity(const struct jwt_token *token, struct buf *identity)
 		value_add(identity, subject);
 	buf_add_byte(identity, '\0');
 	json_object_foreach(payload, name, value) claim_add(identity, name, value);
-	/* After the top-level claims: the first of a name counts, and theirs may contain dots. */
+	/* Nested claims come last: the first of a name wins, and top-level names may have dots. */
 	json_object_foreach(payload, name, value)
 	{
 		char path[JWT_MAX_CLAIM_PATH];
@@ -250,7 +249,7 @@ bool jwt_claim_has(struct span claims, struct span name, struct span value)
 
 #define MAX_TIME_S (INT64_MAX / 2 / MS_PER_S)
 
-/* Whole seconds. False: it is there, and no time. */
+/* Reads whole seconds. Returns false if the claim is present but is not a time. */
 static bool time_read(struct span claims, struct span name, int64_t initial, int64_t *ret_s)
 {
 	struct span text = jwt_claim(claims, name);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * limit: `guards[].limits[]`: making them, and what they say of themselves. What a limit has
- * counted it takes over from the one of its name before a reload.
+ * limit: `guards[].limits[]`: request rate, concurrency and bandwidth limits, and the RateLimit
+ * headers. After a reload, a limit keeps the counters of the previous one with its name.
  */
 #include "edge/guard/limit.h"
 
@@ -24,8 +24,7 @@ static const struct metric_def metric_defs[] = {
 };
 /* clang-format on */
 
-/* ---- made --------------------------------------------------------------------------------------
- */
+/* ---- configuration ---- */
 
 void limit_free(struct guard_rule *rule)
 {
@@ -55,7 +54,7 @@ static const struct guard_kind *kind_of(const struct limit_conf *conf)
 	return conf->bandwidth_bytes ? &limit_bandwidth_kind : &limit_requests_kind;
 }
 
-/* Does the key name who has proved to be somebody? That is found out behind the other limits. */
+/* A key that uses the user or a claim is only known after authentication. */
 static enum guard_stage stage_of(const struct var_template *key)
 {
 	const struct var_def *def;
@@ -68,7 +67,7 @@ static enum guard_stage stage_of(const struct var_template *key)
 	return GUARD_STAGE_LIMIT;
 }
 
-/* That of this name before the reload, if it has as much room. */
+/* Returns the table of the previous limit with this name, if max_keys is unchanged. */
 static struct limit_table *table_before(const struct guard_make *make, const struct limit *limit)
 {
 	struct guard_rule *rule;
@@ -149,8 +148,7 @@ int limit_rules_make(struct guard_make *make)
 	return err_pass(r);
 }
 
-/* ---- a request ---------------------------------------------------------------------------------
- */
+/* ---- shared by all kinds ---- */
 
 bool limit_key(const struct limit *limit, const struct guard_visit *visit, struct span *ret_key)
 {

@@ -12,8 +12,8 @@ struct flow {
 	struct guard_pace pace;
 	const struct limit *limit; /* outlives the exchange */
 	struct span key;           /* in the arena */
-	uint64_t free_bytes;       /* that still leave as fast as they can */
-	int64_t full_at_ns;        /* without a key */
+	uint64_t free_bytes;       /* bytes that may still be sent unthrottled */
+	int64_t full_at_ns;        /* used without a key */
 	bool slowed;
 };
 

@@ -18,7 +18,7 @@ static void stay_end(struct guard_stay *guard_stay)
 	struct limit_place place;
 
 	enum limit_find found = limit_table_enter(stay->table, stay->key, 0, false, &place);
-	MUST(found == LIMIT_FOUND && *place.number > 0); /* who is counted is not forgotten */
+	MUST(found == LIMIT_FOUND && *place.number > 0); /* a key in use is never evicted */
 	--*place.number;
 	limit_table_leave(&place);
 }

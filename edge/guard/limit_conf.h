@@ -1,25 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * limit_conf: `guards[].limits[]`: how much of it.
+ * limit_conf: `guards[].limits[]`: rate, concurrency and bandwidth limits.
  */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Whose limit it is: each edge's, or that of all edges of a region together. */
+/* A limit applies to each edge, or to all edges of a region together. */
 enum limit_scope { LIMIT_SCOPE_EDGE, LIMIT_SCOPE_REGION };
 enum limit_announce { LIMIT_ANNOUNCE_REFUSED, LIMIT_ANNOUNCE_ALWAYS, LIMIT_ANNOUNCE_NEVER };
 
-/* One of rate_per_s, concurrent and bandwidth_bytes says what is limited; the others are 0. */
+/* Exactly one of rate_per_s, concurrent and bandwidth_bytes is not 0. */
 struct limit_conf {
 	const char *name;
 	const char *key; /* a template of edge_vars; NULL: none */
 	double rate_per_s;
 	uint32_t burst, delay_after;
-	bool delays; /* delay_after holds */
+	bool delays; /* delay_after is set */
 	uint32_t concurrent;
-	uint64_t bandwidth_bytes; /* a second */
+	uint64_t bandwidth_bytes; /* per second */
 	uint64_t after_bytes;
 	uint32_t status, max_keys;
 	int announce; /* enum limit_announce */
@@ -27,5 +27,5 @@ struct limit_conf {
 	bool dry_run;
 };
 
-/* A bucket is full again after so long at most. */
+/* The longest time that a bucket may need to refill. */
 enum { LIMIT_MAX_WINDOW_S = 31 * 86400 };

@@ -42,7 +42,7 @@ static enum guard_outcome wait(const struct limit *limit, struct guard_visit *vi
 	return GUARD_WAITS;
 }
 
-/* What is this edge's of it. */
+/* Returns this edge's share of the rate. */
 static struct limit_rate rate_now(const struct limit *limit)
 {
 	struct limit_rate rate = limit->rate;
@@ -53,7 +53,7 @@ static struct limit_rate rate_now(const struct limit *limit)
 	return rate;
 }
 
-/* How many may come in how many seconds: at the rate, or one when it may come again. */
+/* Formats the remaining requests and their window, or with none left the time until the next. */
 static const char *left_text(const struct guard_visit *visit, const struct limit_rate *rate,
 			     uint32_t n_left, int64_t wait_ns)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * lines: text files as editors save them, with byte order marks and any kind of line ending. Pure.
+ * lines: splits text files that may have byte order marks and any kind of line ending. Pure.
  */
 #pragma once
 

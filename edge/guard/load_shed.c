@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * load_shed: one number, the room, that shrinks by a factor and grows by steps, and what it is for
- * each priority by what came of each in the interval before.
+ * load_shed: the admitted fraction follows AIMD. It is divided among the priorities by their
+ * request counts in the previous interval.
  */
 #include "edge/guard/load_shed.h"
 
@@ -9,10 +9,10 @@
 
 enum {
 	INTERVAL_MS = 100,
-	/* What a long turn, or a rest, may count for at once. */
+	/* The most intervals that one long iteration, or one idle period, counts for. */
 	MAX_OVER = 10,
 	MAX_REST = 50,
-	/* So few in an interval overload nobody: what a worker is busy with is something else. */
+	/* So few requests per interval cannot be the cause of an overload. */
 	FEW = 10,
 };
 

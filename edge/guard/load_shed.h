@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * load_shed: which requests are turned away while a worker has more to do than it can.
+ * load_shed: decides which requests an overloaded worker rejects.
  *
- * The measure is how long what comes has to wait for its turn (loop_lag_us()). A burst makes that
- * long for a moment and is no harm; when it stays over its bound for a whole interval, as in CoDel
- * (RFC 8289), more comes than leaves. Then fewer are let in from interval to interval, until the
- * wait is short again, and more and more after that. What room there is goes to those of the
- * highest priority first. Time and chance are handed in; a worker's own.
+ * The signal is the event loop's lag (loop_lag_us()). A short burst is harmless. As in CoDel (RFC
+ * 8289), the worker is overloaded if the lag exceeds its limit for a whole interval. The admitted
+ * fraction then shrinks each interval until the lag is short, and grows again afterwards. Higher
+ * priorities are admitted first. Time and randomness are inputs. Each worker has its own state.
  */
 #pragma once
 
@@ -16,14 +15,14 @@
 enum overload_priority { OVERLOAD_LOW, OVERLOAD_NORMAL, OVERLOAD_HIGH, OVERLOAD_N_PRIORITIES };
 
 struct overload {
-	mono_t until; /* of the interval under way */
+	mono_t until; /* the end of the current interval */
 	mono_t over_since;
-	double room; /* of all that come, so much is let in: 1: all */
+	double room; /* of all requests to admit; 1: all */
 	double let_in[OVERLOAD_N_PRIORITIES];
 	uint32_t n_came[OVERLOAD_N_PRIORITIES]; /* in this interval */
 };
 
 void overload_init(struct overload *overload);
-/* A request has come, after such a wait. False: it is to be turned away. */
+/* Returns false if the request must be rejected. */
 bool overload_admits(struct overload *overload, enum overload_priority priority, int64_t lag_us,
 		     int64_t max_lag_us, mono_t now, struct rng *rng);

@@ -51,7 +51,6 @@ const struct named *named_find(struct kept_text *text, struct span name)
 	return item ? &item->named : NULL;
 }
 
-/* False: there is no memory. */
 static bool item_add(struct list *list, struct item *item)
 {
 	list->n++;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * secrets_file: a file of secrets by name, NAME:SECRET[:REMARK] a line, as `htpasswd` writes it.
- * Empty lines and those that begin with # are passed over. A byte order mark and blanks around a
- * name or a secret are ignored. Immutable; any thread.
+ * secrets_file: parses a file of NAME:SECRET[:REMARK] lines, as `htpasswd` writes it. It ignores
+ * empty lines, # comments, byte order marks, and blanks around a name or a secret. Immutable; any
+ * thread.
  */
 #pragma once
 
@@ -21,10 +21,10 @@ struct named_checks {
 	const char *(*warning)(const struct named *line); /* the line will not work as meant */
 };
 
-/* For a kept_setup's read(). */
+/* For a cred_setup's read(). */
 int named_read(struct span text, const struct named_checks *checks, struct kept_text **ret_made,
 	       char *reterr);
-/* Borrowed from the text; NULL: nobody has this name. */
+/* The entry is borrowed from the data. Returns NULL for an unknown name. */
 const struct named *named_find(struct kept_text *text, struct span name);
-/* Always the same one for the same name, whoever has it; NULL: there is none at all. */
+/* Picks an arbitrary entry, always the same for one name. Returns NULL if the file has none. */
 const struct named *named_any(struct kept_text *text, struct span name);

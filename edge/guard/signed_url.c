@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * signed_url: `guards[].signed_url`. A code takes some 2 us, so it is made on the spot.
+ * signed_url: `guards[].signed_url`: checks a URL's signature and expiry, inline (about 2 us).
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"

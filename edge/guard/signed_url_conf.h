@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * signed_url_conf: `guards[].signed_url`: who got the URL from somebody with a key, and in time.
+ * signed_url_conf: `guards[].signed_url`: expiring URLs that are signed with a shared key.
  */
 #pragma once
 
@@ -10,8 +10,8 @@
 struct signed_conf {
 	bool set;
 	const char *name;        /* of the rule */
-	const char *keys;        /* file: ID:SECRET, a line each */
-	const char **parameters; /* of the query that are signed; not set: all */
+	const char *keys;        /* file of ID:SECRET lines */
+	const char **parameters; /* the signed query parameters; default: all */
 	size_t n_parameters;
 	bool parameters_set;
 	bool dry_run;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * url_signature: one pass over the query parts what is ours from what is signed.
+ * url_signature: one pass over the query separates the signature's parameters from signed ones.
  */
 #include "edge/guard/url_signature.h"
 
@@ -28,7 +28,7 @@ static int own_find(struct span name)
 	return -1;
 }
 
-/* Whether nobody reads something else in it: some origins take `;b=2` or `%62=2` for a `b`. */
+/* False if an origin could parse it differently: some read `;b=2` or `%62=2` as `b`. */
 static bool is_plain(struct span part, struct span name)
 {
 	for (size_t i = 0; i < name.len; i++) {
@@ -47,7 +47,7 @@ static bool is_signed(const struct signed_conf *conf, struct span part, struct s
 	return !conf->parameters_set || !is_plain(part, name);
 }
 
-/* False: one of ours has come twice. */
+/* Returns false if one of the signature's parameters is repeated. */
 static bool parameters_read(const struct signed_conf *conf, struct span query, struct span *own,
 			    uint8_t *text, size_t *len)
 {

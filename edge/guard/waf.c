@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf: `guards[].waf`: the rules of ModSecurity look at a request.
+ * waf: `guards[].waf`: the web application firewall inspects requests with ModSecurity rules.
  *
- * That takes some milliseconds of CPU, so it never happens on a worker's loop: the request is
- * copied, and another thread takes the copy. So the client may go meanwhile.
- * How many copies there are at a time is bounded.
+ * An inspection takes milliseconds of CPU, so it runs on another thread, on a copy of the request.
+ * The client may therefore leave meanwhile. The number of pending copies is limited.
  */
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -20,7 +19,7 @@ int waf_rules_make(struct guard_make *make);
 
 #define WAF_JOB_KIND OBJ_KIND('w', 'a', 'f', 'j')
 
-/* A head takes as long as so many bytes of what is sent in it. */
+/* HEAD_COST is the fixed cost of a request, in bytes of inspected content. */
 enum { MAX_HEAD_BYTES = 1 << 20, HEAD_COST = 256 };
 
 /* clang-format off */
@@ -43,9 +42,9 @@ struct waf {
 	atomic_uint n_refs; /* the guard, and jobs that may outlive it */
 	const struct guard_mark *mark;
 	struct metric_block *metrics;
-	struct waf_engine *engine; /* owned; NULL: it is off */
+	struct waf_engine *engine; /* owned; NULL: mode is off */
 	struct waf_audit *audit;   /* owned; NULL: none */
-	char *name;                /* of the mark; owned */
+	char *name;                /* of the label; owned */
 	int mode, large_body, when_busy;
 	uint64_t max_body_bytes;
 	uint32_t max_waiting;
@@ -56,7 +55,7 @@ struct waf_job {
 	uint32_t kind;
 	struct errand errand;
 	struct waf *waf;           /* a reference */
-	struct guard_visit *visit; /* NULL: the client has gone. The worker's thread alone */
+	struct guard_visit *visit; /* NULL: the client has left; only the worker uses it */
 	struct arena arena;
 	struct http_head request; /* in the arena */
 	struct addr client, server;
@@ -93,7 +92,6 @@ static void job_free(struct waf_job *job)
 	OBJ_FREE(job);
 }
 
-/* What has been found, for people. */
 static void job_write(struct waf_job *job)
 {
 	const struct scrub_conf usual = { 0 };
@@ -121,7 +119,7 @@ static void job_write(struct waf_job *job)
 	waf_audit_add(job->waf->audit, record);
 }
 
-/* On another thread. */
+/* Runs on a pool thread. */
 static void job_run(struct errand *errand)
 {
 	struct waf_job *job = CONTAINER_OF(errand, struct waf_job, errand);
@@ -175,7 +173,6 @@ static void on_mail(struct mail *mail, bool dropped)
 	guard_resume(visit, outcome);
 }
 
-/* NULL without memory. */
 static struct waf_job *job_new(struct waf *waf, struct guard_visit *visit)
 {
 	const struct facts *facts = visit->facts;
@@ -218,7 +215,6 @@ static struct waf_job *job_new(struct waf *waf, struct guard_visit *visit)
 /* ---- the rule ----------------------------------------------------------------------------------
  */
 
-/* More is waiting than may. */
 static enum guard_outcome busy(const struct waf *waf, struct guard_visit *visit)
 {
 	if (waf->when_busy == WAF_REFUSE)
@@ -251,7 +247,7 @@ static enum guard_outcome waf_admit(struct guard_rule *rule, struct guard_visit 
 
 	if (waf->mode == WAF_OFF)
 		return GUARD_PASSED;
-	/* gRPC's end may be a long way off, and the answer come before. */
+	/* A gRPC request may stream for a long time, and its response may start before it ends. */
 	if (request->body == HTTP_BODY_NONE || !waf->max_body_bytes || visit->body ||
 	    (waf->large_body == WAF_PASS && http_head_is_grpc(request)))
 		return inspect(waf, visit);
@@ -272,7 +268,7 @@ static void waf_cancel(struct guard_rule *rule, struct guard_visit *visit)
 	struct waf_job *job = OBJ_CAST(struct waf_job, visit->waiting, WAF_JOB_KIND);
 
 	(void)rule;
-	job->visit = NULL; /* its mail frees it */
+	job->visit = NULL; /* on_waf_job_done() frees it */
 }
 
 static void waf_free(struct guard_rule *rule)
@@ -286,8 +282,7 @@ static const struct guard_kind waf_kind = { .word = "waf",
 					    .free = waf_free,
 					    .last_counts = true };
 
-/* ---- made --------------------------------------------------------------------------------------
- */
+/* ---- configuration ---- */
 
 static int waf_fill(struct waf *waf, struct guard_make *make, const struct waf_conf *conf)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_audit: one appending write a line, so that several processes may share a file.
+ * waf_audit: each line is one appending write, so that several processes can share a file.
  */
 #include "edge/guard/waf_audit.h"
 
@@ -20,9 +20,9 @@ enum { MAX_LINE_BYTES = 256 * 1024, LOOK_AGAIN_MS = 1000 };
 struct waf_audit {
 	uint32_t kind;
 	char *path;
-	pthread_mutex_t lock; /* of what follows */
-	struct log_file file; /* .fd -1: it is not open */
-	mono_t look_at;       /* when to see whether it is still that file */
+	pthread_mutex_t lock; /* guards the next fields */
+	struct log_file file; /* .fd is -1 while closed */
+	mono_t look_at;       /* the next check for rotation */
 };
 
 int waf_audit_new(const char *path, struct waf_audit **ret_audit)
@@ -60,7 +60,7 @@ static bool is_same_file(const struct waf_audit *audit)
 	       there.st_ino == ours.st_ino && there.st_dev == ours.st_dev;
 }
 
-/* With the lock held. */
+/* The caller holds the lock. */
 static void look(struct waf_audit *audit)
 {
 	struct log_file file;
@@ -72,7 +72,7 @@ static void look(struct waf_audit *audit)
 	if (audit->file.fd >= 0 && is_same_file(audit))
 		return;
 	int r = log_file_open(audit->path, 0, &file);
-	if (r < 0) { /* the old one is better than none */
+	if (r < 0) { /* keeps writing to the old file */
 		LOG_ERROR("waf.audit", kv_str("file", audit->path), kv_err(r));
 		return;
 	}

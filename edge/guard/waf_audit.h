@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_audit: a file with a JSON object in each line: what a WAF has found. Opened with its first
- * line, and again within a second after somebody has moved it away. Any thread that may wait for a
- * disk.
+ * waf_audit: the WAF's audit log, with one JSON object per line. The file is opened for the first
+ * record, and reopened within a second after rotation. Any thread that may block on the disk.
  */
 #pragma once
 
@@ -13,5 +12,5 @@ struct waf_audit;
 /* The path is copied. Errors: -ENOMEM. */
 int waf_audit_new(const char *path, struct waf_audit **ret_audit);
 void waf_audit_free(struct waf_audit *audit); /* NULL is fine */
-/* A line that cannot be written is lost, and the log says so. */
+/* A record that cannot be written is dropped, and an error is logged. */
 void waf_audit_add(struct waf_audit *audit, const json_t *record);

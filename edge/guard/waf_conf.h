@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_conf: `guards[].waf`: what a request says is looked at for attacks.
+ * waf_conf: `guards[].waf`: the web application firewall.
  */
 #pragma once
 
@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 enum waf_mode { WAF_OFF, WAF_DETECT, WAF_BLOCK };
-enum waf_beyond { WAF_REFUSE, WAF_PASS }; /* what a bound does with who is past it */
+enum waf_beyond { WAF_REFUSE, WAF_PASS }; /* for requests beyond a limit */
 
 struct waf_conf {
 	bool set;
@@ -17,19 +17,19 @@ struct waf_conf {
 	int mode;         /* enum waf_mode */
 	bool core_rules;
 	const char *crs_directory, *crs_setup; /* NULL: the default location */
-	uint32_t paranoia, threshold;          /* of the core rules; 0: as their own setup says */
-	const char **settings; /* files, or patterns of files, read before the core rules */
+	uint32_t paranoia, threshold;          /* for the core rules; 0: from their setup file */
+	const char **settings;                 /* files or globs, loaded before the core rules */
 	size_t n_settings;
-	const char **rules; /* likewise, behind them */
+	const char **rules; /* files or globs, loaded after them */
 	size_t n_rules;
-	uint32_t *exclude; /* rules' ids */
+	uint32_t *exclude; /* rule ids */
 	size_t n_exclude;
-	uint64_t max_body_bytes; /* 0: no body is looked at */
-	int large_body;          /* enum waf_beyond */
-	uint32_t max_waiting;    /* requests at a time, over all workers */
-	int when_busy;           /* enum waf_beyond */
+	uint64_t max_body_bytes; /* 0: bodies are not inspected */
+	int large_body;          /* enum waf_overflow */
+	uint32_t max_waiting;    /* pending requests, across all workers */
+	int when_busy;           /* enum waf_overflow */
 	const char *audit_log;   /* NULL: none */
-	const char **masked;     /* words, beside those that always are */
+	const char **masked;     /* keywords to redact, besides the built-in ones */
 	size_t n_masked;
 	const char *const *token_headers; /* derived: every `jwt.header`; masked too */
 	size_t n_token_headers;

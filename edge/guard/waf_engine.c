@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_engine: a transaction of libmodsecurity for each question. Its own logs stay off: what
- * matches comes back with the answer.
+ * waf_engine: runs one libmodsecurity transaction per request. The library's own logs stay off;
+ * matches are returned in the result.
  */
 #include "edge/guard/waf_engine.h"
 
@@ -20,14 +20,11 @@ struct waf_engine {
 	uint32_t kind;
 	const struct waf_lib *lib;
 	RulesSet *set;
-	char **masked; /* owned, as its words */
+	char **masked; /* owned, including the strings */
 	size_t n_masked;
 };
 
-/* ---- made --------------------------------------------------------------------------------------
- */
-
-/* Secrets go by these names. */
+/* Matched data that contains one of these keywords is redacted. */
 static const char *const always_masked[] = { "authorization", "cookie",  "pass",    "pwd",
 					     "secret",        "token",   "session", "api_key",
 					     "apikey",        "api-key", "card" };
@@ -55,8 +52,7 @@ static int masked_copy(struct waf_engine *engine, const struct waf_conf *conf)
 		       : err_new(-ENOMEM);
 }
 
-/* ---- asked -------------------------------------------------------------------------------------
- */
+/* ---- inspection ---- */
 
 struct hearing {
 	const struct waf_engine *engine;
@@ -64,7 +60,6 @@ struct hearing {
 	json_t *matches; /* NULL: none yet */
 };
 
-/* What may be written down of what was found. */
 static struct span shown(const struct hearing *hearing, struct span data)
 {
 	const char *const *masked = (const char *const *)hearing->engine->masked;
@@ -131,7 +126,7 @@ static void set_framing(const struct waf_lib *lib, Transaction *asked,
 	set_header(lib, asked, SPAN_LIT("Content-Length"), span_str(text));
 }
 
-/* The head as it was sent: what our parser has taken out of the fields is put back. */
+/* Passes the head as the client sent it, restoring the headers that the parser removed. */
 static int head_say(const struct waf_lib *lib, Transaction *asked,
 		    const struct waf_question *question)
 {
@@ -156,7 +151,7 @@ static int head_say(const struct waf_lib *lib, Transaction *asked,
 	return 0;
 }
 
-/* Has a rule put an end to it? */
+/* Returns true if a rule has ended the transaction with a disruptive action. */
 static bool is_over(struct hearing *hearing, Transaction *asked, struct waf_answer *answer)
 {
 	ModSecurityIntervention end = { .status = 200 };
@@ -213,8 +208,7 @@ void waf_answer_fini(struct waf_answer *answer)
 	*answer = (struct waf_answer){ 0 };
 }
 
-/* ---- life --------------------------------------------------------------------------------------
- */
+/* ---- life cycle ---- */
 
 int waf_engine_new(const struct waf_conf *conf, struct waf_engine **ret_engine,
 		   struct guard_warnings *warnings, const void **ret_place, char *reterr)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_engine_none: of an edge that was built without libmodsecurity's headers.
+ * waf_engine_none: the stub for a build without libmodsecurity's headers.
  */
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_lib: the shared library's functions by name.
+ * waf_lib: resolves the library's functions with dlsym().
  */
 #include "edge/guard/waf_lib.h"
 
@@ -8,7 +8,7 @@
 
 #include "core/base/obj.h"
 
-static struct waf_lib lib; /* the control thread's; read by others once it is whole */
+static struct waf_lib lib; /* the control thread writes it; others read it once loaded */
 
 const struct waf_lib *waf_lib_load(ModSecLogCb on_match, char *reterr)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_lib: libmodsecurity, loaded when a configuration first asks for it: with it come some forty
- * other libraries, which no edge without a WAF has to carry. Once loaded it stays.
+ * waf_lib: loads libmodsecurity when a configuration first needs it, and never unloads it. It
+ * depends on about forty other libraries, which an edge without a WAF should not load.
  */
 #pragma once
 
@@ -22,12 +22,12 @@
 /* clang-format on */
 
 struct waf_lib {
-	ModSecurity *self; /* any thread, for transactions of their own */
+	ModSecurity *self; /* any thread may create transactions from it */
 #define X(name) __typeof__(name) *name;
 	WAF_LIB_CALLS(X)
 #undef X
 };
 
-/* NULL: it is not there; `reterr` (160 bytes) says why. `on_match` hears of every rule that
- * matches, with the transaction's pointer and a text. The control thread. */
+/* Returns NULL, with a message in `reterr` (160 bytes), if loading fails. `on_match` gets the
+ * transaction's argument and a log line for each matching rule. Runs on the control thread. */
 const struct waf_lib *waf_lib_load(ModSecLogCb on_match, char *reterr);

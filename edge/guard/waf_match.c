@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_match: [file "…"] [line "…"] [id "942100"] [rev ""] [msg "…"] [data "…"] [severity "2"] …,
- * with a value of the request's before it and its path behind it, both as they came.
+ * waf_match: the format is [file "…"] [line "…"] [id "942100"] [rev ""] [msg "…"] [data "…"]
+ * [severity "2"] …, preceded by a request value and followed by the path, both unescaped.
  */
 #include "edge/guard/waf_match.h"
 
 #include "core/base/obj.h"
 
-/* Index of `word` at or behind `from`, or text.len. */
+/* Returns the index of `needle` at or after `from`, or text.len. */
 static size_t find(struct span text, struct span word, size_t from)
 {
 	struct span rest = span_from(text, from);
@@ -16,7 +16,7 @@ static size_t find(struct span text, struct span word, size_t from)
 	return at ? (size_t)(at - text.at) : text.len;
 }
 
-/* Takes what stands between `before`, which must be next, and `after`, which stays. */
+/* Consumes `before`, which must come next, and the value up to `after`, which stays. */
 static bool take(struct span *rest, struct span before, struct span after, struct span *ret_value)
 {
 	if (!span_starts(*rest, before))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_match: what libmodsecurity writes of a rule that has matched, read back. Parts of such a line
- * are the client's: one who has made them look like the rest is not believed.
+ * waf_match: parses libmodsecurity's log line for a matched rule. The client controls parts of the
+ * line, so a line in which they imitate the log format is rejected.
  */
 #pragma once
 
@@ -10,14 +10,14 @@
 struct waf_match {
 	uint64_t rule; /* its id */
 	struct span message;
-	struct span data; /* what it has found, and where; in the library's escapes; may be empty */
+	struct span data; /* the matched text and its variable, still escaped; may be empty */
 	struct span severity;
 };
 
-/* All is borrowed from the text. False: it is none, or says two things. */
+/* The result is borrowed from `text`. Returns false if the line is malformed or ambiguous. */
 bool waf_match_read(struct span text, struct waf_match *ret_match);
 
-/* Is one of the words in it, in whatever case? */
+/* True if the text contains one of the keywords, ignoring case. */
 bool waf_match_has(struct span text, const char *const *words, size_t n_words);
-/* The variable of `data`: "ARGS:name"; never a value. Empty: it names none. */
+/* Returns the variable that `data` names, such as "ARGS:name", but never a value. May be empty. */
 struct span waf_match_place(struct span data);

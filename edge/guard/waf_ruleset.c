@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_ruleset: the OWASP Core Rule Set (CRS), what we say before it, and what the configuration
- * adds. CRS 4 renamed variables of 3.3; our rules set both names, and each version reads its own.
+ * waf_ruleset: loads the built-in rules, the OWASP Core Rule Set (CRS) and the configured files.
+ * CRS 4 renamed variables of 3.3; the built-in rules set both names, and each version reads its
+ * own.
  */
 #include "edge/guard/waf_ruleset.h"
 
@@ -18,8 +19,8 @@
 
 enum { RETERR_BYTES = 160, MAX_FILE_BYTES = 4 << 20 };
 
-/* Ids from 8500000 on are ours. How much is looked at is bounded here: a thousand arguments cost
- * more than a thousand times one. */
+/* Built-in rules have ids from 8500000. The number of arguments is limited, because the cost of
+ * inspection grows faster than linearly with it. */
 static const char basics[] =
 	"SecRuleEngine On\n"
 	"SecRequestBodyAccess On\n"
@@ -42,7 +43,7 @@ static const char basics[] =
 	"setvar:'tx.anomaly_score_pl1=+%{tx.critical_anomaly_score}',"                             \
 	"setvar:'tx.inbound_anomaly_score_pl1=+%{tx.critical_anomaly_score}'"
 
-/* What the core rules take for granted of sites of 2010 is not what ours do. */
+/* The CRS's default methods and content types are too narrow for current sites. */
 static const char core_defaults[] =
 	"SecAction \"id:8500010,phase:1,nolog,pass,t:none,"
 	"setvar:'tx.allowed_methods=GET HEAD POST OPTIONS PUT PATCH DELETE',"
@@ -55,7 +56,7 @@ static const char core_defaults[] =
 	"|application/grpc| |application/grpc+proto| |application/grpc-web| "
 	"|application/grpc-web+proto| |application/grpc-web-text| |application/octet-stream| "
 	"|text/plain|'\"\n"
-	/* Debian's release of the core rules is older than these are known. */
+	/* Debian's CRS release predates these attacks. */
 	"SecRule ARGS|ARGS_NAMES|REQUEST_URI_RAW|REQUEST_HEADERS|REQUEST_COOKIES "
 	"\"@rx (?i)[$][{](?:jndi:|::-|(?:lower|upper|env|sys|date):[^}]{0,40}[}])\" "
 	"\"id:8500020,phase:2,pass,log,t:none,t:urlDecodeUni,severity:2,"
@@ -79,13 +80,12 @@ struct making {
 	char *reterr;
 };
 
-/* Where the CRS is. */
 struct crs {
 	const void *place, *setup_place; /* the configuration values to blame */
 	char rules[PATH_MAX], setup[PATH_MAX], setup_directory[PATH_MAX];
 };
 
-/* The library speaks of lines and columns; all in one line. */
+/* Joins the library's multi-line message into one line. */
 static int refuse(const struct making *making, const void *place, const char *text)
 {
 	snprintf(making->reterr, RETERR_BYTES, "%s", text ? text : "the rules do not compile");
@@ -115,7 +115,7 @@ static int text_add(const struct making *making, const void *place, const char *
 		       : 0;
 }
 
-/* Puts `more` behind each `word`, unless the byte `except` follows it. */
+/* Inserts `more` after each `needle`, unless the byte `except` follows it. */
 static void put_behind(struct buf *text, struct span word, struct span more, uint8_t except)
 {
 	struct buf before = *text;
@@ -164,7 +164,7 @@ static int file_add(const struct making *making, const void *place, const char *
 	const char *fault = NULL;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	if (small_file_check_plain(path) < 0) /* the library would wait for a pipe, for ever */
+	if (small_file_check_plain(path) < 0) /* the library would block forever on a pipe */
 		return refuse(making, place,
 			      "expected a regular file, not a directory, pipe or device");
 	int r = small_file_read(path, &text);
@@ -176,9 +176,9 @@ static int file_add(const struct making *making, const void *place, const char *
 	if (kind == WAF_FILE_CRS) {
 		if (r < 0)
 			return unreadable(making, place, path, r);
-		/* Some of their expressions take seconds for a few KiB of `<`, and the library has
-		 * no bound for it. PCRE2 has, in the expression itself: one that has tried so much
-		 * at one place has found nothing. */
+		/* Some CRS regular expressions take seconds on a few KiB of `<`, and the library
+		 * sets no limit. PCRE2 accepts one in the pattern, and exceeding it counts as no
+		 * match. */
 		put_behind(&text, SPAN_LIT("@rx "), SPAN_LIT("(*LIMIT_MATCH=1000)"), 0);
 		return err_pass(changed_file_add(making, place, path, &text));
 	}
@@ -331,7 +331,7 @@ static int builtin_add(const struct making *making, const struct waf_conf *conf,
 	return err_pass(text_add(making, conf, text));
 }
 
-/* The core rules' own setup, and over it what the configuration says. */
+/* Loads the CRS's setup file, then the configured values that override it. */
 static int crs_setup_add(const struct making *making, const struct waf_conf *conf, struct crs *crs)
 {
 	char text[256];

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * waf_scan: one pass over a file records the first line of each finding; they are judged at its
+ * waf_scan: one pass over a file records the first line of each finding; warnings follow at the
  * end.
  */
 #include "edge/guard/waf_scan.h"
@@ -25,7 +25,7 @@ struct findings {
 	bool is_phase_1; /* the last rule that named a phase */
 };
 
-/* What follows the first `word` that begins a word, in any case. .at NULL: there is none. */
+/* Returns the text after the first `needle` at a word start, ignoring case; .at is NULL if none. */
 static struct span after(struct span text, const char *word)
 {
 	struct span wanted = span_str(word);
