@@ -24,11 +24,6 @@ bool compress_is_events(struct span content_type)
 }
 
 /* An endless response holds an encoder indefinitely, so wildcards do not match its type. */
-static bool is_endless(struct span type)
-{
-	return compress_is_events(type);
-}
-
 static bool type_fits(struct span type, struct span pattern)
 {
 	size_t star = span_find(pattern, '*');
@@ -36,7 +31,7 @@ static bool type_fits(struct span type, struct span pattern)
 
 	if (star == pattern.len)
 		return span_ieq(type, pattern);
-	return type.len >= before.len + after.len && !is_endless(type) &&
+	return type.len >= before.len + after.len && !compress_is_events(type) &&
 	       span_ieq(span_first(type, before.len), before) &&
 	       span_ieq(span_from(type, type.len - after.len), after);
 }

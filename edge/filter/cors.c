@@ -25,8 +25,6 @@ struct cors {
 
 static const char prefix[] = "Access-Control-";
 
-/* ---- configuration ---- */
-
 static char *list_of(const char *const *words, size_t n)
 {
 	struct buf text;
@@ -117,8 +115,6 @@ bool cors_origin_is_valid(struct span origin)
 	return end ? end == host.len - 1 : is_host_or_port(host);
 }
 
-/* ---- the request ---- */
-
 /* Returns an empty span if the header is absent or repeated. */
 static struct span field_value(const struct http_head *head, struct span name)
 {
@@ -155,8 +151,6 @@ static bool may_read(const struct cors *cors, struct span origin)
 	}
 	return false;
 }
-
-/* ---- the response ---- */
 
 static void theirs_remove(struct http_head *response)
 {

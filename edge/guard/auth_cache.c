@@ -412,8 +412,3 @@ void proofs_unref(struct proofs *proofs)
 	crypto_wipe(proofs->secret, sizeof(proofs->secret));
 	free(proofs);
 }
-
-bool proofs_tend(struct proofs *proofs, struct kept_care *care)
-{
-	return kept_tend(proofs->kept, care);
-}

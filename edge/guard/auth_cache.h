@@ -49,7 +49,6 @@ int proofs_new(const struct proofs_kind *kind, const struct kept_setup *setup,
 	       struct proofs *before, struct proofs **ret_proofs, char *reterr);
 void proofs_unref(struct proofs *proofs);              /* any thread; NULL is fine */
 struct kept *proofs_kept(const struct proofs *proofs); /* borrowed */
-bool proofs_tend(struct proofs *proofs, struct kept_care *care);
 
 /* Returns true if *ret_result is set. Otherwise the rule must return GUARD_WAITS, and on_result()
  * follows. The credentials are borrowed for the life of the request. */

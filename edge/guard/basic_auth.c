@@ -7,8 +7,6 @@
 #include "edge/guard/credentials.h"
 #include "edge/guard/htpasswd.h"
 
-int basic_rules_make(struct guard_make *make);
-
 enum {
 	MAX_FILE_BYTES = 16 << 20,
 	/* A check can take 100 ms. A browser causes one at a time, however many requests it sends.
@@ -102,7 +100,7 @@ static void basic_free(struct guard_rule *rule)
 
 static bool basic_tend(struct guard_rule *rule, struct kept_care *care)
 {
-	return proofs_tend(CONTAINER_OF(rule, struct basic, rule)->proofs, care);
+	return kept_tend(proofs_kept(CONTAINER_OF(rule, struct basic, rule)->proofs), care);
 }
 
 static const struct proofs_kind basic_proofs = { .check = check,

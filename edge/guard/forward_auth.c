@@ -10,8 +10,6 @@
 #include "core/log/log.h"
 #include "edge/guard/rule.h"
 
-int ask_rules_make(struct guard_make *make);
-
 struct ask {
 	struct guard_rule rule;
 	const struct ask_conf *conf; /* borrowed */
@@ -144,7 +142,7 @@ static const struct guard_kind ask_kind = {
 	.word = "forward_auth", .admit = ask_admit, .cancel = ask_cancel, .free = ask_free
 };
 
-int ask_rules_make(struct guard_make *make)
+int forward_auth_rules_make(struct guard_make *make)
 {
 	const struct ask_conf *conf = &make->conf->ask;
 

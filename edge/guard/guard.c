@@ -50,10 +50,6 @@ static const struct metric_def metric_defs[] = {
 #undef X
 };
 
-#define X(kind) int kind##_rules_make(struct guard_make *make);
-#include "edge/guard/guard_kinds.def"
-#undef X
-
 static int (*const makers[])(struct guard_make *make) = {
 #define X(kind) kind##_rules_make,
 #include "edge/guard/guard_kinds.def"
@@ -100,11 +96,6 @@ void guard_free(struct guard *guard)
 		free(mark);
 	}
 	free(guard);
-}
-
-const char *guard_name(const struct guard *guard)
-{
-	return guard->conf->name;
 }
 
 const struct guard_warnings *guard_warnings(const struct guard *guard)
@@ -195,7 +186,7 @@ bool guard_tend(struct guard *guard, struct kept_care *care)
 static const struct guard *guard_find(const struct guard_set *set, const char *name)
 {
 	for (size_t i = 0; i < set->n; i++) {
-		if (strcmp(guard_name(set->at[i]), name) == 0)
+		if (strcmp(set->at[i]->conf->name, name) == 0)
 			return set->at[i];
 	}
 	return NULL;

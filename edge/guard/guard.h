@@ -16,7 +16,6 @@ int guard_new(const struct guard_conf *conf, const struct guard *before,
 	      const struct country_map *countries, struct guard **ret_guard, const void **ret_place,
 	      char *reterr);
 void guard_free(struct guard *guard); /* NULL is fine */
-const char *guard_name(const struct guard *guard);
 /* The problems that guard_new() found in the guard's files. */
 const struct guard_warnings *guard_warnings(const struct guard *guard);
 

@@ -4,13 +4,172 @@
  */
 #pragma once
 
-#include "edge/guard/access_conf.h"
-#include "edge/guard/basic_auth_conf.h"
-#include "edge/guard/forward_auth_conf.h"
-#include "edge/guard/jwt_conf.h"
-#include "edge/guard/limit_conf.h"
-#include "edge/guard/signed_url_conf.h"
-#include "edge/guard/waf_conf.h"
+#include "edge/match/match.h"
+
+/* ---- `access[]`: allow and deny rules ---- */
+
+enum access_action {
+	ACCESS_ALLOW,
+	ACCESS_DENY,
+	ACCESS_EXEMPT, /* allow, and skip the later rules of this guard */
+	ACCESS_TARPIT, /* delay, then reject */
+	ACCESS_DROP,   /* close the connection without a response */
+};
+
+/* The TLS client certificate must match one entry of each non-empty list. */
+struct access_certificate_conf {
+	bool set;
+	bool missing; /* matches clients without a certificate; the lists are then empty */
+	const char **subjects, **issuers; /* RFC 4514, with one optional "*" wildcard */
+	size_t n_subjects, n_issuers;
+	const char **fingerprints; /* SHA-256 in hex, with optional colons */
+	size_t n_fingerprints;
+};
+
+struct access_conf {
+	const char *name;
+	int action; /* enum access_action */
+	/* All given conditions must match. The client must be in one of these prefixes */
+	struct prefix *clients;
+	size_t n_clients;
+	const char **lists; /* or in one of these files */
+	size_t n_lists;
+	const char **countries; /* two capital letters each; "ZZ": unknown */
+	size_t n_countries;
+	struct match_value_conf *headers;
+	size_t n_headers;
+	struct access_certificate_conf certificate;
+	int64_t hold_ms;   /* ACCESS_TARPIT: the delay */
+	uint32_t max_held; /* concurrent delayed requests; more are rejected at once */
+	bool dry_run;
+};
+
+/* ---- `limits[]`: rate, concurrency and bandwidth limits ---- */
+
+/* A limit applies to each edge, or to all edges of a region together. */
+enum limit_scope { LIMIT_SCOPE_EDGE, LIMIT_SCOPE_REGION };
+enum limit_announce { LIMIT_ANNOUNCE_REFUSED, LIMIT_ANNOUNCE_ALWAYS, LIMIT_ANNOUNCE_NEVER };
+
+/* Exactly one of rate_per_s, concurrent and bandwidth_bytes is not 0. */
+struct limit_conf {
+	const char *name;
+	const char *key; /* a template of edge_vars; NULL: none */
+	double rate_per_s;
+	uint32_t burst, delay_after;
+	bool delays; /* delay_after is set */
+	uint32_t concurrent;
+	uint64_t bandwidth_bytes; /* per second */
+	uint64_t after_bytes;
+	uint32_t status, max_keys;
+	int announce; /* enum limit_announce */
+	int scope;    /* enum limit_scope */
+	bool dry_run;
+};
+
+/* The longest time that a bucket may need to refill. */
+enum { LIMIT_MAX_WINDOW_S = 31 * 86400 };
+
+/* ---- `basic`: HTTP Basic authentication (RFC 7617) ---- */
+
+struct basic_conf {
+	bool set;
+	const char *name;  /* of the rule */
+	const char *realm; /* shown in the client's password prompt */
+	const char *users; /* file of NAME:HASH lines */
+	bool forward;      /* forwards the password to the origin */
+	bool dry_run;
+};
+
+/* ---- `jwt`: JSON Web Tokens (RFC 7519) ---- */
+
+struct jwt_claim_conf {
+	const char *name, *value; /* "*": any */
+};
+
+struct jwt_conf {
+	bool set;
+	const char *name; /* of the rule */
+	const char *realm;
+	const char *keys;     /* a file, or else keys_url */
+	const char *keys_url; /* of a JWK set */
+	const char *keys_ca;  /* file; NULL: the system's */
+	int64_t keys_refresh_ms;
+	int algorithm;          /* enum jwt_alg */
+	const char *issuer;     /* NULL: any */
+	const char **audiences; /* one must match; empty: any */
+	size_t n_audiences;
+	struct jwt_claim_conf *claims; /* all must match */
+	size_t n_claims;
+	int64_t leeway_ms;
+	const char *header;         /* carries the token instead of Authorization; NULL: none */
+	const char *cookie, *query; /* other places for the token; NULL: not used */
+	bool forward;               /* forwards the token to the origin */
+	bool dry_run;
+};
+
+/* ---- `signed_url`: expiring URLs, signed with a shared key ---- */
+
+struct signed_conf {
+	bool set;
+	const char *name;        /* of the rule */
+	const char *keys;        /* file of ID:SECRET lines */
+	const char **parameters; /* the signed query parameters; default: all */
+	size_t n_parameters;
+	bool parameters_set;
+	bool dry_run;
+};
+
+/* ---- `ask`: forward authentication by an external service ---- */
+
+enum ask_unheard { ASK_REFUSE, ASK_PASS };
+
+/* $claim_NAME takes the value of this header of the service's response. */
+struct ask_claim_conf {
+	const char *name, *field;
+};
+
+struct ask_conf {
+	bool set;
+	const char *name; /* of the rule */
+	const char *pool, *path;
+	int64_t timeout_ms;
+	const char *user; /* the response header with the user name; NULL: none */
+	struct ask_claim_conf *claims;
+	size_t n_claims;
+	int when_unheard; /* enum forward_auth_on_error */
+	bool dry_run;
+};
+
+/* ---- `waf`: the web application firewall ---- */
+
+enum waf_mode { WAF_OFF, WAF_DETECT, WAF_BLOCK };
+enum waf_beyond { WAF_REFUSE, WAF_PASS }; /* for requests beyond a limit */
+
+struct waf_conf {
+	bool set;
+	const char *name; /* of the rule */
+	int mode;         /* enum waf_mode */
+	bool core_rules;
+	const char *crs_directory, *crs_setup; /* NULL: the default location */
+	uint32_t paranoia, threshold;          /* for the core rules; 0: from their setup file */
+	const char **settings;                 /* files or globs, loaded before the core rules */
+	size_t n_settings;
+	const char **rules; /* files or globs, loaded after them */
+	size_t n_rules;
+	uint32_t *exclude; /* rule ids */
+	size_t n_exclude;
+	uint64_t max_body_bytes; /* 0: bodies are not inspected */
+	int large_body;          /* enum waf_overflow */
+	uint32_t max_waiting;    /* pending requests, across all workers */
+	int when_busy;           /* enum waf_overflow */
+	const char *audit_log;   /* NULL: none */
+	const char **masked;     /* keywords to redact, besides the built-in ones */
+	size_t n_masked;
+	const char *const *token_headers; /* derived: every `jwt.header`; masked too */
+	size_t n_token_headers;
+};
+
+/* ---- a guard ---- */
 
 struct guard_conf {
 	const char *name;

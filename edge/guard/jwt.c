@@ -9,8 +9,6 @@
 #include "edge/guard/jwt_keys.h"
 #include "edge/http/query_cookies.h"
 
-int jwt_rules_make(struct guard_make *make);
-
 /* These limit slow signature checks; fast ones run inline. */
 enum { MAX_WAITING = 1024, MAX_WAITING_CLIENT = 256 };
 /* The limit for claims that become variables. They must fit the header of a rescued request. */
@@ -299,7 +297,7 @@ static void jwt_rule_free(struct guard_rule *rule)
 
 static bool jwt_tend(struct guard_rule *rule, struct kept_care *care)
 {
-	return proofs_tend(CONTAINER_OF(rule, struct jwt, rule)->proofs, care);
+	return kept_tend(proofs_kept(CONTAINER_OF(rule, struct jwt, rule)->proofs), care);
 }
 
 static const struct proofs_kind jwt_proofs = { .check = check,

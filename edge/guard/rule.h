@@ -88,6 +88,10 @@ struct guard_make {
 	struct guard_warnings *warnings; /* the guard's */
 };
 
+#define X(kind) int kind##_rules_make(struct guard_make *make);
+#include "edge/guard/guard_kinds.def"
+#undef X
+
 /* Takes ownership of the rule, even on failure. Errors: -ENOMEM, -E2BIG. */
 int guard_add(struct guard_make *make, struct guard_rule *rule);
 /* The label lives as long as the guard. Returns NULL without memory. */

@@ -8,8 +8,6 @@
 #include "edge/guard/secrets_file.h"
 #include "edge/guard/url_signature.h"
 
-int signed_rules_make(struct guard_make *make);
-
 enum { MAX_FILE_BYTES = 1 << 20, MIN_SECRET_BYTES = 16 };
 
 struct signed_url {

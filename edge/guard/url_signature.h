@@ -11,7 +11,7 @@
 #pragma once
 
 #include "core/base/crypto.h"
-#include "edge/guard/signed_url_conf.h"
+#include "edge/guard/guard_conf.h"
 #include "edge/http/query_cookies.h"
 
 struct signature {

@@ -8,7 +8,7 @@
 #include "core/base/addr.h"
 #include "core/base/arena.h"
 #include "core/base/json.h"
-#include "edge/guard/waf_conf.h"
+#include "edge/guard/guard_conf.h"
 #include "edge/guard/warnings.h"
 #include "edge/http/message.h"
 

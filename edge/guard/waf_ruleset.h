@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "edge/guard/waf_conf.h"
+#include "edge/guard/guard_conf.h"
 #include "edge/guard/waf_lib.h"
 #include "edge/guard/warnings.h"
 

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/base/span.h"
-#include "edge/guard/waf_conf.h"
+#include "edge/guard/guard_conf.h"
 #include "edge/guard/warnings.h"
 
 enum waf_crs { WAF_CRS_UNKNOWN, WAF_CRS_3, WAF_CRS_4 };

@@ -3,8 +3,7 @@
  * test_limit: what a limit says to a request, and what outlives a reload. Rates are so slow that
  * no time goes by.
  */
-#include "edge/guard/limit.h"
-
+#include "core/base/rate_table.h"
 #include "tests/unit/edge/guard/visitor.h"
 
 static const char *const here = "192.0.2.1", *const there = "192.0.2.2";
