@@ -29,11 +29,11 @@ struct discover {
 	void *source;
 	struct loop_task task;
 	bool answered;
-	bool was_empty;              /* the last answer had no servers */
-	char trouble[TROUBLE_BYTES]; /* "": none */
+	bool was_empty; /* the last answer had no servers */
+	char trouble[TROUBLE_BYTES];
 	struct server_list list;
 	struct loop_timer save;
-	bool unsaved;         /* the list is another than on disk */
+	bool unsaved;         /* the list differs from the saved one */
 	bool unsaved_removal; /* and the disk has a server that the list no longer has */
 };
 
@@ -46,7 +46,7 @@ static const struct discover_kind *kind_of(const struct discover_conf *conf)
 		if (kinds[i]->is_set(conf))
 			return kinds[i];
 	}
-	UNREACHABLE(); /* check_discover.c saw to it */
+	UNREACHABLE(); /* validation requires one source */
 }
 
 /* ---- the saved list ----------------------------------------------------------------------------
@@ -139,8 +139,7 @@ static int recall(struct discover *discover)
 	return err_pass(r);
 }
 
-/* ---- what a source says ------------------------------------------------------------------------
- */
+/* ---- answers from the source ---- */
 
 static void on_task(void *arg)
 {
@@ -157,7 +156,7 @@ static void change(struct discover *discover)
 	loop_defer(discover->setup.loop, &discover->task);
 }
 
-/* `trouble`: "": all is well. Said when it changes. */
+/* `error` is "" on success. It is logged when it changes. */
 static void answered(struct discover *discover, const char *trouble)
 {
 	const char *pool = discover->setup.pool, *source = discover->source_kind->name;
@@ -183,13 +182,13 @@ void discover_fail(struct discover *discover, const char *fmt, ...)
 	int len = vsnprintf(trouble, sizeof(trouble), fmt, args);
 	va_end(args);
 	MUST(discover->kind == DISCOVER_KIND && trouble[0]);
-	bool is_cut = len >= (int)sizeof(trouble); /* it is on the admin port, too */
+	bool is_cut = len >= (int)sizeof(trouble); /* the admin port shows the text too */
 	trouble[url_users_hide(trouble, strlen(trouble), is_cut)] = 0;
 	(void)recall(discover);
 	answered(discover, trouble);
 }
 
-/* `list` gets the one before, if it is another. */
+/* Swaps `list` with the current list if they differ. */
 static void list_take(struct discover *discover, struct server_list *list)
 {
 	struct server_list before = discover->list;
@@ -274,8 +273,7 @@ void discover_tell_answer(struct discover *discover, const struct discover_answe
 	tell(discover, answer, all ? all : answer->servers, n);
 }
 
-/* ---- birth and death ---------------------------------------------------------------------------
- */
+/* ---- start and stop ---- */
 
 int discover_start(const struct discover_setup *setup, struct discover **ret_discover)
 {
@@ -290,7 +288,7 @@ int discover_start(const struct discover_setup *setup, struct discover **ret_dis
 	int r = 0;
 	if (setup->known) {
 		r = server_list_make(setup->known, setup->n_known, &discover->list);
-		save_soon(discover); /* the reload may have changed state_folder */
+		save_soon(discover); /* the reload may have changed state_dir */
 	} else if (setup->is_upgrade || !discover->source_kind->distrusts_saved) {
 		r = recall(discover);
 	}

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * discover: who the servers of a pool are, when its configuration does not say it all. There is a
- * source of each kind; all tell the whole list, each time that it changes, and one that fails
- * leaves the last. The control thread's. A new kind: discover_source.h.
+ * discover: service discovery of a pool's servers from files, DNS SRV, etcd or Kubernetes. A source
+ * reports its full list on each change, and a failure leaves the last list in use. Control thread
+ * only. To add a source, see discover_source.h.
  */
 #pragma once
 
@@ -14,31 +14,30 @@ struct discover;
 
 enum { DISCOVER_MAX_SERVERS = 4096 };
 
-/* All that is pointed to is borrowed for the discover's life, but for what is copied. */
+/* Pointers are borrowed for the discover's lifetime, unless they are marked as copied. */
 struct discover_setup {
 	struct loop *loop;
 	struct fetcher *fetcher;
 	struct resolver *resolver;
-	int64_t max_ttl_ms;       /* of what DNS says */
-	const char *pool;         /* its name */
-	const char *state_folder; /* where the last list outlasts the process; NULL: nowhere */
-	struct errands *readers;  /* parse files and large answers; NULL: the loop does */
+	int64_t max_ttl_ms; /* caps DNS TTLs */
+	const char *pool;
+	const char *state_folder; /* where the last list is saved; NULL: nowhere */
+	struct errands *readers;  /* parse files and large responses; NULL: the loop does */
 	const struct discover_conf *conf;
 	const struct origin_conf *known; /* the list before a reload; copied. NULL: none */
 	size_t n_known;
 	bool is_upgrade; /* the old process has kept the saved list up to date */
-	/* The first answer or failure has come, or the list has changed. In a later turn. */
+	/* Called in a later turn, after the first answer or failure and after each change. */
 	void (*on_change)(void *arg);
 	void *arg;
 };
 
-/* Errors: -ENOMEM. What is wrong with the source itself is no error here: it is tried again. */
+/* Errors: -ENOMEM. A failure of the source is not an error here; it is retried. */
 int discover_start(const struct discover_setup *setup, struct discover **ret_discover);
-void discover_stop(struct discover *discover); /* NULL is fine; frees */
-/* In the source's order. An address may come twice: the first counts. Borrowed until this turn
- * ends. */
+void discover_stop(struct discover *discover); /* accepts NULL; frees */
+/* In the source's order; the first of duplicate addresses counts. Borrowed for this turn. */
 const struct origin_conf *discover_servers(const struct discover *discover, size_t *ret_n);
-/* Once at least, be it with a failure? */
+/* Has the source answered or failed at least once? */
 bool discover_answered(const struct discover *discover);
 
 /* For --check: the first error in a server-list file, or in a directory of them. "": none. */
@@ -54,8 +53,7 @@ enum discover_overlap {
 enum discover_overlap discover_overlap(const struct discover *discover);
 
 struct discover_report {
-	const char *source; /* "file" */
-	const char
-		*trouble; /* why the list may be old or wrong; "": no error. Until this turn ends */
+	const char *source;  /* "file" */
+	const char *trouble; /* why the list may be stale or wrong; "": none. Valid this turn */
 };
 struct discover_report discover_report(const struct discover *discover);

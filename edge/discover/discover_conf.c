@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * discover_conf: the keys of a server. They stand here and not with the other tables, for a list
- * that is discovered is bound by them, too.
+ * discover_conf: an origin's keys. They are not in edge/conf, as discovered lists use them too.
  */
 #include "edge/discover/discover_conf.h"
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * discover_conf: what is said of a server behind us, be it by the configuration or by whoever else
- * knows of it, and where else to hear of servers. Borrowed from the configuration by all that use
- * it.
+ * discover_conf: the settings of one origin server, whether configured or discovered, and of the
+ * discovery sources. All users borrow them from the configuration.
  */
 #pragma once
 
@@ -10,31 +9,30 @@
 
 struct origin_conf {
 	const char *address;      /* host:port */
-	uint32_t weight;          /* 0: no new client gets it */
-	uint32_t max_connections; /* requests in hand, over all workers; 0: any */
-	const char *zone;         /* NULL: near to all */
+	uint32_t weight;          /* 0: gets no new clients */
+	uint32_t max_connections; /* requests in flight on all workers; 0: no limit */
+	const char *zone;         /* NULL: local to every zone */
 	bool backup;
 };
-extern const struct conf_section origin_section; /* the same keys wherever a server is written */
+extern const struct conf_section origin_section;
 
-/* What a file of them says. */
+/* The contents of a server-list file. */
 struct origin_list_conf {
 	struct origin_conf *origins;
 	size_t n_origins;
 };
 extern const struct conf_section origin_list_section;
 
-/* How a registry is reached. */
 struct registry_tls_conf {
 	const char *ca;                /* file; NULL: the system's */
-	const char *certificate, *key; /* ours; NULL: none, and the key beside it */
+	const char *certificate, *key; /* client's; NULL: none, and key in the same file */
 };
 
 struct etcd_conf {
 	bool set;
 	const char **endpoints;
 	size_t n_endpoints;
-	const char *prefix; /* of the keys */
+	const char *prefix;
 	const char *user, *password;
 	struct registry_tls_conf tls;
 };
@@ -46,7 +44,7 @@ enum kubernetes_family {
 	KUBERNETES_FAMILY_BOTH,
 };
 
-/* NULL: what a pod is told of its cluster. */
+/* A NULL string is taken from the pod's environment. */
 struct kubernetes_conf {
 	bool set;
 	const char *service;
@@ -57,12 +55,12 @@ struct kubernetes_conf {
 	struct registry_tls_conf tls;
 };
 
-/* One source, whichever is given. */
+/* Exactly one source is set; the others are NULL or unset. */
 struct discover_conf {
 	bool set;
-	uint32_t min_servers; /* a list with fewer is not believed while one with more is known */
-	const char *file;     /* or folder; NULL: none, as with all of them */
-	const char *srv;      /* a name that has SRV records */
+	uint32_t min_servers; /* a shorter list is rejected while a longer one is known */
+	const char *file;     /* or a directory */
+	const char *srv;
 	struct etcd_conf etcd;
 	struct kubernetes_conf kubernetes;
 };

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * discover_file: a list in a file, or in all files of a folder. What is still being written is
- * waited for.
- *
- * Each file keeps its last good list, so that who breaks one of a folder holds up no other.
+ * discover_file: reads servers from a file, or from all files of a directory, once writes have
+ * settled. Each file keeps its last valid list, so that one invalid file blocks no other.
  */
 #include <dirent.h>
 #include <stdio.h>
@@ -23,12 +21,12 @@ enum { REASON_BYTES = DISCOVER_FILE_ERROR_BYTES };
 struct listed {
 	char *path; /* owned */
 	uint64_t stamp;
-	struct conf *conf; /* owned: all that `list` has; NULL: it was never good */
+	struct conf *conf; /* owned; holds `list`. NULL: the file was never valid */
 	const struct origin_list_conf *list;
 };
 
 struct files {
-	struct listed *at; /* owned; by name */
+	struct listed *at; /* owned; sorted by name */
 	size_t n;
 };
 
@@ -47,7 +45,7 @@ struct file_source {
 /* Reads and parses the files that have changed. */
 struct read_job {
 	struct errand errand;
-	struct file_source *source; /* only for the loop's thread; NULL: it has stopped */
+	struct file_source *source; /* loop thread only; NULL: it has stopped */
 	struct files before, files;
 	int r;
 	char reason[REASON_BYTES];
@@ -63,10 +61,9 @@ static void files_fini(struct files *files)
 	*files = (struct files){ .n = 0 };
 }
 
-/* ---- which files there are ---------------------------------------------------------------------
- */
+/* ---- listing the files ---- */
 
-/* Editors and rename() leave others beside them. */
+/* Skips the temporary files of editors and of atomic renames. */
 static int is_list(const struct dirent *file)
 {
 	struct span name = span_str(file->d_name);
@@ -126,17 +123,15 @@ static int files_list(const char *path, struct files *ret_files)
 
 static uint64_t files_stamp(const struct files *files)
 {
-	uint64_t stamp = files->n + 1; /* 0: nothing was looked at */
+	uint64_t stamp = files->n + 1; /* 0 means never read */
 
 	for (size_t i = 0; i < files->n; i++)
 		stamp = hash_fixed(span_str(files->at[i].path), stamp ^ files->at[i].stamp);
 	return stamp;
 }
 
-/* ---- what they say -----------------------------------------------------------------------------
- */
+/* ---- parsing ---- */
 
-/* The first of its faults stands for all. */
 static void fault_say(const struct conf *conf, char *ret_reason)
 {
 	const struct conf_error *error = conf_error_at(conf, 0);
@@ -157,7 +152,7 @@ static void keep_previous(struct listed *file, struct listed *before)
 	file->stamp = 0; /* the next change reads it again, and names it again */
 }
 
-/* `before`: the same file as it was. What it said then stays when it is wrong now. */
+/* `before` is the file's previous state. Its list stays in use if the file is now invalid. */
 static int file_read(struct listed *file, struct listed *before, char *ret_reason)
 {
 	struct stat st;
@@ -169,7 +164,7 @@ static int file_read(struct listed *file, struct listed *before, char *ret_reaso
 		file->conf = TAKE(before->conf);
 		return 0;
 	}
-	if (stat(file->path, &st) == 0 && !S_ISREG(st.st_mode)) { /* a pipe would hold us up */
+	if (stat(file->path, &st) == 0 && !S_ISREG(st.st_mode)) { /* a pipe would block */
 		snprintf(ret_reason, REASON_BYTES, "%s: not a regular file", file->path);
 		keep_previous(file, before);
 		return 0;
@@ -188,7 +183,7 @@ static int file_read(struct listed *file, struct listed *before, char *ret_reaso
 	return 0;
 }
 
-/* Both are sorted, and asked for in their order: *from goes along. */
+/* `files` is sorted and is searched in order, so the search resumes at *from. */
 static struct listed *file_before(const struct files *files, const char *path, size_t *from)
 {
 	while (*from < files->n && strcmp(files->at[*from].path, path) < 0)
@@ -222,7 +217,7 @@ void discover_file_check(const char *path, char *ret_error)
 	files_fini(&files);
 }
 
-/* All that the files list, in their order; NULL without memory. */
+/* The servers of all files, in order. NULL: out of memory. */
 static struct origin_conf *servers_join(const struct files *files, size_t *ret_n)
 {
 	size_t n = 0;
@@ -238,8 +233,7 @@ static struct origin_conf *servers_join(const struct files *files, size_t *ret_n
 	return servers;
 }
 
-/* What is wrong at our first look may have been read well by the source before us, whose list is
- * known. */
+/* A file that is invalid on the first read may have contributed to the inherited list. */
 static bool is_less_than_known(const struct file_source *source)
 {
 	size_t n_known;
@@ -271,8 +265,7 @@ static void files_tell(struct file_source *source, const char *reason)
 	source->told = true;
 }
 
-/* ---- when to look ------------------------------------------------------------------------------
- */
+/* ---- watching ---- */
 
 static void files_take(struct file_source *source, struct read_job *job)
 {
@@ -282,7 +275,7 @@ static void files_take(struct file_source *source, struct read_job *job)
 	*kept = (struct files){ .n = 0 };
 	if (job->r < 0) {
 		discover_fail(source->discover, "%s", err_text(job->r));
-		return; /* its stamp is not taken: the next look tries again */
+		return; /* the stamp is not recorded, so the next poll retries */
 	}
 	source->age.taken = source->age.seen;
 	files_tell(source, job->reason);
@@ -301,7 +294,7 @@ static void on_read(struct mail *mail, bool dropped)
 	free(job);
 }
 
-/* `files` is moved. Without memory the next look tries again. */
+/* `files` is moved. If memory runs out, the next poll retries. */
 static void read_begin(struct file_source *source, struct files *files)
 {
 	struct read_job *job = malloc(sizeof(*job));
@@ -327,8 +320,7 @@ static bool on_look(void *arg)
 
 	if (source->job)
 		return true;
-	file_watch_path(source->watch,
-			source->path); /* first: what changes while we look is said */
+	file_watch_path(source->watch, source->path); /* first, so that no change is missed */
 	int r = files_list(source->path, &files);
 	if (r < 0) {
 		files_fini(&files);
@@ -343,8 +335,7 @@ static bool on_look(void *arg)
 	return news == FILE_NEWS_UNSTEADY;
 }
 
-/* ---- birth and death ---------------------------------------------------------------------------
- */
+/* ---- start and stop ---- */
 
 static void file_stop(void *arg)
 {

@@ -13,7 +13,7 @@ static void server_of(const struct discover_conf *conf, size_t number, struct bu
 	const char *port = getenv("KUBERNETES_SERVICE_PORT");
 	bool is_v6 = host && strchr(host, ':');
 
-	(void)number; /* there is one */
+	(void)number;
 	if (conf->kubernetes.server)
 		buf_add_str(url, conf->kubernetes.server);
 	else

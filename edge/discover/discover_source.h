@@ -1,30 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * discover_source: what a kind of source is to discover.c, and what it may say there. A kind keeps
- * no list: it hears, tells all of it, and forgets.
+ * discover_source: the interface of a discovery source. discover.c stores the list for it.
  */
 #pragma once
 
 #include "edge/discover/discover.h"
 
 struct discover_kind {
-	const char *name; /* as its key in the configuration */
+	const char *name; /* its configuration key */
 	enum discover_overlap overlap;
 	/* The saved list is not used while the source's first answer is pending. */
 	bool distrusts_saved;
 	bool (*is_set)(const struct discover_conf *conf);
-	/* `setup` is the discover's own, for its life. May tell at once. Errors: -ENOMEM; whatever
-	 * else goes wrong is told and tried again. */
+	/* `setup` lives as long as the discover. The source may publish at once. Errors: -ENOMEM;
+	 * any other failure is reported and retried. */
 	int (*start)(struct discover *discover, const struct discover_setup *setup,
 		     void **ret_source);
-	void (*stop)(void *source); /* frees; nothing is told any more */
+	void (*stop)(void *source); /* frees; nothing is reported afterwards */
 };
 extern const struct discover_kind discover_file, discover_srv, discover_etcd, discover_kubernetes;
 
-/* The source has answered: these are all servers. Copied. The order counts for the pool
- * (`balance: first_available`), so a source that has none sorts them. */
+/* Reports the full list, which is copied. The order matters (`balance: first_available`), so a
+ * source without an order sorts its servers. */
 void discover_tell(struct discover *discover, const struct origin_conf *servers, size_t n);
-/* The same with details. */
 struct discover_answer {
 	const struct origin_conf *servers;
 	size_t n;
@@ -35,6 +33,7 @@ struct discover_answer {
 	const char *error; /* reported, although the list is applied; "": none */
 };
 void discover_tell_answer(struct discover *discover, const struct discover_answer *answer);
-/* It could not be asked, or understood: the last list stays. Logged once for each reason. */
+/* Reports a failed query or an invalid response. The last list stays. Each reason is logged once.
+ */
 __attribute__((format(printf, 2, 3))) void discover_fail(struct discover *discover, const char *fmt,
 							 ...);

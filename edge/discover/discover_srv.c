@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * discover_srv: the SRV records of a name (RFC 2782), asked for again when their time to live is
- * over. The records of the lowest priority are the pool's servers, all others its backups.
+ * discover_srv: reads servers from DNS SRV records (RFC 2782), and queries again when the TTL
+ * expires. The records with the lowest priority are the primary servers; all others are backups.
  *
  * The query goes over TCP, because Consul drops the records that do not fit into a UDP response
  * without setting the TC bit. UDP is the fallback.
@@ -21,9 +21,9 @@ enum { MIN_CUT_RECORDS = 3 }; /* Consul leaves at least this many in a UDP respo
 struct srv_source {
 	uint32_t kind;
 	struct discover *discover;
-	const struct discover_setup *setup; /* the discover's */
+	const struct discover_setup *setup;
 	struct loop_timer timer;
-	bool has_warned; /* of UDP, since TCP last worked */
+	bool has_warned; /* about UDP, since TCP last worked */
 };
 
 static void ask_after(struct srv_source *source, int64_t wait_ms)
@@ -31,7 +31,7 @@ static void ask_after(struct srv_source *source, int64_t wait_ms)
 	loop_timer_set(&source->timer, mono_add_ms(loop_now(source->setup->loop), wait_ms));
 }
 
-/* Name servers rotate their answers: only what changes shall be a change. */
+/* Name servers rotate their records, which must not count as a change. */
 static int record_order(const void *a, const void *b)
 {
 	const struct srv_record *one = a, *two = b;
@@ -63,7 +63,7 @@ static int records_tell(struct srv_source *source, struct srv_record *records, s
 		heaviest = MAX(heaviest, records[i].weight);
 	for (size_t i = 0; i < n_records; i++) {
 		if (!records[i].target[0] || !records[i].port)
-			continue; /* "." says that there is no such service */
+			continue; /* the target "." means that there is no such service */
 		snprintf(addresses[n], ADDRESS_BYTES, "%s:%u", records[i].target, records[i].port);
 		servers[n] = (struct origin_conf){
 			.address = addresses[n],
@@ -80,8 +80,7 @@ static void answer_take(struct srv_source *source, const struct resolved_srv *re
 {
 	int r = resolved->r;
 
-	/* That nothing is there is an answer: registries that speak DNS say so when all are down.
-	 */
+	/* -ENOENT is an empty list: DNS registries answer so when all servers are down. */
 	if (r == 0 || r == -ENOENT)
 		r = records_tell(source, resolved->records, resolved->n_records);
 	if (r < 0)

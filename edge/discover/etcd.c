@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * etcd: numbers are strings in its JSON, keys and values are base64, and what is a default is left
- * out: an event without a type is a put.
+ * etcd: builds the requests to etcd and parses its responses. In its JSON, numbers are strings,
+ * keys and values are base64, and defaults are omitted: an event without a type is a put.
  */
 #include "edge/discover/etcd.h"
 
@@ -32,17 +32,16 @@ void etcd_relist(void *arg)
 	state->token[0] = '\0';
 }
 
-/* ---- asking ------------------------------------------------------------------------------------
- */
+/* ---- requests ---- */
 
-/* All keys that begin so: from the prefix up to the first that comes after all of them. */
+/* The range of keys with this prefix. Its end is exclusive. */
 static json_t *range_json(const char *prefix)
 {
 	char from[CRYPTO_BASE64_BYTES(KEY_BYTES)], to[CRYPTO_BASE64_BYTES(KEY_BYTES)];
 	uint8_t end[KEY_BYTES];
 	struct span keys = span_first(span_str(prefix), KEY_BYTES);
 
-	MUST(keys.len && keys.at[keys.len - 1] < 0xff); /* check_discover.c saw to it */
+	MUST(keys.len && keys.at[keys.len - 1] < 0xff); /* validation ensures it */
 	memcpy(end, keys.at, keys.len);
 	end[keys.len - 1]++;
 	crypto_base64(keys, from);
@@ -86,8 +85,7 @@ void etcd_ask(void *arg, struct registry_ask *ask)
 	ask->streams = true;
 }
 
-/* ---- hearing -----------------------------------------------------------------------------------
- */
+/* ---- responses ---- */
 
 static uint64_t number_of(const json_t *object, const char *key)
 {
@@ -100,7 +98,6 @@ static uint64_t number_of(const json_t *object, const char *key)
 	return number;
 }
 
-/* Into `out`, which has room for max_bytes. */
 static bool bytes_of(const json_t *object, const char *key, uint8_t *out, size_t max_bytes,
 		     struct span *ret_bytes)
 {
@@ -113,7 +110,7 @@ static bool bytes_of(const json_t *object, const char *key, uint8_t *out, size_t
 	return true;
 }
 
-/* An address alone: what no YAML would read as anything else. */
+/* Is it a bare address, with no YAML syntax in it? */
 static bool is_address(struct span value)
 {
 	for (size_t i = 0; i < value.len; i++) {
@@ -125,7 +122,7 @@ static bool is_address(struct span value)
 	return value.len > 0 && value.at[0] != '-';
 }
 
-/* What is no server leaves the one that was there. Errors: -ENOMEM. */
+/* An invalid value leaves the key's previous server in place. Errors: -ENOMEM. */
 static int server_put(struct registry_book *book, struct span key, struct span value)
 {
 	struct conf *conf;
@@ -157,7 +154,7 @@ static int pair_put(struct registry_book *book, const json_t *pair, bool is_gone
 	struct span key, value;
 
 	if (!bytes_of(pair, "key", key_bytes, sizeof(key_bytes), &key))
-		return 0; /* longer than any server's, or a liar */
+		return 0; /* too long, or invalid base64 */
 	if (is_gone) {
 		registry_book_remove(book, key);
 		return 0;
@@ -257,7 +254,7 @@ static enum registry_outcome token_hear(struct etcd_state *state, const json_t *
 {
 	const char *token = json_string_value(json_object_get(answer, "token"));
 
-	/* It becomes a field of a request. */
+	/* The token goes into a request header. */
 	if (!token || strlen(token) >= sizeof(state->token) || strpbrk(token, "\r\n"))
 		return wrong(reterr, "etcd returned no token for this user");
 	snprintf(state->token, sizeof(state->token), "%s", token);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * etcd: version 3, through its JSON gateway: the keys below a prefix, each with a server as its
- * value: an address, "10.0.0.11:8080", or an object with the keys of pools[].origins[]. Pure.
+ * etcd: service discovery through the JSON gateway of etcd v3. Each key under a prefix holds a
+ * server: "10.0.0.11:8080", or an object with the keys of pools[].origins[]. These functions do no
+ * I/O; registry.h has their contracts.
  */
 #pragma once
 

@@ -12,16 +12,16 @@
 enum {
 	MAX_JSON_BYTES = 8 << 20,
 	MAX_FILE_BYTES = 8192,
-	MAX_ENDPOINTS = 1000, /* of a slice, by its definition */
+	MAX_ENDPOINTS = 1000, /* per slice, as the API defines */
 	ADDRESS_BYTES = 280,
-	WATCH_S = 290, /* servers end a watch after some minutes anyhow */
+	WATCH_S = 290, /* servers end a watch after some minutes anyway */
 	GONE = 410,
 	PORTS_TEXT = 160,
 };
 
 static const char *const account = "/var/run/secrets/kubernetes.io/serviceaccount/";
 
-/* One word of a small file; "" when there is none. */
+/* Reads the first word of a small file; "" if there is none. */
 static void word_read(const char *path, char *ret_word, size_t word_bytes)
 {
 	struct buf text;
@@ -99,7 +99,6 @@ void kubernetes_relist(void *arg)
 /* ---- one slice ---------------------------------------------------------------------------------
  */
 
-/* "" if the key is absent. */
 static const char *text_of(const json_t *object, const char *key)
 {
 	const char *value = json_string_value(json_object_get(object, key));
@@ -151,7 +150,7 @@ static bool is_unready(const json_t *endpoint)
 	return !is_ready(endpoint) && !json_is_true(json_object_get(conditions, "terminating"));
 }
 
-/* All addresses of an endpoint are the same pod: the first stands for it. */
+/* All addresses of an endpoint belong to one pod, so only the first is used. */
 static bool endpoint_read(const json_t *endpoint, unsigned port, char *address,
 			  struct origin_conf *ret_server)
 {
@@ -173,7 +172,6 @@ static const char *meta_of(const json_t *object, const char *key)
 	return text_of(json_object_get(object, "metadata"), key);
 }
 
-/* Errors: -ENOMEM. */
 static int endpoints_put(const json_t *slice, unsigned port,
 			 bool (*is_wanted)(const json_t *endpoint), struct registry_book *book)
 {
@@ -233,7 +231,6 @@ static const char *unused_type(struct kubernetes_state *state)
 	UNREACHABLE();
 }
 
-/* What the slices offer. */
 struct survey {
 	const char *unused_type;
 	bool has_family;    /* some slice is not of the unused type */
@@ -285,7 +282,7 @@ static bool is_ambiguous(const struct kubernetes_state *state, const struct surv
 	return !state->conf->port && survey->names_differ && survey->numbers_differ;
 }
 
-/* Leaves `ret_error` alone if all is well. A Service without pods is no error. */
+/* Leaves `ret_error` unchanged if there is no mismatch. A Service without pods is no error. */
 static void mismatch_describe(const struct kubernetes_state *state, const struct survey *survey,
 			      bool has_port, char *ret_error)
 {
@@ -358,8 +355,7 @@ int kubernetes_fill(void *arg, char *ret_error)
 	return 0;
 }
 
-/* ---- hearing -----------------------------------------------------------------------------------
- */
+/* ---- responses ---- */
 
 /* False: out of memory. */
 static bool slice_put(struct kubernetes_state *state, json_t *slice)
@@ -367,7 +363,7 @@ static bool slice_put(struct kubernetes_state *state, json_t *slice)
 	return json_object_set(state->slices, meta_of(slice, "name"), slice) == 0;
 }
 
-/* It becomes part of an URL. */
+/* The version goes into a URL. */
 static bool version_take(struct kubernetes_state *state, const json_t *object)
 {
 	const char *version = meta_of(object, "resourceVersion");
@@ -396,7 +392,7 @@ static const char *remedy_for(const struct kubernetes_state *state, long code)
 			   : "; grant list and watch on endpointslices with a Role";
 }
 
-/* A Status, be it an answer or an event. */
+/* Handles a Status object, from a response or a watch event. */
 static enum registry_outcome refusal_hear(const struct kubernetes_state *state, long code,
 					  const json_t *status, char *reterr)
 {

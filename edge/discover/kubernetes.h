@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * kubernetes: the EndpointSlices of a service (discovery.k8s.io/v1): who of its pods is ready, and
- * on which port. Pure, but for the token, which is read from its file for each request, since the
- * kubelet renews it.
+ * kubernetes: service discovery from the EndpointSlices of a Service (discovery.k8s.io/v1).
+ * registry.h has the contracts. The token file is read for each request, because the kubelet
+ * rotates it; the functions do no network I/O.
  */
 #pragma once
 
@@ -13,7 +13,7 @@ enum { KUBERNETES_VERSION_BYTES = 64, KUBERNETES_NAME_BYTES = 254 };
 struct kubernetes_state {
 	const struct kubernetes_conf *conf;
 	struct registry_book *book;
-	bool watches;                           /* else all is asked for */
+	bool watches;                           /* false: the next request is a list */
 	char version[KUBERNETES_VERSION_BYTES]; /* of the last list */
 	char name_space[KUBERNETES_NAME_BYTES];
 	json_t *slices;     /* owned; an object, by name */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * list_cache: a file like those that a pool can watch, so that people can read and write it.
+ * list_cache: saves a discovered list in the format of `discover.file`, which people can edit.
  */
 #include "edge/discover/list_cache.h"
 

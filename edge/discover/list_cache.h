@@ -1,18 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * list_cache: the last list of a source on disk, so that an edge that starts while the
- * registry is away begins with the servers that it had. Any thread; all block for a
- * file's time.
+ * list_cache: saves the last discovered list, so that an edge that starts while the registry is
+ * down has its previous servers. Any thread; reads and writes block.
  */
 #pragma once
 
 #include "core/base/small_file.h"
 #include "edge/discover/discover_conf.h"
 
-/* In that folder, for that pool: `ret_path` has SMALL_FILE_PATH_MAX. Errors: -ENAMETOOLONG. */
+/* `ret_path` has SMALL_FILE_PATH_MAX bytes. Errors: -ENAMETOOLONG. */
 int discover_memory_path(const char *folder, const char *pool, char *ret_path);
-/* *ret_list is of *ret_conf, which the caller frees; both NULL when there is none, or none that can
- * be read: that is logged. Errors: -ENOMEM. */
+/* *ret_list points into *ret_conf, which the caller frees. Both are NULL if the file is missing, or
+ * unreadable, which is logged. Errors: -ENOMEM. */
 int discover_memory_read(const char *path, struct conf **ret_conf,
 			 const struct origin_list_conf **ret_list);
 /* `has_removal`: the old file lists a removed server. The write then waits for the disk, and if it

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * registry: one request at a time, each of which its kind chooses by what the one before has said.
- * A server that fails gives its place to the next one of the list, after a while that grows.
+ * registry: sends one request at a time to etcd or Kubernetes. After a failure it tries the next
+ * server, with exponential backoff.
  */
 #include "edge/discover/registry.h"
 
@@ -13,12 +13,12 @@
 #define REGISTRY_KIND OBJ_KIND('r', 'g', 's', 't')
 
 enum {
-	MAX_TEXT_BYTES = 8 << 20, /* of an answer, and of a line */
-	LARGE_BYTES = 64 * 1024,  /* a larger answer is parsed in the background */
+	MAX_TEXT_BYTES = 8 << 20, /* of a response, and of a watch line */
+	LARGE_BYTES = 64 * 1024,  /* a larger response is parsed in the background */
 	MAX_ASK_BYTES = 16 * 1024,
 	MAX_URL_BYTES = 4096,
 	ANSWER_MS = 10000,
-	SILENCE_MS = 15 * 60 * 1000, /* of a stream; TCP asks for signs of life sooner */
+	SILENCE_MS = 15 * 60 * 1000, /* of a watch; TCP keep-alive notices sooner */
 	WAIT_MS = 200,               /* after a failure; doubled with each */
 	MAX_DOUBLED = 6,
 	STABLE_MS = 2000, /* a watch that stays open this long works */
@@ -28,16 +28,16 @@ struct registry {
 	uint32_t kind;
 	const struct registry_kind *type;
 	struct discover *discover;
-	const struct discover_setup *setup; /* the discover's */
-	void *state;                        /* owned; the type's */
+	const struct discover_setup *setup;
+	void *state; /* owned; private to `type` */
 	struct registry_book book, unready;
 	struct registry_ask ask;
-	struct http_fetch *fetch; /* NULL: none is under way */
-	struct parse_job *job;    /* likewise */
-	struct buf line;          /* of a stream: what has come of it */
-	size_t server;            /* number of the one that is asked */
+	struct http_fetch *fetch; /* NULL: none is in flight */
+	struct parse_job *job;    /* NULL: none is in flight */
+	struct buf line;          /* the unparsed part of a watch response */
+	size_t server;            /* number of the server in use */
 	struct buf url;
-	enum registry_outcome last; /* of a stream's lines */
+	enum registry_outcome last; /* of the last watch line */
 	char reason[REGISTRY_TEXT];
 	unsigned n_failures; /* since a watch last worked */
 	bool watch_works;    /* the current one has brought a change, or has lasted STABLE_MS */
@@ -55,7 +55,7 @@ static void tell(struct registry *registry)
 	if ((registry->type->fill && registry->type->fill(registry->state, error) < 0) ||
 	    registry_book_read(&registry->book, &servers) < 0 ||
 	    registry_book_read(&registry->unready, &unready) < 0)
-		return; /* with the next change, then */
+		return; /* retried on the next change */
 	const struct discover_answer answer = {
 		.servers = servers,
 		.n = registry->book.n_servers,
@@ -75,8 +75,7 @@ static void watch_confirm(struct registry *registry)
 	tell(registry);
 }
 
-/* ---- what comes next ---------------------------------------------------------------------------
- */
+/* ---- the next request ---- */
 
 /* Lists again after a delay. Half of it is random, so that many edges do not return together. */
 static void ask_later(struct registry *registry)
@@ -124,8 +123,7 @@ static void go_on(struct registry *registry, enum registry_outcome outcome)
 	UNREACHABLE();
 }
 
-/* ---- a stream ----------------------------------------------------------------------------------
- */
+/* ---- watches ---- */
 
 static enum registry_outcome line_hear(struct registry *registry, struct span line)
 {
@@ -135,7 +133,7 @@ static enum registry_outcome line_hear(struct registry *registry, struct span li
 	return registry->type->hear(registry->state, 200, line, registry->reason);
 }
 
-/* All lines that are whole. False: the stream is of no more use. */
+/* Parses all complete lines. False: the watch must end. */
 static bool lines_hear(struct registry *registry)
 {
 	struct span rest = buf_span(&registry->line);
@@ -180,13 +178,12 @@ static enum registry_outcome stream_end(struct registry *registry, long status)
 				    registry->reason);
 }
 
-/* ---- asking ------------------------------------------------------------------------------------
- */
+/* ---- requests ---- */
 
 struct parse_job {
 	struct errand errand;
-	struct registry *registry; /* only for the loop's thread; NULL: it has stopped */
-	json_t *answer;            /* owned; NULL: `error` says why */
+	struct registry *registry; /* loop thread only; NULL: it has stopped */
+	json_t *answer;            /* owned; NULL: see `error` */
 	char error[REGISTRY_TEXT];
 	size_t len;
 	uint8_t text[];
@@ -316,8 +313,7 @@ static void on_timer(void *arg)
 		watch_confirm(registry);
 }
 
-/* ---- birth and death ---------------------------------------------------------------------------
- */
+/* ---- start and stop ---- */
 
 int registry_start(const struct registry_kind *kind, struct discover *discover,
 		   const struct discover_setup *setup, void **ret_source)

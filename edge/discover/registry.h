@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * registry: how a registry that speaks HTTP and JSON is followed: all that there is, then every
- * change from there on, as it comes; and all of it again whenever that watch ends.
+ * registry: list-and-watch of a service registry over HTTP and JSON. It lists all servers, follows
+ * the changes, and lists again whenever the watch ends. Control thread only.
  *
- * What is asked and what an answer means is a kind's (etcd.c, kubernetes.c): pure functions over a
- * state of theirs. registry.c has the connection, the time and the failures. The control thread's.
+ * A registry_kind (etcd.c, kubernetes.c) builds requests and parses responses. registry.c handles
+ * the connection, timers and failures.
  */
 #pragma once
 
@@ -12,19 +12,18 @@
 #include "edge/discover/discover_source.h"
 #include "edge/discover/registry_entries.h"
 
-/* What is asked next. Its text is in `path`, `body` and `header`. */
 struct registry_ask {
-	struct buf path;   /* behind the server's URL */
+	struct buf path;   /* appended to the server's URL */
 	struct buf body;   /* empty: GET, else POST */
-	struct buf header; /* one field; empty: none */
-	bool streams;      /* the answer is a line for each change, without an end */
+	struct buf header; /* one header; empty: none */
+	bool streams;      /* the response is endless, with one line per change */
 };
 
 enum registry_outcome {
-	REGISTRY_HEARD = 0,   /* go on */
-	REGISTRY_CHANGED = 1, /* go on; the book says something else now, all of it */
-	REGISTRY_LOST = 2,    /* the thread is lost: ask from the start, which is no fault */
-	REGISTRY_WRONG = 3,   /* `reterr` says why; ask again later */
+	REGISTRY_HEARD = 0,   /* continue */
+	REGISTRY_CHANGED = 1, /* continue; the entries have changed, and are complete */
+	REGISTRY_LOST = 2,    /* the watch has ended: list again; not an error */
+	REGISTRY_WRONG = 3,   /* `reterr` has the reason; retry later */
 };
 enum { REGISTRY_TEXT = 400 };
 
@@ -40,18 +39,18 @@ struct registry_kind {
 	 * may have been restored from a backup, and a watch from the old position would stay
 	 * silent. */
 	void (*relist)(void *state);
-	/* A whole answer, or a line of a stream. */
+	/* Parses a complete response, or one line of a watch. */
 	enum registry_outcome (*hear)(void *state, long status, struct span text, char *reterr);
-	/* Like hear(), for an answer with status 200 that is already parsed. */
+	/* Like parse(), for a response with status 200 that is already decoded. */
 	enum registry_outcome (*hear_json)(void *state, const json_t *answer, char *reterr);
-	/* Brings the book up to date after REGISTRY_CHANGED; NULL: hear() does. Writes `ret_error`
-	 * if the configuration does not match the registry's data. Errors: -ENOMEM. */
+	/* Updates the entries after REGISTRY_CHANGED; NULL: parse() does. Writes `ret_error` if the
+	 * configuration does not match the registry's data. Errors: -ENOMEM. */
 	int (*fill)(void *state, char *ret_error);
-	/* Where the server of that number is: an URL without a slash at its end. */
+	/* Appends the URL of the server with this number, without a final slash. */
 	void (*server)(const struct discover_conf *conf, size_t number, struct buf *url);
 	struct registry_tls_conf (*tls)(const struct discover_conf *conf);
 	const char *header; /* sent with every request; NULL: none */
-	bool tells_unready; /* it fills registry_book.unready */
+	bool tells_unready; /* it fills registry_entries.unready */
 };
 
 /* For discover_kind.start and .stop. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * registry_entries: a table of lists. A registry says its keys in whatever order they change; the
- * pool gets them sorted, so that it sees a change only where there is one.
+ * registry_entries: a hash table of server lists. A registry reports keys in any order, so they are
+ * sorted on reading, and the pool sees only real changes.
  */
 #include "edge/discover/registry_entries.h"
 
@@ -11,7 +11,7 @@
 
 struct registry_page {
 	UT_hash_handle hh;
-	uint8_t *key; /* owned; the table's */
+	uint8_t *key; /* owned */
 	struct server_list list;
 	bool is_kept; /* until the next sweep */
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * server_list: one arena a list: a list is made and goes as a whole.
+ * server_list: copies and compares server lists. Each list has one arena.
  */
 #include "edge/discover/server_list.h"
 

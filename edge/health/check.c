@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * check: which kind it is.
+ * check: starts a health check of the configured type.
  */
 #include "edge/health/check.h"
 

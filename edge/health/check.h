@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * check: one question to one origin: is it well? There is a kind for each way to ask; all begin,
- * end and are taken back alike. The control thread's.
+ * check: one active health check of one origin, over HTTP, gRPC, TCP or TLS. Control thread only.
  */
 #pragma once
 
@@ -10,34 +9,32 @@
 #include "core/tls/tls.h"
 #include "edge/health/health_conf.h"
 
-/* What is the same for all checks of one origin; borrowed for each check's life. */
+/* Shared by all checks of one origin, and borrowed for each check's lifetime. */
 struct check_target {
 	struct loop *loop;
 	struct fetcher *fetcher;
 	const struct health_check_conf *conf;
-	struct status_set expect; /* of HTTP */
+	struct status_set expect; /* HTTP statuses that pass */
 	const char *server;       /* host:port as configured */
-	const char *server_name;  /* to ask for by SNI, and to verify */
-	struct addr addr;         /* who is asked */
-	bool proxy_header;        /* begin with a PROXY header */
-	bool http2;               /* without TLS, too: by prior knowledge */
-	/* TLS is spoken to the origin. The context says what fetch_request wants to hear by files.
-	 */
-	struct tls_context *tls; /* NULL: plain */
+	const char *server_name;  /* for SNI and verification */
+	struct addr addr;
+	bool proxy_header; /* send a PROXY protocol header */
+	bool http2;        /* without TLS: by prior knowledge */
+	/* TCP and TLS checks use the context. The HTTP client needs the same settings as files. */
+	struct tls_context *tls; /* NULL: no TLS */
 	const char *ca_file, *certificate_file, *key_file;
 	bool insecure;
-	int tls_version; /* as in struct fetch_request */
+	int tls_version; /* as in struct http_call_request */
 };
 
 enum { CHECK_REASON_BYTES = 96 };
 struct check_result {
 	bool passed;
-	const char *reason;          /* why not; "" when passed. For the callback's time */
-	int64_t certificate_until_s; /* the origin's; 0: none was seen */
+	const char *reason;          /* "" if it passed; valid during the callback */
+	int64_t certificate_until_s; /* expiry; 0: no certificate was seen */
 };
 typedef void (*check_fn)(const struct check_result *result, void *arg);
 
-/* One under way. */
 struct check {
 	const struct check_ops *ops;
 };
@@ -45,9 +42,9 @@ struct check_ops {
 	void (*cancel)(struct check *check);
 };
 
-/* fn runs once, in a later turn, unless cancelled; the check is gone by then. Errors: -ENOMEM, and
- * those of connecting that are ours: nothing is known of the origin. */
+/* Calls fn once, in a later turn, unless cancelled; the check is freed by then. Errors: -ENOMEM and
+ * local connect errors, which imply nothing about the origin. */
 int check_start(const struct check_target *target, check_fn fn, void *arg,
 		struct check **ret_check);
-/* Before its fn has run. NULL is fine. */
+/* Only before fn has run. Accepts NULL. */
 void check_cancel(struct check *check);

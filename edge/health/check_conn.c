@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * check_conn: a connection, plain or TLS; what is sent on it, and what must come. What comes is
- * looked through as it comes: the word may stand anywhere in its first bytes.
+ * check_conn: TCP and TLS health checks. The check connects, sends `send`, and passes as soon as
+ * `expect` appears anywhere in the first bytes of the reply.
  */
 #include <stdio.h>
 
@@ -22,8 +22,8 @@ struct check_conn {
 	const struct conn_check_conf *conf;
 	check_fn fn;
 	void *arg;
-	struct conn *conn;        /* owned; NULL: it could not even begin */
-	struct loop_task refused; /* says so */
+	struct conn *conn;        /* owned; NULL: connecting failed at once */
+	struct loop_task refused; /* reports that failure */
 	int refusal;
 	struct span unsent;
 	bool open;
@@ -62,16 +62,13 @@ static bool is_answered(const struct check_conn *check)
 	return !expect || memmem(check->got, check->n_got, expect, strlen(expect));
 }
 
-/* ---- the connection ----------------------------------------------------------------------------
- */
-
 static void on_writable(struct conn *conn, void *arg)
 {
 	struct check_conn *check = OBJ_CAST(struct check_conn, arg, CHECK_CONN_KIND);
 
 	while (check->unsent.len) {
 		struct iovec iov = { .iov_len = check->unsent.len };
-		/* As in chain_iov(): what is written from is not written to. */
+		/* As in chain_iov(): writev() does not modify the buffer. */
 		iov.iov_base =
 			(void *)(uintptr_t)check->unsent.at; // NOLINT(performance-no-int-to-ptr)
 		size_t n = 0;
@@ -157,9 +154,6 @@ static const struct conn_events events = {
 	.on_failed = on_failed,
 };
 
-/* ---- begin and end -----------------------------------------------------------------------------
- */
-
 static void conn_cancel(struct check *base)
 {
 	struct check_conn *check = CONTAINER_OF(base, struct check_conn, base);
@@ -186,7 +180,7 @@ static int connect_start(struct check_conn *check)
 	int r = conn_connect(target->loop, &to, &events, check, &check->conn);
 	if (r == -ENOMEM || r == -EMFILE || r == -ENFILE || r == -ENOBUFS)
 		return err_pass(r);
-	if (r < 0) { /* the network says at once that there is no way */
+	if (r < 0) { /* such as an unreachable network */
 		check->refusal = r;
 		loop_defer(target->loop, &check->refused);
 		return 0;

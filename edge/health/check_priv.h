@@ -18,7 +18,7 @@ int check_conn_start(const struct check_target *target, check_fn fn, void *arg,
  * ---------------------------------------------------
  */
 
-/* Does the answer pass? If not, `reason`, of CHECK_REASON_BYTES, says why. */
+/* Does the response pass? If not, writes `reason`, which has CHECK_REASON_BYTES. */
 typedef bool (*check_judge_fn)(const struct check_target *target,
 			       const struct fetch_response *response, char *reason);
 
@@ -28,7 +28,7 @@ struct check_question {
 	const struct check_header_conf *headers;
 	size_t n_headers;
 	struct span body;
-	const char *field; /* of the answer, for the judge */
+	const char *field; /* response header or trailer that `verify` needs */
 	bool http2;
 	check_judge_fn judge;
 };

@@ -55,7 +55,7 @@ static void fetch_check_cancel(struct check *base)
 
 static const struct check_ops ops = { .cancel = fetch_check_cancel };
 
-/* With TLS the URL's host is the name that is asked for and verified. */
+/* With TLS, the URL's host is the name for SNI and verification. */
 static void url_write(const struct check_target *target, const char *path, char *url, size_t len)
 {
 	if (target->tls && strchr(target->server_name, ':'))
@@ -79,7 +79,7 @@ static void host_write(struct buf *text, const char *host)
 		buf_printf(text, "Host: %s%c", host, '\0');
 }
 
-/* "Name: value", each with its NUL, in `text`; `headers` ends with NULL. False: too much. */
+/* Writes "Name: value" strings to `text`, and a NULL-terminated list of them. False: too long. */
 static bool headers_write(const struct check_target *target, const struct check_question *question,
 			  struct buf *text, const char **headers)
 {
@@ -127,7 +127,7 @@ static int request_start(struct check_fetch *check, const struct check_question 
 		.fresh_connection = true,
 		.certificate = target->tls && target->conf->certificate_warn_ms,
 		.http2 = question->http2,
-		/* Readers of version 2 read version 1 as well; libcurl writes no other. */
+		/* libcurl writes only version 1, which readers of version 2 accept. */
 		.proxy_header = target->proxy_header,
 	};
 

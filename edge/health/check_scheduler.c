@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * check_scheduler: a timer, a check of whatever kind, and the rule of rise_fall.c.
+ * check_scheduler: times the health checks, marks an origin up or down, and logs it.
  */
 #include "edge/health/check_scheduler.h"
 
@@ -12,7 +12,7 @@
 
 #define ORIGIN_PROBE_KIND OBJ_KIND('p', 'r', 'o', 'b')
 
-enum { SPREAD_MS = 1000 }; /* in which all first checks begin */
+enum { SPREAD_MS = 1000 }; /* all first checks start within this time */
 
 struct origin_probe {
 	uint32_t kind;
@@ -20,7 +20,7 @@ struct origin_probe {
 	char *server_name; /* owned */
 	struct health health;
 	struct loop_timer timer;
-	struct check *check; /* under way; NULL between checks */
+	struct check *check; /* NULL between checks */
 	mono_t begun_at, passed_at;
 	int64_t checked_s, took_us;
 	bool passed;
@@ -51,7 +51,7 @@ static void change_log(const struct origin_probe *probe)
 		LOG_INFO("origin.up", pool, server, addr);
 }
 
-/* Once for each certificate, and again for the next one. */
+/* Warns once for each certificate that is about to expire. */
 static void certificate_look(struct origin_probe *probe, int64_t until_s)
 {
 	int64_t warn_s = (conf_of(probe)->certificate_warn_ms + MS_PER_S - 1) / MS_PER_S;
@@ -110,7 +110,7 @@ static void on_timer(void *arg)
 	}
 	int r = check_start(&probe->setup.target, on_result, probe, &probe->check);
 	if (r < 0) {
-		/* Ours to blame, not the origin's: its state stays. */
+		/* A local error: the origin's state does not change. */
 		LOG_WARN("probe.failed", kv_str("server", probe->setup.target.server), kv_err(r));
 		schedule(probe, conf_of(probe)->interval_ms);
 	}

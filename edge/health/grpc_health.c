@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * grpc_health: see gRPC's "HTTP/2 protocol mapping" for the frame, protobuf's "Encoding" for what
- * is in it.
+ * grpc_health: follows gRPC's "HTTP/2 protocol mapping" and protobuf's "Encoding".
  */
 #include "edge/health/grpc_health.h"
 
@@ -17,7 +16,7 @@ void grpc_health_ask(const char *service, struct buf *out)
 	struct span name = span_str(service);
 	uint8_t length[] = { (uint8_t)(name.len | 0x80), (uint8_t)(name.len >> VARINT_BITS) };
 	size_t n_length = name.len < 0x80 ? 1 : 2;
-	size_t n = name.len ? 1 + n_length + name.len : 0; /* an empty field is none */
+	size_t n = name.len ? 1 + n_length + name.len : 0; /* an empty field is omitted */
 	const uint8_t frame[] = { 0, 0, 0, (uint8_t)(n >> 8), (uint8_t)n, TAG_SERVICE };
 
 	MUST(name.len <= GRPC_HEALTH_SERVICE_MAX);
@@ -43,7 +42,7 @@ static uint64_t varint_read(struct cursor *c)
 	return 0;
 }
 
-/* Returns the value of a varint; of another type nothing. */
+/* Returns the value of a varint. Skips any other type, and returns 0. */
 static uint64_t value_read(struct cursor *c, unsigned type)
 {
 	switch (type) {
@@ -58,7 +57,7 @@ static uint64_t value_read(struct cursor *c, unsigned type)
 	case WIRE_FIXED32:
 		cursor_skip(c, 4);
 		return 0;
-	default: /* groups, which nobody writes any more */
+	default: /* groups, which are obsolete */
 		c->failed = true;
 		return 0;
 	}

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * grpc_health: the two messages of grpc.health.v1.Health/Check, in the frame that gRPC puts around
- * a message. Each has one field, so they are written and read by hand; protobuf's own rules hold:
- * unknown fields are passed over, and of a field that comes twice the last one counts. Pure.
+ * grpc_health: encodes and decodes the messages of grpc.health.v1.Health/Check, with gRPC's
+ * framing. Each has one field, so no protobuf library is used. Unknown fields are skipped, and the
+ * last of repeated fields counts. The check itself is in check_http.c.
  */
 #pragma once
 
@@ -17,8 +17,8 @@ enum grpc_serving {
 
 enum { GRPC_HEALTH_SERVICE_MAX = 255 };
 
-/* HealthCheckRequest; `service` may be empty: the whole server. */
+/* Writes a HealthCheckRequest. An empty `service` means the whole server. */
 void grpc_health_ask(const char *service, struct buf *out);
-/* HealthCheckResponse. False: it is none, there is more than one, or it is compressed. A status
- * that was made up later is GRPC_SERVING_UNKNOWN. */
+/* Reads a HealthCheckResponse. False: it is invalid or compressed, or there are several. An unknown
+ * status becomes GRPC_SERVING_UNKNOWN. */
 bool grpc_health_read(struct span body, enum grpc_serving *ret_serving);

@@ -1,19 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * health_conf: what a configuration says of how the origins of a pool are checked.
- * edge/conf/conf_health.c binds it; what is here was checked. Borrowed from the configuration by
- * all that use it.
+ * health_conf: a pool's validated health check settings, borrowed from the configuration.
  */
 #pragma once
 
 #include "core/base/addr.h"
 
-/* Exactly one of the kinds is set. */
 struct check_header_conf {
 	const char *name, *value;
 };
 
-/* Of what a health check sends. */
 enum { CHECK_MAX_HEADERS = 64, CHECK_MAX_HEADER_BYTES = 16384, CHECK_MAX_PATH_BYTES = 8192 };
 
 struct http_check_conf {
@@ -24,7 +20,7 @@ struct http_check_conf {
 	size_t n_headers;
 	const char **expect; /* statuses that pass: "200", "200-299"; none: 200 to 399 */
 	size_t n_expect;
-	const char *body; /* what the answer's must hold; NULL: anything */
+	const char *body; /* text that the body must contain; NULL: any */
 };
 
 struct grpc_check_conf {
@@ -33,11 +29,11 @@ struct grpc_check_conf {
 	const char *host;    /* the authority; NULL: the origin's address as written */
 };
 
-/* Over plain TCP, or over TLS. */
+/* A TCP or TLS check. */
 struct conn_check_conf {
 	bool set;
 	const char *send;   /* NULL: nothing */
-	const char *expect; /* what must come; NULL: nothing need */
+	const char *expect; /* text that the reply must contain; NULL: no reply is needed */
 };
 
 struct health_check_conf {
@@ -45,11 +41,11 @@ struct health_check_conf {
 	struct http_check_conf http;
 	struct grpc_check_conf grpc;
 	struct conn_check_conf tcp, tls;
-	struct addr address; /* asked instead of the origin's; no length: none */
-	uint32_t port;       /* likewise; 0: none */
-	int64_t interval_ms, fast_interval_ms, down_interval_ms; /* the two last: 0: interval_ms */
+	struct addr address; /* checked instead of the origin's; length 0: none */
+	uint32_t port;       /* checked instead of the origin's; 0: none */
+	int64_t interval_ms, fast_interval_ms, down_interval_ms; /* last two: 0 means interval_ms */
 	int64_t timeout_ms;
 	uint32_t jitter_pct;
 	uint32_t rise, fall;
-	int64_t certificate_warn_ms; /* before it expires; 0: never */
+	int64_t certificate_warn_ms; /* before expiry; 0: never */
 };

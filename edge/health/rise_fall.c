@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rise_fall: counts what speaks against the present state; anything that speaks for it starts anew.
+ * rise_fall: counts the results that contradict the current state; any other resets the count.
  */
 #include "edge/health/rise_fall.h"
 

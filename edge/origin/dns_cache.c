@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * dns_cache: a line for each address of a view; read, they are a view again, such as the one
- * that a reload hands on. All addresses are written once one of them is a name's: who is not in
- * such a view counts as a newcomer.
+ * dns_cache: writes one entry per address of a view, and reads them back as a view. If any server
+ * has a host name, all addresses are written, because an origin missing from the view counts as
+ * new.
  */
 #include "edge/origin/dns_cache.h"
 
@@ -64,9 +64,6 @@ uint64_t origin_memory_stamp(const struct origin_view *view)
 	return any ? stamp : 0;
 }
 
-/* ---- writing -----------------------------------------------------------------------------------
- */
-
 static void pool_put(const struct origin_pool_fact *pool, bool with_health, json_t *addresses)
 {
 	char text[ADDR_TEXT_MAX];
@@ -92,10 +89,7 @@ int origin_memory_write(const struct origin_view *view, bool with_health, const 
 	return err_pass(state_file_save_json(&state_json_cache, path, root));
 }
 
-/* ---- reading -----------------------------------------------------------------------------------
- */
-
-/* Those of a pool stand together. */
+/* The entries of one pool are adjacent. */
 static size_t pool_lines(const struct lines *lines, size_t from)
 {
 	size_t n = 1;

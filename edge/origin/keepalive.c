@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * keepalive: connections to an origin between two requests. The one that served last is taken
- * first: its congestion window and our caches are warm, and those at the other end grow old and are
- * closed. An idle connection is watched: whatever comes on it, an end or bytes that nobody asked
- * for, makes it useless.
+ * keepalive: idle keep-alive connections to an origin. The most recently used one is reused first:
+ * its congestion window and the CPU caches are warm, and the others can time out. An idle
+ * connection is closed on EOF or on unexpected data.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -16,7 +15,7 @@ enum { MAX_PRIVATE_IDLE = 8 };
 /* Before the origin's own idle timeout; at most half of that timeout. */
 enum { IDLE_MARGIN_MS = 1000 };
 
-/* Takes it off its origin; the conn is the caller's. */
+/* Removes it from its origin. The caller owns the connection. */
 static struct conn *kept_remove(struct kept *kept)
 {
 	struct origin *origin = kept->origin;

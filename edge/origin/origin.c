@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin: a set is an array of counted origins; a new view makes a new array and carries over who
- * stays.
+ * origin: origins and their sets. An update builds a new array and reuses the origins that stay.
  */
 #include "edge/origin/origin.h"
 
@@ -149,7 +148,7 @@ static void http2_init(struct origin_shared *shared)
 	const struct origin_setup *setup = &shared->setup;
 	struct h2_limits limits = h2_limits_usual;
 
-	/* Origins are ours: what they do is no attack. */
+	/* Origins are trusted, so the flood limits are very high. */
 	limits.resets = limits.controls =
 		(struct h2_budget_conf){ .burst = ORIGIN_BUDGET, .per_s = ORIGIN_BUDGET };
 	limits.head.max_bytes = setup->limits.max_head_bytes;
@@ -200,7 +199,7 @@ void origin_set_free(struct origin_set *set)
 	OBJ_FREE(set);
 }
 
-/* Most stay, in their order: so it is mostly the one after the last that was found (*from). */
+/* Most origins keep their order, so the search starts after the previous match (*from). */
 static struct origin *origin_find(const struct origin_set *set, uint64_t id, size_t *from)
 {
 	for (size_t i = 0; i < set->n_origins; i++) {

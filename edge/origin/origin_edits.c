@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_edits: a short list, looked through: who changes hundreds of servers by hand has a
- * registry. The same keys read a request and a saved file; a word that was not said leaves what a
- * list says.
+ * origin_edits: a short array, searched linearly, because large fleets use service discovery. One
+ * key table parses requests and the saved file. An unset key keeps the listed value.
  */
 #include "edge/origin/origin_edits.h"
 
@@ -15,8 +14,8 @@
 enum { MAX_EDITS = 10000 };
 
 struct entry {
-	struct origin_edit edit;     /* its strings are these, owned: */
-	char *pool, *address, *zone; /* zone: NULL: none */
+	struct origin_edit edit;     /* its strings point to these, which are owned: */
+	char *pool, *address, *zone; /* zone may be NULL */
 };
 
 struct origin_edits {
@@ -25,14 +24,13 @@ struct origin_edits {
 	size_t n;
 };
 
-/* What a file of them says. */
 struct saved {
 	struct origin_edit *servers;
 	size_t n_servers;
 };
 
 /* clang-format off */
-/* As in `pools[].origins`; and was it said? */
+/* A key as in `pools[].origins`, which also records whether it was set. */
 #define EDIT_WORD(type_, field_, word_, ...) \
 	{ .name = #field_, .type = (type_), CONF_AT(struct origin_edit, field_), .set_offset = offsetof(struct origin_edit, says[word_]), .help = "", __VA_ARGS__ }
 static const struct conf_key edit_keys[] = {
@@ -58,9 +56,6 @@ static const struct conf_section saved_section = {
 	.name = "what was said by hand", .struct_size = sizeof(struct saved), .keys = saved_keys, .help = "",
 };
 /* clang-format on */
-
-/* ---- one ---------------------------------------------------------------------------------------
- */
 
 void origin_edit_apply(const struct origin_edit *edit, struct origin_conf *conf)
 {
@@ -106,8 +101,7 @@ int origin_edit_read(struct span text, struct conf **ret_conf, struct origin_edi
 	return 0;
 }
 
-/* ---- all ---------------------------------------------------------------------------------------
- */
+/* ---- the list ---- */
 
 int origin_edits_new(struct origin_edits **ret_edits)
 {
@@ -133,7 +127,7 @@ void origin_edits_free(struct origin_edits *edits)
 	OBJ_FREE(edits);
 }
 
-/* n: it is not there. */
+/* Returns edits->n if there is no such edit. */
 static size_t place_of(const struct origin_edits *edits, const char *pool, const char *address)
 {
 	size_t i = 0;
@@ -227,8 +221,7 @@ int origin_edits_put(struct origin_edits *edits, const struct origin_edit *edit)
 	return 0;
 }
 
-/* ---- in a file ---------------------------------------------------------------------------------
- */
+/* ---- the saved file ---- */
 
 static json_t *edit_json(const struct origin_edit *edit)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_http2: the connections of HTTP/2 that an origin has. One serves many requests at a time,
- * so while the first is being made the others wait for it and do not make their own.
+ * origin_http2: an origin's HTTP/2 connections. One connection serves many requests, so while the
+ * first is being opened, other requests wait for it instead of opening their own.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -103,7 +103,7 @@ void origin_http2_made(struct origin *origin, enum close_reason reason)
 
 	MUST(origin->http2_coming);
 	origin->http2_coming = false;
-	/* Who is told may wait again, for another: behind those. */
+	/* A callback may queue itself again, so only the current waiters are woken. */
 	TAILQ_FOREACH (wait, &origin->waiting, link)
 		n++;
 	for (; n && (wait = TAILQ_FIRST(&origin->waiting)); n--) {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_outcomes: relaxed atomics, for no other memory hangs on their values.
+ * origin_outcomes: failure streaks, half-open trials and mean latency. The atomics are relaxed,
+ * because no other memory depends on their values.
  *
- * `latency` is a count above SUM_BITS and a sum of logarithms below. A sum that runs over into the
- * count does no harm: between two readings it is the difference of the whole word that is taken
- * apart, and that is exact for up to 2^27 requests.
+ * `latency` holds a count above SUM_BITS and a sum of logarithms below. A carry into the count is
+ * harmless: the difference between two readings is split, which is exact up to 2^27 requests.
  */
 #include "edge/origin/origin_outcomes.h"
 
@@ -14,9 +14,9 @@ enum { SUM_BITS = 36, FRACTION_BITS = 4, FINE_BITS = 8 };
 
 enum trial {
 	TRIAL_NONE,
-	TRIAL_OPEN,  /* who comes first */
-	TRIAL_TAKEN, /* a request is under way */
-	TRIAL_ENDED, /* and the fault on top of it */
+	TRIAL_OPEN,  /* the next request claims it */
+	TRIAL_TAKEN, /* the request is in flight */
+	TRIAL_ENDED, /* plus the enum origin_result */
 };
 
 _Static_assert(sizeof(struct origin_record) == ORIGIN_RECORD_LINE, "a line of cache each");
@@ -27,9 +27,6 @@ enum origin_fault origin_fault_of(unsigned status)
 		return ORIGIN_FINE;
 	return status >= 502 && status <= 504 ? ORIGIN_GATEWAY_ERROR : ORIGIN_ERROR;
 }
-
-/* ---- rows --------------------------------------------------------------------------------------
- */
 
 static void row_longer(struct origin_record *record, enum origin_fault fault)
 {
@@ -72,9 +69,6 @@ void origin_record_forget_rows(struct origin_record *record)
 	}
 }
 
-/* ---- trials ------------------------------------------------------------------------------------
- */
-
 void origin_trial_open(struct origin_record *record)
 {
 	atomic_store_explicit(&record->trial, TRIAL_OPEN, memory_order_relaxed);
@@ -109,10 +103,7 @@ bool origin_trial_result(const struct origin_record *record, enum origin_fault *
 	return true;
 }
 
-/* ---- latency -----------------------------------------------------------------------------------
- */
-
-/* To the base of two, in sixteenths; straight lines between the powers. */
+/* log2 in sixteenths, interpolated linearly between powers of two. */
 static uint32_t log_of(uint32_t us)
 {
 	uint32_t power = 31 - (uint32_t)__builtin_clz(us | 1);

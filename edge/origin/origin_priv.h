@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_priv: what origin.c and keepalive.c share.
+ * origin_priv: what origin.c, keepalive.c and origin_http2.c share.
  */
 #pragma once
 
@@ -8,7 +8,7 @@
 
 #include "edge/origin/origin.h"
 
-/* An idle connection. Its struct goes back to a list of free ones, so keeping allocates nothing. */
+/* The struct is recycled through a free list, so keeping a connection allocates nothing. */
 struct kept {
 	LIST_ENTRY(kept) link;
 	struct origin *origin;
@@ -16,16 +16,15 @@ struct kept {
 };
 LIST_HEAD(kept_list, kept);
 
-/* A connection of HTTP/2. */
 struct origin_client {
 	LIST_ENTRY(origin_client) link;
 	struct origin *origin;
-	struct h2_client *client; /* owned until it says that it has closed */
+	struct h2_client *client; /* owned until its close callback */
 };
 LIST_HEAD(origin_client_list, origin_client);
 TAILQ_HEAD(origin_wait_queue, origin_wait);
 
-/* What a set and its origins share; the last of them frees it. */
+/* Shared by a set and its origins; the last of them frees it. */
 struct origin_shared {
 	uint32_t n_refs;
 	struct origin_setup setup;
@@ -42,21 +41,21 @@ struct origin {
 	struct addr addr;
 	struct origin_stats *stats; /* a reference */
 	char *host;                 /* owned; as configured; NULL in a private copy */
-	char *server_name;          /* owned; NULL with plain */
-	struct tls_resume *resume;  /* a reference; NULL with plain */
-	uint32_t round;             /* of its set in which it was listed last */
-	bool retired;               /* no set has it: nothing is kept any more */
+	char *server_name;          /* owned; NULL without TLS */
+	struct tls_resume *resume;  /* a reference; NULL without TLS */
+	uint32_t round;             /* the last update of its set that listed it */
+	bool retired;               /* it is in no set, and keeps no idle connections */
 	uint32_t n_kept;
-	uint32_t n_replaced; /* by origin_replace_kept(), in the second that ends at: */
+	uint32_t n_replaced; /* by origin_replace_idle(), in the second that ends at: */
 	mono_t replaced_until;
-	struct kept_list kept; /* hottest first */
+	struct kept_list kept; /* most recently used first */
 	struct origin_client_list clients;
 	struct origin_wait_queue waiting;
-	bool http2_known;  /* its last connection spoke it */
-	bool http2_coming; /* one is being made */
+	bool http2_known; /* its last connection used HTTP/2 */
+	bool http2_coming;
 };
 #define ORIGIN_KIND OBJ_KIND('o', 'r', 'i', 'g')
 
 void origin_close_kept(struct origin *origin);
-void origin_http2_retire(struct origin *origin); /* they end with their last request */
+void origin_http2_retire(struct origin *origin); /* connections close after their last request */
 void origin_http2_close(struct origin *origin);  /* at once */

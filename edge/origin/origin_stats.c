@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_stats: relaxed atomics, for no other memory hangs on their values; only the count of
- * references orders anything. The average and its time share one word, so that a sample is one
- * exchange: of two workers that bring one at the same moment, both count.
+ * origin_stats: the atomics are relaxed, because no other memory depends on their values; only the
+ * reference count orders anything. The latency average and its time share one word, so that a
+ * sample is one compare-and-swap and concurrent samples all count.
  */
 #include "edge/origin/origin_stats.h"
 
@@ -46,9 +46,6 @@ void origin_stats_unref(struct origin_stats *stats)
 		free(stats);
 }
 
-/* ---- requests in hand --------------------------------------------------------------------------
- */
-
 bool origin_stats_enter(struct origin_stats *stats, uint32_t max)
 {
 	uint32_t n = origin_stats_busy(stats);
@@ -57,7 +54,7 @@ bool origin_stats_enter(struct origin_stats *stats, uint32_t max)
 		atomic_fetch_add_explicit(&stats->n_busy, 1, memory_order_relaxed);
 		return true;
 	}
-	/* Never one too many for a moment: another worker would take that for full, and wait. */
+	/* The count must never overshoot: another worker would see a full origin, and wait. */
 	do {
 		if (n >= max)
 			return false;
@@ -73,20 +70,19 @@ void origin_stats_exit(struct origin_stats *stats)
 	MUST(n > 0);
 }
 
-/* ---- what came of them -------------------------------------------------------------------------
- */
+/* ---- latency and results ---- */
 
 static uint32_t ms_of(mono_t now)
 {
 	return (uint32_t)(now.ns / NS_PER_MS); /* wraps: only differences count */
 }
 
-/* After so long half is left, and so on; a straight line between the halves. */
+/* Exponential decay, interpolated linearly between half-lives. */
 static uint32_t decayed(uint32_t value, uint32_t age_ms)
 {
 	uint32_t halves = age_ms / HALF_LIFE_MS;
 
-	if (age_ms > INT32_MAX) /* another worker's turn began a little later than ours */
+	if (age_ms > INT32_MAX) /* another worker's clock reading is slightly newer */
 		return value;
 	if (halves >= 32)
 		return 0;
@@ -220,7 +216,7 @@ void origin_stats_sweep(struct origin_stats_table *table, mono_t now)
 	struct entry *entry, *next;
 
 	TABLE_FOREACH (table->entries, entry, next) {
-		/* With one reference it is ours, and only we give others. */
+		/* The only reference is the table's, and only this thread creates more. */
 		if (atomic_load_explicit(&entry->stats->n_refs, memory_order_acquire) == 1 &&
 		    mono_diff_ms(now, entry->asked_at) >= LINGER_MS)
 			entry_free(table, entry);

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_stats: what all workers of an edge know together of one origin: how many requests it has
- * in hand, how fast it answers, how often it fails. One cache line of atomics an origin, so that
- * limits and least connections hold for the whole edge and not for each worker.
+ * origin_stats: an origin's requests in flight, latency and failures, in one cache line of atomics
+ * that all workers share. Limits and least connections therefore apply to the whole edge.
  *
- * The control thread has the table, by the origin's id, and puts a line into each fact of an origin
- * view; so it outlives reloads, and an origin that leaves DNS and comes back. A line is counted: a
- * worker that still has a request there keeps it. All functions but the table's: any thread.
+ * The control thread owns the table, keyed by origin ID, and puts a reference into each origin_info
+ * of a view. The stats thus survive reloads, and an origin that leaves DNS and returns. A worker
+ * with a request in flight holds a reference. Any thread, except for the table's functions.
  */
 #pragma once
 
@@ -24,28 +23,27 @@ enum origin_drill { ORIGIN_DRILL_NONE, ORIGIN_DRILL_ERRORS, ORIGIN_DRILL_HANG };
 
 struct origin_stats {
 	/* Written by each request. */
-	_Alignas(ORIGIN_STATS_LINE) _Atomic uint32_t n_busy; /* requests in hand */
-	_Atomic uint32_t n_failed_in_a_row; /* no connection, no whole head, or 5xx */
+	_Alignas(ORIGIN_STATS_LINE) _Atomic uint32_t n_busy; /* requests in flight */
+	_Atomic uint32_t n_failed_in_a_row; /* no connection, incomplete head, or 5xx */
 	_Atomic uint64_t latency;           /* time of the last change, ms, and peak EWMA, us */
 	_Atomic uint64_t n_requests, n_failed;
-	/* Seldom written. */
-	_Atomic int64_t up_at_ns; /* since when it is up; 0: for ever, as far as we know; INT64_MAX:
-				   * it is down */
+	/* Rarely written. */
+	_Atomic int64_t up_at_ns; /* when it came up; 0: always was; INT64_MAX: down */
 	uint64_t id;
 	_Atomic uint32_t n_refs;
-	_Atomic uint32_t n_connections; /* open, or being made */
-	/* For pools with a circuit breaker alone. */
-	_Atomic uint32_t n_connecting, n_retries; /* in hand */
+	_Atomic uint32_t n_connections; /* open or connecting */
+	/* Only for pools with a circuit breaker. */
+	_Atomic uint32_t n_connecting, n_retries; /* in flight */
 	/* Written for pools that eject. */
 	struct origin_record record;
-	_Atomic bool plays_dead; /* for a drill: as if it refused; the control thread writes it */
-	_Atomic uint8_t drill;   /* enum origin_drill; likewise */
+	_Atomic bool plays_dead; /* a drill refuses connections; set by the control thread */
+	_Atomic uint8_t drill;   /* enum origin_drill; set by the control thread */
 };
 
-/* One reference, the caller's. NULL without memory. */
+/* The caller owns the reference. NULL: out of memory. */
 struct origin_stats *origin_stats_new(uint64_t id);
 struct origin_stats *origin_stats_ref(struct origin_stats *stats);
-void origin_stats_unref(struct origin_stats *stats); /* NULL is fine */
+void origin_stats_unref(struct origin_stats *stats); /* accepts NULL */
 
 static inline bool origin_stats_plays_dead(const struct origin_stats *stats)
 {
@@ -57,10 +55,7 @@ static inline enum origin_drill origin_stats_drill(const struct origin_stats *st
 	return atomic_load_explicit(&stats->drill, memory_order_relaxed);
 }
 
-/* ---- requests in hand --------------------------------------------------------------------------
- */
-
-/* One more, if that makes no more than max (0: no limit). False: nothing was changed. */
+/* Counts one more request in flight. False: that would exceed `max` (0: no limit). */
 bool origin_stats_enter(struct origin_stats *stats, uint32_t max);
 void origin_stats_exit(struct origin_stats *stats);
 static inline uint32_t origin_stats_busy(const struct origin_stats *stats)
@@ -68,28 +63,22 @@ static inline uint32_t origin_stats_busy(const struct origin_stats *stats)
 	return atomic_load_explicit(&stats->n_busy, memory_order_relaxed);
 }
 
-/* ---- what came of them -------------------------------------------------------------------------
- */
-
-/* How long an answer's head took. Peak EWMA: what is slower than the average counts at once, what
- * is faster counts by and by, and a bad memory halves every five seconds. */
+/* Records the time to a response head, as a peak EWMA: a sample above the average replaces it, and
+ * the excess over a lower sample halves every five seconds. */
 void origin_stats_latency(struct origin_stats *stats, uint32_t latency_us, mono_t now);
-/* 0: nothing is known. */
+/* 0: unknown. */
 uint32_t origin_stats_latency_us(const struct origin_stats *stats, mono_t now);
 void origin_stats_result(struct origin_stats *stats, bool failed);
-/* It is up, or is not; said again and again, it counts once. Who was down starts slowly. The
- * control thread alone. */
+/* Idempotent. A change from down to up begins slow start. Control thread only. */
 void origin_stats_up(struct origin_stats *stats, bool up, mono_t now);
 
-/* ---- the table: the control thread -------------------------------------------------------------
- */
+/* ---- the table: control thread only ---- */
 
 struct origin_stats_table;
 int origin_stats_table_new(struct origin_stats_table **ret_table); /* Errors: -ENOMEM */
-void origin_stats_table_free(struct origin_stats_table *table);    /* NULL is fine */
-/* The line of that origin, made if there is none: a reference, the caller's. NULL without memory.
- */
+void origin_stats_table_free(struct origin_stats_table *table);    /* accepts NULL */
+/* Finds or creates the origin's stats. The caller owns the reference. NULL: out of memory. */
 struct origin_stats *origin_stats_get(struct origin_stats_table *table, uint64_t id, mono_t now);
-/* Frees those that only the table has and nobody has asked for in ten minutes. */
+/* Frees the stats that only the table references and that were not looked up for ten minutes. */
 void origin_stats_sweep(struct origin_stats_table *table, mono_t now);
 size_t origin_stats_count(const struct origin_stats_table *table);

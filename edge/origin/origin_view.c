@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_view: one allocation and an arena; freed with its last reference, on whatever thread.
+ * origin_view: one allocation and an arena, freed by whichever thread drops the last reference.
  */
 #include "edge/origin/origin_view.h"
 
@@ -87,7 +87,7 @@ uint64_t origin_id(const char *pool, const char *server, const struct addr *addr
 
 uint64_t origin_pool_id(const char *pool)
 {
-	return hash_fixed(span_str(pool), UINT64_MAX); /* another seed than origins have */
+	return hash_fixed(span_str(pool), UINT64_MAX); /* a seed that origins do not use */
 }
 
 uint64_t origin_sticky(struct span secret, uint64_t id)
@@ -96,7 +96,7 @@ uint64_t origin_sticky(struct span secret, uint64_t id)
 	int r = crypto_hkdf_sha256(secret, SPAN_LIT("meridian sticky"), span_of(&id, sizeof(id)),
 				   (uint8_t *)&sticky, sizeof(sticky));
 
-	return r < 0 ? 0 : sticky; /* without one its clients do not stick */
+	return r < 0 ? 0 : sticky; /* without a value, its clients are not sticky */
 }
 
 void origin_share_add(struct origin_share *share, const struct origin_pool_fact *pool)
@@ -127,7 +127,7 @@ uint16_t origin_share_pct(const struct origin_share *share)
 	return (uint16_t)(share->weight_up * 100 / share->weight);
 }
 
-/* Else a service would be down for the moment until they are let back. */
+/* Otherwise the service would be down until an ejection ends. */
 static void last_resort(struct origin_pool_fact *pool)
 {
 	for (size_t i = 0; i < pool->n_origins; i++) {

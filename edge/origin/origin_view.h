@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_view: all origins of all pools and how they are, at one moment: the snapshot that the
- * control thread hands to the workers.
+ * origin_view: the snapshot of all origins and their health that the control thread sends to
+ * workers.
  */
 #pragma once
 
@@ -13,77 +13,76 @@
 
 /* One address of one server. */
 struct origin_fact {
-	uint64_t id;        /* the same for the same pool, server and address, for ever */
-	const char *server; /* host:port as configured or discovered; of the view */
+	uint64_t id;        /* a stable hash of the pool, server and address */
+	const char *server; /* host:port as configured or discovered; in the arena */
 	struct addr addr;
-	const char *by; /* who says so: "configuration", "operator", or a source's name; static */
+	const char *by; /* "configuration", "operator", or a source's name; static */
 	uint32_t weight, max_connections;
 	bool backup, far, draining;
-	uint64_t sticky; /* what a cookie says of it; 0: nothing */
+	uint64_t sticky; /* its value in a sticky cookie; 0: none */
 	enum origin_state state;
-	bool held; /* it has just come, its first check is under way, and others work */
+	bool held; /* new, and unused until its first check ends, because others work */
 	enum origin_standing standing;
-	const char *reason; /* why it is down; "" else; of the view */
-	struct origin_stats
-		*stats; /* a reference, the view's; NULL: each worker counts for itself */
+	const char *reason;         /* why it is down, otherwise ""; in the arena */
+	struct origin_stats *stats; /* the view's reference; NULL: each worker counts alone */
 };
 
 struct origin_pool_fact {
 	const char *name;
 	struct origin_fact *origins;
 	size_t n_origins;
-	uint32_t n_servers_unresolved; /* configured, and no address is known */
+	uint32_t n_servers_unresolved; /* listed, but no address is known */
 	uint32_t unresolved_weight;
-	struct origin_stats *stats; /* of the whole pool; otherwise as an origin's */
-	bool checked;               /* its origins' health is asked for: unknown means not yet */
-	bool panics;                /* so little of it is up that all are used */
+	struct origin_stats *stats; /* of the whole pool; owned like an origin's */
+	bool checked;               /* it has health checks, so "unknown" means "not checked yet" */
+	bool panics;                /* panic mode: so few origins are up that all are used */
 };
 
 struct origin_view {
 	struct snapshot snapshot;
-	struct arena arena; /* of all that is in it */
+	struct arena arena;
 	size_t n_pools;
 	const struct origin_pool_fact **by_name; /* NULL: not indexed */
 	struct origin_pool_fact *pools;          /* in the order of the configuration */
 };
 
-/* Empty, with one reference, the caller's. NULL without memory. */
+/* Returns an empty view; the caller owns the reference. NULL: out of memory. */
 struct origin_view *origin_view_new(size_t n_pools);
 static inline void origin_view_unref(struct origin_view *view)
 {
 	if (view)
 		snapshot_unref(&view->snapshot);
 }
-/* All its origins are there. When nobody is left but who is ejected, these are in; and when less
- * than so much of its weight is up, it panics. */
+/* Call it once the pool has all its origins. If no origin is left in rotation, it cancels the
+ * ejections. If less than panic_below_pct of the weight is up, it sets panic mode. */
 void origin_pool_complete(struct origin_pool_fact *pool, uint32_t panic_below_pct);
 /* Makes origin_view_pool() a binary search. Call it once all pools have their names. */
 void origin_view_index(struct origin_view *view);
 const struct origin_pool_fact *origin_view_pool(const struct origin_view *view, const char *name);
 uint64_t origin_id(const char *pool, const char *server, const struct addr *addr);
-uint64_t origin_pool_id(const char *pool); /* of the line that counts for all of it */
-/* What a cookie says of an origin: who has not the secret learns nothing from it, and cannot name
- * another. 0: it could not be made. */
+uint64_t origin_pool_id(const char *pool); /* the key of the pool's origin_stats */
+/* An origin's sticky cookie value. Without the secret, a client learns nothing from it and cannot
+ * forge another. 0: it could not be derived. */
 uint64_t origin_sticky(struct span secret, uint64_t id);
 
-/* Does it count as up? Who is on trial does: if it did not, no client might come who tries it. */
+/* Does it count as up? A half-open origin does, or no client might arrive to test it. */
 static inline bool origin_usable(const struct origin_fact *fact)
 {
 	return fact->state != ORIGIN_DOWN && !fact->held && fact->standing != ORIGIN_EJECTED;
 }
-/* May any request go there? */
+/* May it receive ordinary requests? */
 static inline bool origin_is_in(const struct origin_fact *fact)
 {
 	return fact->state != ORIGIN_DOWN && !fact->held && fact->standing == ORIGIN_IN;
 }
 
-/* How much of some pools' capacity works. */
+/* The healthy share of one or more pools. */
 struct origin_share {
 	uint32_t n_origins, n_up;
-	uint32_t n_pending; /* will be checked, and were not yet */
+	uint32_t n_pending; /* waiting for their first check */
 	uint64_t weight, weight_up;
 };
-/* A pool without anybody counts as one that is missing; who is held takes nothing away. */
+/* An empty pool counts as one origin that is down. A held origin is not counted. */
 void origin_share_add(struct origin_share *share, const struct origin_pool_fact *pool);
 /* 0 to 100, rounded down; 100 for no origins at all. */
 uint16_t origin_share_pct(const struct origin_share *share);

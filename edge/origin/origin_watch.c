@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_watch: the pools of a configuration, each watched by itself, and the view of them all.
- * What an earlier watch knew is taken over, so that a reload neither forgets who is there and who
- * is down, nor waits for DNS.
+ * origin_watch: owns the watched pools and builds the view. A new watch inherits the previous one's
+ * state, so that a reload neither forgets servers and their health, nor waits for DNS.
  */
 #include "edge/origin/origin_watch.h"
 
@@ -23,9 +22,6 @@ static void on_task(void *arg)
 		watched_pool_settle(&watch->pools[i]);
 	watch->setup.on_change(watch->setup.arg);
 }
-
-/* ---- birth and death ---------------------------------------------------------------------------
- */
 
 static int watch_start(struct origin_watch *watch)
 {
@@ -100,11 +96,10 @@ static uint64_t sticky_of(const struct server *server, const struct endpoint *en
 			 : 0;
 }
 
-/* What the facts of a pool share. */
 struct pool_view {
 	struct origin_view *view;
 	struct origin_pool_fact *fact;
-	bool works; /* one of its servers does */
+	bool works; /* one of its servers works */
 };
 
 static int fact_fill(const struct pool_view *to, struct origin_fact *fact,
@@ -142,7 +137,7 @@ static int server_fill(const struct pool_view *to, const struct server *server)
 	struct origin_pool_fact *pool = to->fact;
 	int r = 0;
 
-	/* Who has just come, and is asked for, is missed by nobody while others work. */
+	/* A new server whose name is still being resolved is not missed while others work. */
 	if (server->n_endpoints == 0 && (resolve_answered(server->resolve) || !to->works)) {
 		pool->n_servers_unresolved++;
 		pool->unresolved_weight += server->conf.weight;
@@ -200,8 +195,7 @@ int origin_watch_view(const struct origin_watch *watch, struct origin_view **ret
 	return 0;
 }
 
-/* ---- what else is asked ------------------------------------------------------------------------
- */
+/* ---- queries ---- */
 
 static const struct endpoint *server_endpoint(const struct server *server, uint64_t id)
 {
@@ -253,7 +247,7 @@ static struct watched_pool *pool_of(const struct origin_watch *watch, const char
 
 void origin_watch_edited(struct origin_watch *watch, const char *pool)
 {
-	watched_pool_renew(pool_of(watch, pool)); /* who could not be made was logged */
+	watched_pool_renew(pool_of(watch, pool)); /* failures are logged */
 	watch_change(watch);
 }
 

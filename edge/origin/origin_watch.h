@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_watch: keeps an eye on all origins of a configuration: hears who they are, resolves their
- * names and checks their health. One an edge, on the control thread; workers hear of it by views.
+ * origin_watch: discovers the origins of all pools, resolves their names and checks their health.
+ * An edge has one watch, on the control thread. Workers receive the results as views.
  */
 #pragma once
 
@@ -15,43 +15,40 @@ struct origin_watch;
 
 struct origin_watch_setup {
 	struct loop *loop;
-	const struct pool_conf *pools; /* borrowed for the watch's life */
+	const struct pool_conf *pools; /* borrowed for the watch's lifetime */
 	size_t n_pools;
-	struct tls_context *const *pool_tls; /* of each; borrowed likewise. NULL: all are plain */
+	struct tls_context *const *pool_tls; /* per pool; borrowed too. NULL: no TLS */
 	struct resolver_conf resolver;
 	int64_t max_ttl_ms;
-	struct origin_stats_table *stats; /* borrowed for the watch's life, as are these: */
-	const struct origin_edits *edits; /* what the operator says; NULL: nothing */
-	const char *zone;                 /* ours; NULL: none */
+	struct origin_stats_table *stats; /* borrowed for the watch's lifetime, as are these: */
+	const struct origin_edits *edits; /* may be NULL */
+	const char *zone;                 /* this edge's; NULL: none */
 	bool is_upgrade;                  /* the first watch of a process that replaces another */
-	const char *state_folder;         /* for what shall outlast the process; NULL: none */
+	const char *state_folder;         /* NULL: nothing is saved */
 	struct errands *readers;
-	struct span secret;               /* of the process: for pools that have none */
-	const struct origin_view *before; /* what an earlier watch knew; NULL: nothing. Borrowed for
-					   * the watch's life */
-	const struct origin_watch *elder; /* the one that this one follows, for what it has
-					   * discovered; NULL: none. Borrowed for the call */
-	/* Something has changed: take a new view. At most once a turn. */
+	struct span secret; /* the process's sticky secret, for pools that have none */
+	/* the previous view, borrowed for the watch's lifetime; may be NULL */
+	const struct origin_view *before;
+	/* passes on its discovered lists; borrowed for the call; may be NULL */
+	const struct origin_watch *elder;
+	/* A new view is needed. Called at most once per turn. */
 	void (*on_change)(void *arg);
 	void *arg;
 };
 
 int origin_watch_new(const struct origin_watch_setup *setup, struct origin_watch **ret_watch);
-void origin_watch_free(struct origin_watch *watch); /* NULL is fine */
-/* As it is now. The reference is the caller's. Errors: -ENOMEM. */
+void origin_watch_free(struct origin_watch *watch); /* accepts NULL */
+/* Builds the current view. The caller owns the reference. Errors: -ENOMEM. */
 int origin_watch_view(const struct origin_watch *watch, struct origin_view **ret_view);
-/* What the checks of that origin have said so far; its strings are for this turn. False: it has
- * none.
- */
+/* The origin's health check results; the strings are valid this turn. False: it has no checks. */
 bool origin_watch_report(struct origin_watch *watch, uint64_t id,
 			 struct origin_probe_report *ret_report);
-/* The operator has said something of that pool's servers. */
+/* Call it after the operator has edited the pool's servers. */
 void origin_watch_edited(struct origin_watch *watch, const char *pool);
-/* Who says that this is a server of the pool: "configuration", "operator", or a source's name.
- * NULL: it is none. */
+/* Returns "configuration", "operator", or a source's name. NULL: the server is not in the pool. */
 const char *origin_watch_lister(const struct origin_watch *watch, const char *pool,
 				const char *address);
-/* Whoever tells of more servers for pool i; NULL: nobody does. */
+/* NULL: pool i has no service discovery. */
 const struct discover *origin_watch_discover(const struct origin_watch *watch, size_t i);
-/* Has each name and each source been answered once, be it with a failure? */
+/* Has every name and source answered or failed at least once? */
 bool origin_watch_answered(const struct origin_watch *watch);

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_watch_pool: who the servers of a pool are: those of the configuration, those that a source
- * has told of, and what the operator says of both. A new list keeps whom it names, with addresses,
- * health and counts. A server that it no longer names leaves at once, unless its source allows an
- * overlap (discover_overlap()) and no listed server works yet. The overlap is bounded, because the
- * address may be given to another application.
+ * origin_watch_pool: merges a pool's configured servers, discovered servers and operator edits. A
+ * server that stays listed keeps its addresses, health and counters. Any other leaves at once,
+ * unless its source allows an overlap (discover_overlap()) and no listed server works yet. The
+ * overlap is bounded, because the address may be given to another application.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -50,9 +49,6 @@ bool watched_pool_answered(const struct watched_pool *pool)
 	}
 	return !pool->discover || discover_answered(pool->discover);
 }
-
-/* ---- lists -------------------------------------------------------------------------------------
- */
 
 static void origin_log(const char *event, const struct server *server)
 {
@@ -105,8 +101,7 @@ static const struct origin_edit *edit_of(const struct watched_pool *pool, const 
 	return edits ? origin_edits_find(edits, pool->conf->name, address) : NULL;
 }
 
-/* Adds it to the pool's servers, which have room. An address that comes again counts once.
- * `by`: who lists it; NULL: the operator. */
+/* Appends to pool->servers, which has space. Skips duplicates. `listed_by` NULL: the operator. */
 static int server_put(struct watched_pool *pool, const struct origin_conf *conf, const char *by)
 {
 	struct server *server = server_find(pool, conf->address);
@@ -133,7 +128,7 @@ static int server_put(struct watched_pool *pool, const struct origin_conf *conf,
 	return 0;
 }
 
-/* Who of them could not be made was logged. The first error. */
+/* Logs each failure, and returns the first. */
 static int servers_put(struct watched_pool *pool, const struct origin_conf *confs, size_t n,
 		       const char *by)
 {
@@ -146,7 +141,6 @@ static int servers_put(struct watched_pool *pool, const struct origin_conf *conf
 	return err_pass(r);
 }
 
-/* Those who are there because the operator says so. */
 static void added_put(struct watched_pool *pool)
 {
 	const struct origin_edits *edits = pool->watch->setup.edits;
@@ -159,7 +153,7 @@ static void added_put(struct watched_pool *pool)
 	}
 }
 
-/* By hand: it was added so, and is no more, or whoever lists it is overruled. */
+/* Has the operator removed it, or withdrawn the edit that added it? */
 static bool is_removed(const struct server *server)
 {
 	const struct origin_edit *edit = edit_of(server->pool, server->conf.address);
@@ -167,7 +161,7 @@ static bool is_removed(const struct server *server)
 	return server->by_hand || (edit && edit->removed);
 }
 
-/* Those whom this list no longer has. Whom the operator removes is gone at once. */
+/* Handles the servers that are no longer listed. One that the operator removed goes at once. */
 static void leaving_put(struct watched_pool *pool)
 {
 	struct server *server, *next;
@@ -259,10 +253,7 @@ static void on_discover_change(void *arg)
 	watch_change(pool->watch);
 }
 
-/* ---- birth and death ---------------------------------------------------------------------------
- */
-
-/* What the watch before us had heard of a pool of that name. */
+/* The previous watch's discovered list for the pool of this name. */
 static const struct origin_conf *known_before(const struct watched_pool *pool, size_t *ret_n)
 {
 	const struct origin_watch *elder = pool->watch->setup.elder;

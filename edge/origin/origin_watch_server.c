@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_watch_server: one server: a resolve for its name, and for each address a probe, if the
- * pool has a health check.
+ * origin_watch_server: resolves one server's name, and starts health checks for each address.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/origin/origin_watch_priv.h"
 
-/* ---- what an earlier watch knew ----------------------------------------------------------------
- */
+/* ---- state from the previous view ---- */
 
 static const struct origin_fact *fact_before(const struct server *server, uint64_t id)
 {
@@ -38,8 +36,7 @@ static void addrs_before(const struct server *server, struct buf *addrs)
 	}
 }
 
-/* ---- addresses come and go ---------------------------------------------------------------------
- */
+/* ---- addresses ---- */
 
 static struct tls_context *pool_tls(const struct watched_pool *pool)
 {
@@ -99,7 +96,7 @@ static int endpoint_check(const struct server *server, struct endpoint *endpoint
 	return err_pass(origin_probe_start(&setup, &endpoint->probe));
 }
 
-/* It joins others that are at work already: it may have to start slowly, as one that was down. */
+/* Marks it as having been down, so that slow start applies when it joins a running pool. */
 static void endpoint_joins(const struct server *server, struct endpoint *endpoint)
 {
 	const struct origin_watch_setup *setup = &server->pool->watch->setup;
@@ -126,7 +123,7 @@ static int endpoint_begin(const struct server *server, const struct addr *addr,
 	return err_pass(endpoint_check(server, ret_endpoint));
 }
 
-/* The endpoint of that address, taken out of the server. */
+/* Moves the endpoint with this address out of the server. */
 static bool endpoint_take(struct server *server, const struct addr *addr,
 			  struct endpoint *ret_endpoint)
 {
@@ -149,7 +146,7 @@ static void endpoints_stop(struct server *server)
 	server->n_endpoints = 0;
 }
 
-/* Keeps who is still there with its probe, stops who has gone, begins with who is new. */
+/* Keeps the endpoints that remain, stops those that are gone, and starts the new ones. */
 static int endpoints_renew(struct server *server)
 {
 	size_t n;
@@ -175,7 +172,7 @@ static void on_resolve_change(void *arg)
 {
 	struct server *server = OBJ_CAST(struct server, arg, SERVER_KIND);
 
-	/* Without memory for a probe its origin is used unchecked. */
+	/* If memory for a health check runs out, the origin is used unchecked. */
 	endpoints_renew(server);
 	watch_change(server->pool->watch);
 }

@@ -1,35 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * outlier_conf: what a configuration says of origins that fail those who use them.
- * edge/conf/conf_outliers.c binds it; what is here was checked. Borrowed from the configuration by
- * all that use it.
+ * outlier_conf: a pool's validated outlier detection settings, borrowed from the configuration.
  */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* An origin stands out when it is above the floor and so many times above the pool's median. */
+/* An outlier is above the floor, and `factor` times above the pool's median. */
 struct outlier_rate_conf {
 	bool set;
 	uint32_t factor, above_pct;
-	uint32_t min_requests; /* of an origin, in a window: with fewer it is not compared */
+	uint32_t min_requests; /* per origin and window; with fewer it is not compared */
 };
 struct outlier_latency_conf {
 	bool set;
 	uint32_t factor;
 	int64_t above_ms;
-	uint32_t min_requests; /* likewise */
+	uint32_t min_requests; /* as in struct outlier_rate_conf */
 };
 
 struct outliers_conf {
 	bool set;
-	/* Requests in a row; 0: any number. */
+	/* 0: no limit. */
 	uint32_t consecutive_5xx, consecutive_gateway_errors, consecutive_unanswered;
 	struct outlier_rate_conf failure_rate;
 	struct outlier_latency_conf latency;
 	int64_t window_ms;
 	int64_t ejection_time_ms, max_ejection_time_ms;
-	uint32_t max_ejected_pct; /* of a pool's origins; one always may be */
+	uint32_t max_ejected_pct; /* of a pool's origins; one may always be ejected */
 	bool return_on_check;
 };

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * pool_conf: what a configuration says of one pool and its origins. edge/edge_conf.c binds it; what
- * is here was checked. Borrowed from the configuration by all that use it.
+ * pool_conf: the validated settings of one pool, borrowed from the configuration.
  */
 #pragma once
 
@@ -12,8 +11,8 @@
 enum pool_protocol {
 	POOL_HTTP1,
 	POOL_HTTP2, /* over TLS by ALPN, else by prior knowledge */
-	POOL_AUTO,  /* what the origin chooses by ALPN; without TLS HTTP/1.1 */
-	POOL_TCP,   /* no HTTP: for connections that pass as they are */
+	POOL_AUTO,  /* chosen by ALPN; HTTP/1.1 without TLS */
+	POOL_TCP,   /* no HTTP: connections are passed through */
 };
 
 struct pool_tls_conf {
@@ -21,7 +20,7 @@ struct pool_tls_conf {
 	const char *ca;          /* file; NULL: the system's */
 	const char *server_name; /* NULL: the origin's host */
 	bool verify;
-	const char *certificate, *key; /* ours, if they ask; key NULL: it stands beside it */
+	const char *certificate, *key; /* client's; key NULL: in the certificate's file */
 	int min_version, max_version;  /* 0x0303, 0x0304 */
 };
 
@@ -36,21 +35,20 @@ enum same_site { SAME_SITE_LAX, SAME_SITE_STRICT, SAME_SITE_NONE };
 struct pool_sticky_conf {
 	bool set;
 	const char *cookie, *path;
-	int64_t ttl_ms; /* 0: of the browser's session */
+	int64_t ttl_ms; /* 0: a session cookie */
 	bool secure, http_only;
 	int same_site;      /* enum same_site */
 	const char *secret; /* NULL: the process's */
 };
 
-/* For requests that find every origin with as many in hand as it may. */
+/* For requests that find every origin at max_connections. */
 struct pool_queue_conf {
-	uint32_t max; /* 0: none waits */
+	uint32_t max; /* 0: no queue */
 	int64_t timeout_ms;
 };
 
-/* What a failed request is sent to another origin for. */
 struct pool_retry_conf {
-	const char **on; /* words of edge/fetch/retry.h, and statuses; none: the usual ones */
+	const char **on; /* conditions (edge/fetch/retry.h) and statuses; none: the defaults */
 	size_t n_on;
 	const char **methods; /* none: the idempotent ones */
 	size_t n_methods;
@@ -60,14 +58,13 @@ struct pool_retry_conf {
 	uint32_t budget_floor;
 };
 
-/* When a second origin is asked beside the first. */
 struct pool_hedge_conf {
 	bool set;
 	uint32_t percentile;
 	int64_t min_delay_ms;
 };
 
-/* Limits of one origin, over all workers; 0: none. */
+/* Limits of one origin, across all workers; 0: none. */
 struct pool_breaker_conf {
 	bool set;
 	uint32_t connections, connecting, requests, retries;
@@ -82,28 +79,27 @@ struct pool_conf {
 	uint32_t zone_min_up; /* percent */
 	struct origin_conf *origins;
 	size_t n_origins;
-	struct discover_conf discover; /* where to hear of more */
+	struct discover_conf discover;
 	int64_t connect_timeout_ms, send_timeout_ms, first_byte_timeout_ms, read_timeout_ms;
 	struct pool_queue_conf queue;
 	uint32_t retries; /* at other origins */
 	struct pool_retry_conf retry;
 	struct pool_hedge_conf hedge;
 	struct pool_breaker_conf breaker;
-	uint32_t max_idle_connections; /* to one origin, of one worker */
+	uint32_t max_idle_connections; /* per origin and worker */
 	int64_t idle_timeout_ms;
 	int protocol;       /* enum pool_protocol */
 	int proxy_protocol; /* enum proxy_version */
 	bool accept_invalid_responses;
 	struct pool_tls_conf tls;
 	struct health_check_conf health_check;
-	/* Passive health: what requests tell. */
-	uint32_t max_fails; /* within fail_timeout_ms; 0: any number */
+	/* Passive health checks. */
+	uint32_t max_fails; /* within fail_timeout_ms; 0: no limit */
 	int64_t fail_timeout_ms;
 	struct outliers_conf outliers;
-	uint32_t panic_below_pct; /* with less of it up all are used; 0: never */
+	uint32_t panic_below_pct; /* below this healthy share, all origins are used; 0: never */
 };
 
-/* Is anybody of it ever ejected? */
 static inline bool pool_ejects(const struct pool_conf *pool)
 {
 	const struct outliers_conf *by = &pool->outliers;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * resolve: a question, a timer, and the set of addresses. Servers rotate their answers, so the
- * addresses are sorted before they are compared.
+ * resolve: name servers rotate their answers, so addresses are sorted before they are compared.
  */
 #include "edge/origin/resolve.h"
 
