@@ -164,12 +164,6 @@ static int pair_put(struct registry_book *book, const json_t *pair, bool is_gone
 	return err_pass(server_put(book, key, value));
 }
 
-static enum registry_outcome wrong(char *reterr, const char *reason)
-{
-	snprintf(reterr, REGISTRY_TEXT, "%s", reason);
-	return REGISTRY_WRONG;
-}
-
 static enum registry_outcome list_hear(struct etcd_state *state, const json_t *answer, char *reterr)
 {
 	const json_t *header = json_object_get(answer, "header");
@@ -177,14 +171,14 @@ static enum registry_outcome list_hear(struct etcd_state *state, const json_t *a
 	size_t i;
 
 	if (!number_of(header, "revision"))
-		return wrong(reterr, "the etcd response has no revision");
+		return registry_error(reterr, "the etcd response has no revision");
 	json_array_foreach(json_object_get(answer, "kvs"), i, pair)
 	{
 		uint8_t key_bytes[KEY_BYTES];
 		struct span key;
 		if (pair_put(state->book, pair, false) < 0) {
 			registry_book_clear(state->book);
-			return wrong(reterr, "out of memory");
+			return registry_error(reterr, "out of memory");
 		}
 		/* Also a key with an invalid value: it keeps its previous server. */
 		if (bytes_of(pair, "key", key_bytes, sizeof(key_bytes), &key))
@@ -214,7 +208,7 @@ static enum registry_outcome events_hear(struct etcd_state *state, const json_t 
 	{
 		const json_t *pair = json_object_get(event, "kv");
 		if (pair_put(state->book, pair, is_delete(event)) < 0)
-			return wrong(reterr, "out of memory");
+			return registry_error(reterr, "out of memory");
 	}
 	return REGISTRY_CHANGED;
 }
@@ -229,7 +223,7 @@ static enum registry_outcome watch_hear(struct etcd_state *state, const json_t *
 		       : json_object_get(json_object_get(line, "error"), "message"));
 
 	if (error && error[0] && !number_of(result, "compact_revision"))
-		return wrong(reterr, error); /* such as "no leader" */
+		return registry_error(reterr, error); /* such as "no leader" */
 	if (!json_is_object(result) || json_is_true(json_object_get(result, "canceled")))
 		return REGISTRY_LOST;
 	if (revision && revision < state->revision)
@@ -256,7 +250,7 @@ static enum registry_outcome token_hear(struct etcd_state *state, const json_t *
 
 	/* The token goes into a request header. */
 	if (!token || strlen(token) >= sizeof(state->token) || strpbrk(token, "\r\n"))
-		return wrong(reterr, "etcd returned no token for this user");
+		return registry_error(reterr, "etcd returned no token for this user");
 	snprintf(state->token, sizeof(state->token), "%s", token);
 	state->phase = ETCD_LIST;
 	return REGISTRY_HEARD;
@@ -284,5 +278,50 @@ enum registry_outcome etcd_hear(void *arg, long status, struct span text, char *
 
 	if (status != 200)
 		return refusal_hear(status, answer, reterr);
-	return answer ? etcd_hear_json(arg, answer, reterr) : wrong(reterr, error);
+	return answer ? etcd_hear_json(arg, answer, reterr) : registry_error(reterr, error);
 }
+
+/* ---- the discovery source -------------------------------------------------------------------- */
+
+static void etcd_server_url(const struct discover_conf *conf, size_t number, struct buf *url)
+{
+	buf_add_str(url, conf->etcd.endpoints[number % conf->etcd.n_endpoints]);
+}
+
+static struct registry_tls_conf etcd_tls_conf(const struct discover_conf *conf)
+{
+	return conf->etcd.tls;
+}
+
+static const struct registry_kind etcd_kind = {
+	.state_bytes = sizeof(struct etcd_state),
+	.init = etcd_init,
+	.ask = etcd_ask,
+	.relist = etcd_relist,
+	.hear = etcd_hear,
+	.hear_json = etcd_hear_json,
+	.server = etcd_server_url,
+	.tls = etcd_tls_conf,
+	/* Without it, a member that is cut off from the others keeps a watch open and silent. */
+	.header = "Grpc-Metadata-Hasleader: true",
+};
+
+static int etcd_start(struct discover *discover, const struct discover_setup *setup,
+		      void **ret_source)
+{
+	return registry_start(&etcd_kind, discover, setup, ret_source);
+}
+
+static bool etcd_is_set(const struct discover_conf *conf)
+{
+	return conf->etcd.set;
+}
+
+const struct discover_kind discover_etcd = {
+	.name = "etcd",
+	.overlap = DISCOVER_OVERLAP_NONE,
+	.distrusts_saved = true,
+	.is_set = etcd_is_set,
+	.start = etcd_start,
+	.stop = registry_stop,
+};

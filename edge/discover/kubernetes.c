@@ -5,6 +5,8 @@
  */
 #include "edge/discover/kubernetes.h"
 
+#include <stdlib.h>
+
 #include "core/base/error.h"
 #include "core/base/json.h"
 #include "core/base/small_file.h"
@@ -375,12 +377,6 @@ static bool version_take(struct kubernetes_state *state, const json_t *object)
 	return true;
 }
 
-static enum registry_outcome wrong(char *reterr, const char *reason)
-{
-	snprintf(reterr, REGISTRY_TEXT, "%s", reason);
-	return REGISTRY_WRONG;
-}
-
 static const char *remedy_for(const struct kubernetes_state *state, long code)
 {
 	if (code != 401 && code != 403)
@@ -412,14 +408,14 @@ static enum registry_outcome list_hear(struct kubernetes_state *state, const jso
 	size_t i;
 
 	if (!version_take(state, list))
-		return wrong(reterr, "the EndpointSlice list has no resourceVersion");
+		return registry_error(reterr, "the EndpointSlice list has no resourceVersion");
 	json_decref(state->slices);
 	state->slices = json_object();
 	state->has_had_ipv4 = false;
 	json_array_foreach(json_object_get(list, "items"), i, slice)
 	{
 		if (!slice_put(state, slice))
-			return wrong(reterr, "out of memory");
+			return registry_error(reterr, "out of memory");
 	}
 	state->watches = true;
 	return REGISTRY_CHANGED;
@@ -432,7 +428,7 @@ static enum registry_outcome event_hear(struct kubernetes_state *state, const js
 	const char *type = json_string_value(json_object_get(event, "type"));
 
 	if (!type || !json_is_object(object))
-		return wrong(reterr, "a watch event has no type");
+		return registry_error(reterr, "a watch event has no type");
 	if (strcmp(type, "ERROR") == 0)
 		return refusal_hear(state,
 				    (long)json_integer_value(json_object_get(object, "code")),
@@ -442,7 +438,7 @@ static enum registry_outcome event_hear(struct kubernetes_state *state, const js
 	if (strcmp(type, "DELETED") == 0)
 		json_object_del(state->slices, meta_of(object, "name"));
 	else if (!slice_put(state, object))
-		return wrong(reterr, "out of memory");
+		return registry_error(reterr, "out of memory");
 	return REGISTRY_CHANGED;
 }
 
@@ -462,5 +458,66 @@ enum registry_outcome kubernetes_hear(void *arg, long status, struct span text, 
 
 	if (status != 200)
 		return refusal_hear(state, status, answer, reterr);
-	return answer ? kubernetes_hear_json(state, answer, reterr) : wrong(reterr, error);
+	return answer ? kubernetes_hear_json(state, answer, reterr) : registry_error(reterr, error);
 }
+
+/* ---- the discovery source -------------------------------------------------------------------- */
+
+static void kubernetes_server_url(const struct discover_conf *conf, size_t number, struct buf *url)
+{
+	const char *host = getenv("KUBERNETES_SERVICE_HOST");
+	const char *port = getenv("KUBERNETES_SERVICE_PORT");
+	bool is_v6 = host && strchr(host, ':');
+
+	(void)number;
+	if (conf->kubernetes.server)
+		buf_add_str(url, conf->kubernetes.server);
+	else
+		buf_printf(url, "https://%s%s%s:%s", is_v6 ? "[" : "",
+			   host ? host : "kubernetes.default.svc", is_v6 ? "]" : "",
+			   port ? port : "443");
+}
+
+static struct registry_tls_conf kubernetes_tls_conf(const struct discover_conf *conf)
+{
+	struct registry_tls_conf tls = conf->kubernetes.tls;
+
+	if (!conf->kubernetes.server && !tls.ca)
+		tls.ca = "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt";
+	return tls;
+}
+
+static const struct registry_kind kubernetes_kind = {
+	.state_bytes = sizeof(struct kubernetes_state),
+	.init = kubernetes_init,
+	.fini = kubernetes_fini,
+	.resume = kubernetes_resume,
+	.ask = kubernetes_ask,
+	.relist = kubernetes_relist,
+	.hear = kubernetes_hear,
+	.hear_json = kubernetes_hear_json,
+	.fill = kubernetes_fill,
+	.server = kubernetes_server_url,
+	.tls = kubernetes_tls_conf,
+	.tells_unready = true,
+};
+
+static int kubernetes_start(struct discover *discover, const struct discover_setup *setup,
+			    void **ret_source)
+{
+	return registry_start(&kubernetes_kind, discover, setup, ret_source);
+}
+
+static bool kubernetes_is_set(const struct discover_conf *conf)
+{
+	return conf->kubernetes.set;
+}
+
+const struct discover_kind discover_kubernetes = {
+	.name = "kubernetes",
+	.overlap = DISCOVER_OVERLAP_NONE,
+	.distrusts_saved = true,
+	.is_set = kubernetes_is_set,
+	.start = kubernetes_start,
+	.stop = registry_stop,
+};

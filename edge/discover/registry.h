@@ -27,6 +27,12 @@ enum registry_outcome {
 };
 enum { REGISTRY_TEXT = 400 };
 
+static inline enum registry_outcome registry_error(char *reterr, const char *reason)
+{
+	snprintf(reterr, REGISTRY_TEXT, "%s", reason);
+	return REGISTRY_WRONG;
+}
+
 struct registry_kind {
 	size_t state_bytes;
 	/* `state` is zeroed. */

@@ -5,7 +5,6 @@
 #include "edge/health/check.h"
 
 #include "core/base/error.h"
-#include "edge/health/check_priv.h"
 
 int check_start(const struct check_target *target, check_fn fn, void *arg, struct check **ret_check)
 {

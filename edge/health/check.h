@@ -48,3 +48,11 @@ int check_start(const struct check_target *target, check_fn fn, void *arg,
 		struct check **ret_check);
 /* Only before fn has run. Accepts NULL. */
 void check_cancel(struct check *check);
+
+/* For check_start(). check_conn_start() does TCP and TLS. */
+int check_http_start(const struct check_target *target, check_fn fn, void *arg,
+		     struct check **ret_check);
+int check_grpc_start(const struct check_target *target, check_fn fn, void *arg,
+		     struct check **ret_check);
+int check_conn_start(const struct check_target *target, check_fn fn, void *arg,
+		     struct check **ret_check);

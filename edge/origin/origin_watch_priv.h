@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_watch_priv: what origin_watch.c, origin_watch_pool.c and origin_watch_server.c share.
+ * origin_watch_priv: what origin_watch.c and origin_watch_pool.c share.
  */
 #pragma once
 
@@ -63,22 +63,7 @@ struct origin_watch {
 
 /* Schedules the on_change callback. */
 void watch_change(struct origin_watch *watch);
-
-/* ---- origin_watch_server.c ---------------------------------------------------------------------
- */
-
-/* `conf` is copied. Errors: -ENOMEM, -EINVAL (no host:port). */
-int server_new(struct watched_pool *pool, const struct origin_conf *conf,
-	       struct server **ret_server);
-void server_free(struct server *server); /* accepts NULL */
-/* Changes the settings, but not the address. Errors: -ENOMEM (nothing changed). */
-int server_set_conf(struct server *server, const struct origin_conf *conf);
-/* Can it replace leaving servers? It needs a weight, and an address that is up or unchecked. */
-bool server_works(const struct server *server);
 struct origin_probe_report endpoint_report(const struct endpoint *endpoint);
-
-/* ---- origin_watch_pool.c -----------------------------------------------------------------------
- */
 
 /* Errors: -ENOMEM, -EINVAL (a configured server is no host:port). Close the pool even then. */
 int watched_pool_open(struct origin_watch *watch, const struct pool_conf *conf,
@@ -93,5 +78,3 @@ const struct server *watched_pool_server(const struct watched_pool *pool, const 
 /* Is server_works() true of any of its servers? */
 bool watched_pool_works(const struct watched_pool *pool);
 bool watched_pool_answered(const struct watched_pool *pool);
-/* The pool in the previous view, until this pool is running; otherwise NULL. */
-const struct origin_pool_fact *watched_pool_before(const struct watched_pool *pool);
