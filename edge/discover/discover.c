@@ -49,8 +49,7 @@ static const struct discover_kind *kind_of(const struct discover_conf *conf)
 	UNREACHABLE(); /* validation requires one source */
 }
 
-/* ---- the saved list ----------------------------------------------------------------------------
- */
+/* ---- the saved list ---- */
 
 struct list_write {
 	struct state_write write;
@@ -272,8 +271,6 @@ void discover_tell_answer(struct discover *discover, const struct discover_answe
 		n = MIN(n, (size_t)DISCOVER_MAX_SERVERS);
 	tell(discover, answer, all ? all : answer->servers, n);
 }
-
-/* ---- start and stop ---- */
 
 int discover_start(const struct discover_setup *setup, struct discover **ret_discover)
 {

@@ -61,8 +61,6 @@ static void files_fini(struct files *files)
 	*files = (struct files){ .n = 0 };
 }
 
-/* ---- listing the files ---- */
-
 /* Skips the temporary files of editors and of atomic renames. */
 static int is_list(const struct dirent *file)
 {
@@ -334,8 +332,6 @@ static bool on_look(void *arg)
 	files_fini(&files);
 	return news == FILE_NEWS_UNSTEADY;
 }
-
-/* ---- start and stop ---- */
 
 static void file_stop(void *arg)
 {

@@ -33,7 +33,6 @@ struct discover_answer {
 	const char *error; /* reported, although the list is applied; "": none */
 };
 void discover_tell_answer(struct discover *discover, const struct discover_answer *answer);
-/* Reports a failed query or an invalid response. The last list stays. Each reason is logged once.
- */
+/* Reports a failed query or an invalid response, logged once per reason. The last list stays. */
 __attribute__((format(printf, 2, 3))) void discover_fail(struct discover *discover, const char *fmt,
 							 ...);

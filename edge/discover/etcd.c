@@ -281,7 +281,7 @@ enum registry_outcome etcd_hear(void *arg, long status, struct span text, char *
 	return answer ? etcd_hear_json(arg, answer, reterr) : registry_error(reterr, error);
 }
 
-/* ---- the discovery source -------------------------------------------------------------------- */
+/* ---- the discovery source ---- */
 
 static void etcd_server_url(const struct discover_conf *conf, size_t number, struct buf *url)
 {

@@ -98,8 +98,7 @@ void kubernetes_relist(void *arg)
 	state->watches = false;
 }
 
-/* ---- one slice ---------------------------------------------------------------------------------
- */
+/* ---- one slice ---- */
 
 static const char *text_of(const json_t *object, const char *key)
 {
@@ -193,8 +192,7 @@ static int endpoints_put(const json_t *slice, unsigned port,
 	return err_pass(registry_book_put(book, span_str(meta_of(slice, "name")), servers, n));
 }
 
-/* ---- all slices: the address family and the port -----------------------------------------------
- */
+/* ---- all slices: the address family and the port ---- */
 
 static bool has_endpoints(const json_t *slice)
 {
@@ -206,9 +204,8 @@ static bool has_type(const json_t *slice, const char *address_type)
 	return strcmp(text_of(slice, "addressType"), address_type) == 0;
 }
 
-/* A dual-stack Service lists each pod once per family. Returns the family to leave out, or NULL.
- * The IPv6 slice may be updated after the IPv4 one, so an emptied IPv4 slice is no reason to
- * switch. */
+/* A dual-stack Service lists each pod once per family. Returns the family to omit, or NULL. The
+ * IPv6 slice may lag the IPv4 one, so an emptied IPv4 slice is no reason to switch. */
 static const char *unused_type(struct kubernetes_state *state)
 {
 	bool has_ipv4 = false;
@@ -461,7 +458,7 @@ enum registry_outcome kubernetes_hear(void *arg, long status, struct span text, 
 	return answer ? kubernetes_hear_json(state, answer, reterr) : registry_error(reterr, error);
 }
 
-/* ---- the discovery source -------------------------------------------------------------------- */
+/* ---- the discovery source ---- */
 
 static void kubernetes_server_url(const struct discover_conf *conf, size_t number, struct buf *url)
 {

@@ -75,8 +75,6 @@ static void watch_confirm(struct registry *registry)
 	tell(registry);
 }
 
-/* ---- the next request ---- */
-
 /* Lists again after a delay. Half of it is random, so that many edges do not return together. */
 static void ask_later(struct registry *registry)
 {
@@ -312,8 +310,6 @@ static void on_timer(void *arg)
 	else if (!registry->watch_works)
 		watch_confirm(registry);
 }
-
-/* ---- start and stop ---- */
 
 int registry_start(const struct registry_kind *kind, struct discover *discover,
 		   const struct discover_setup *setup, void **ret_source)

@@ -41,9 +41,8 @@ struct registry_kind {
 	/* After a reload or an upgrade: one of the servers in use. May be NULL. */
 	void (*resume)(void *state, const struct origin_conf *server);
 	void (*ask)(void *state, struct registry_ask *ask);
-	/* After a failure or the end of a watch: the next request lists everything. The registry
-	 * may have been restored from a backup, and a watch from the old position would stay
-	 * silent. */
+	/* After a failure or the end of a watch: the next request lists everything. If the registry
+	 * was restored from a backup, a watch from the old position would stay silent. */
 	void (*relist)(void *state);
 	/* Parses a complete response, or one line of a watch. */
 	enum registry_outcome (*hear)(void *state, long status, struct span text, char *reterr);

@@ -10,8 +10,7 @@ struct registry_page;
 struct registry_book {
 	struct registry_page *pages; /* hash table */
 	size_t n_servers;
-	/* Servers that exist but are not ready. Borrowed; NULL: not tracked. Removing and clearing
-	 * apply to it too. */
+	/* Unready servers, which remove and clear affect too. Borrowed; NULL: not tracked. */
 	struct registry_book *unready;
 };
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * dns_cache: writes one entry per address of a view, and reads them back as a view. If any server
- * has a host name, all addresses are written, because an origin missing from the view counts as
- * new.
+ * has a host name, all addresses are written, because an origin that is missing counts as new.
  */
 #include "edge/origin/dns_cache.h"
 

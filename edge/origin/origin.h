@@ -35,8 +35,7 @@ struct origin_setup {
 int origin_set_new(const struct origin_setup *setup, struct origin_set **ret_set);
 /* Closes idle connections. Origins live on until their last reference is dropped. Accepts NULL. */
 void origin_set_free(struct origin_set *set);
-/* Replaces the origins, in order. Those that stay keep their connections. Errors: -ENOMEM (no
- * change). */
+/* Sets the origins, in order. Those that stay keep their connections. -ENOMEM changes nothing. */
 int origin_set_update(struct origin_set *set, const struct origin_fact *facts, size_t n_facts);
 size_t origin_set_count(const struct origin_set *set);
 struct origin *origin_set_at(const struct origin_set *set, size_t i); /* borrowed */
@@ -51,8 +50,7 @@ uint64_t origin_own_id(const struct origin *origin);
 struct origin_stats *origin_own_stats(const struct origin *origin); /* borrowed */
 const struct addr *origin_addr(const struct origin *origin);
 bool origin_is_tls(const struct origin *origin);
-/* Closes its idle connections, and the others when their requests end. A fetch may still hold it.
- */
+/* Closes idle connections now, and the others when their requests end. A fetch may hold it. */
 void origin_retire(struct origin *origin);
 
 /* A private copy has the origin's address, settings and counters, but connections of its own, which
@@ -67,12 +65,10 @@ void origin_private_inherit(struct origin *copy, struct origin *older);
 
 /* Returns the most recently used idle connection, or NULL. The caller owns it. */
 struct conn *origin_take_kept(struct origin *origin);
-/* Connects, with the connect timeout as deadline. `preamble` may be empty. Errors: as
- * conn_connect(). */
+/* The deadline is the connect timeout. `preamble` may be empty. Errors: as conn_connect(). */
 int origin_connect(struct origin *origin, struct span preamble, const struct conn_events *events,
 		   void *arg, struct conn **ret_conn);
-/* For requester_setup.keep: takes `conn`, and keeps it for reuse or closes it if enough are idle.
- */
+/* For requester_setup.keep: takes `conn`, and keeps it idle, or closes it if enough are. */
 void origin_keep(struct conn *conn, void *origin);
 /* Like origin_keep(), but closes it at `until` if that is before the pool's idle timeout. */
 void origin_keep_until(struct conn *conn, struct origin *origin, mono_t until);

@@ -101,8 +101,6 @@ int origin_edit_read(struct span text, struct conf **ret_conf, struct origin_edi
 	return 0;
 }
 
-/* ---- the list ---- */
-
 int origin_edits_new(struct origin_edits **ret_edits)
 {
 	*ret_edits = OBJ_NEW(struct origin_edits, EDITS_KIND);
@@ -220,8 +218,6 @@ int origin_edits_put(struct origin_edits *edits, const struct origin_edit *edit)
 	edits->entries[edits->n++] = entry;
 	return 0;
 }
-
-/* ---- the saved file ---- */
 
 static json_t *edit_json(const struct origin_edit *edit)
 {

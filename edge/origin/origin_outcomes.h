@@ -39,19 +39,16 @@ struct origin_record {
 	enum origin_standing standing; /* control thread only; workers get it from views */
 };
 
-/* ---- workers -----------------------------------------------------------------------------------
- */
+/* ---- workers ---- */
 
 void origin_record_result(struct origin_record *record, enum origin_fault fault);
 void origin_record_latency(struct origin_record *record, uint32_t latency_us);
-/* True: the caller's request is the trial. The caller must end the trial, or release it if the
- * request was inconclusive. */
+/* True: the caller's request is the trial. The caller ends it, or releases it if inconclusive. */
 bool origin_trial_take(struct origin_record *record);
 void origin_trial_end(struct origin_record *record, enum origin_fault fault);
 void origin_trial_give_back(struct origin_record *record);
 
-/* ---- the control thread ------------------------------------------------------------------------
- */
+/* ---- the control thread ---- */
 
 /* Running totals, except for `longest`. */
 struct origin_counts {

@@ -70,8 +70,6 @@ void origin_stats_exit(struct origin_stats *stats)
 	MUST(n > 0);
 }
 
-/* ---- latency and results ---- */
-
 static uint32_t ms_of(mono_t now)
 {
 	return (uint32_t)(now.ns / NS_PER_MS); /* wraps: only differences count */
@@ -138,8 +136,7 @@ void origin_stats_up(struct origin_stats *stats, bool up, mono_t now)
 		atomic_store_explicit(&stats->up_at_ns, now.ns, memory_order_relaxed);
 }
 
-/* ---- the table ---------------------------------------------------------------------------------
- */
+/* ---- the table ---- */
 
 struct entry {
 	UT_hash_handle hh;

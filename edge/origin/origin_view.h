@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_view: the snapshot of all origins and their health that the control thread sends to
- * workers.
+ * origin_view: the control thread's snapshot of all origins and their health, for the workers.
  */
 #pragma once
 

@@ -73,9 +73,6 @@ void origin_watch_free(struct origin_watch *watch)
 	OBJ_FREE(watch);
 }
 
-/* ---- the view ----------------------------------------------------------------------------------
- */
-
 static const char *view_str(struct origin_view *view, const char *s)
 {
 	return arena_copy_str(&view->arena, span_str(s));
@@ -194,8 +191,6 @@ int origin_watch_view(const struct origin_watch *watch, struct origin_view **ret
 	*ret_view = view;
 	return 0;
 }
-
-/* ---- queries ---- */
 
 static const struct endpoint *server_endpoint(const struct server *server, uint64_t id)
 {

@@ -14,7 +14,7 @@
 
 enum { OVERLAP_MAX_MS = 30000 };
 
-/* ---- state from the previous view ---- */
+/* ---- one server ---- */
 
 /* The pool in the previous view, until this pool is running; otherwise NULL. */
 static const struct origin_pool_fact *watched_pool_before(const struct watched_pool *pool)
@@ -51,8 +51,6 @@ static void addrs_before(const struct server *server, struct buf *addrs)
 			buf_add(addrs, span_of(&pool->origins[i].addr, sizeof(struct addr)));
 	}
 }
-
-/* ---- addresses ---- */
 
 static struct tls_context *pool_tls(const struct watched_pool *pool)
 {
@@ -219,9 +217,6 @@ static bool all_endpoints_fail(void *arg)
 	return true;
 }
 
-/* ---- the server --------------------------------------------------------------------------------
- */
-
 static int resolve_begin(struct server *server)
 {
 	const struct origin_watch *watch = server->pool->watch;
@@ -312,7 +307,7 @@ static bool server_works(const struct server *server)
 	return false;
 }
 
-/* ---- the pool -------------------------------------------------------------------------------- */
+/* ---- the pool ---- */
 
 const struct server *watched_pool_server(const struct watched_pool *pool, const char *address)
 {
