@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * accept_encoding: what was said is gathered first, for a star speaks of all that no element of any
- * line has named.
+ * accept_encoding: all lines are parsed first, because "*" applies to codings that no line lists.
  */
 #include "edge/http/accept_encoding.h"
 
@@ -16,7 +15,7 @@ static const struct span names[N_NAMES] = {
 		[STAR] = { (const uint8_t *)"*", 1 },
 };
 
-/* Its number; N_NAMES: not known here. */
+/* Returns N_NAMES for an unknown name. */
 static size_t name_lookup(struct span name)
 {
 	size_t i = 0;
@@ -28,7 +27,7 @@ static size_t name_lookup(struct span name)
 	return i;
 }
 
-/* qvalue (RFC 9110 12.4.2): "0" to "1" with at most three digits behind the point. */
+/* qvalue (RFC 9110 12.4.2): "0" to "1" with at most three decimals. */
 static bool qvalue_read(struct span text, uint16_t *ret_permille)
 {
 	unsigned permille = 0, weight = Q_MAX;
@@ -47,7 +46,7 @@ static bool qvalue_read(struct span text, uint16_t *ret_permille)
 	return permille <= Q_MAX;
 }
 
-/* What stands behind the name's ';'. */
+/* `text` is what follows the ';'. */
 static bool weight_read(struct span text, uint16_t *ret_permille)
 {
 	struct span q = span_trim(text);

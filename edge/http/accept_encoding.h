@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * accept_encoding: which content codings a client takes (RFC 9110 12.5.3), and one short text for
- * all the ways to say the same, so that a response is not stored once for each of them. Pure.
+ * accept_encoding: parses Accept-Encoding (RFC 9110 12.5.3) and normalizes it, so that the cache
+ * stores one response for all equivalent spellings. Pure.
  */
 #pragma once
 
 #include "edge/http/message.h"
 
-/* Those that are known here, in the order of the text. */
+/* The known codings, in the order of the normalized text. */
 /* clang-format off */
 #define HTTP_CODINGS(X) \
 	X(BR,       "br") \
@@ -26,24 +26,21 @@ enum http_coding {
 #define HTTP_CODINGS_ALL        (HTTP_CODING_BIT(HTTP_N_CODINGS) - 1)
 
 struct accept_encoding {
-	bool said;      /* the field was there; else any coding may come, and identity alone is sure
-			 * to be understood */
+	bool said;      /* without the header any coding is allowed, but only identity is safe */
 	unsigned takes; /* HTTP_CODING_BIT() of each with a q above 0 */
-	uint16_t q_permille[HTTP_N_CODINGS]; /* identity that nobody named: 1, so that it is taken
-					      * after all that was */
+	uint16_t q_permille[HTTP_N_CODINGS]; /* unlisted identity gets 1, to rank last */
 };
 
-/* All lines of the field. An element that is malformed is passed over; of a coding that comes twice
- * the lesser q counts. */
+/* Reads all lines of the header. Skips malformed elements; a repeated coding gets its lower q. */
 void accept_encoding_read(const struct http_head *request, struct accept_encoding *ret_accept);
 
-/* The one of `among` that the client likes best, of equals the first. IDENTITY: it likes that
- * better, or has said nothing. */
+/* Returns the client's preferred coding in `among`; the first wins a tie. Returns IDENTITY if the
+ * client prefers that, or sent no Accept-Encoding. */
 enum http_coding accept_encoding_choose(const struct http_head *request,
 					const enum http_coding *among, size_t n);
 
 enum { ACCEPT_ENCODING_TEXT_BYTES = 40 };
-/* "br,gzip", "gzip", "": those of `among` that are taken, and ",identity;q=0" where it is refused.
- * Is itself a value of the field that means the same. Into `text`, NUL-terminated. */
+/* Writes an equivalent header value, NUL-terminated, such as "br,gzip" or "": the accepted codings
+ * of `among`, then "identity;q=0" if identity is refused. */
 struct span accept_encoding_text(const struct accept_encoding *accept, unsigned among,
 				 char text[ACCEPT_ENCODING_TEXT_BYTES]);

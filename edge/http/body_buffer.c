@@ -34,7 +34,7 @@ void body_buffer_fini(struct body_buffer *buffer)
 	chain_clear(&buffer->front);
 }
 
-/* A block with room at the end of the list. NULL: none is to be had. */
+/* Returns a last block that has free space, or NULL if none can be allocated. */
 static struct block *room_make(struct body_buffer *buffer)
 {
 	struct body_buffer_piece *last = STAILQ_LAST(&buffer->pieces, body_buffer_piece, link);
@@ -53,7 +53,7 @@ static struct block *room_make(struct body_buffer *buffer)
 	return piece->block;
 }
 
-/* Puts as much of `bytes` behind the last as one block takes. False: there is none. */
+/* Appends as much of `bytes` as fits in one block. Returns false if no block is available. */
 static bool put(struct body_buffer *buffer, struct span bytes, size_t *ret_n)
 {
 	struct block *block = room_make(buffer);
@@ -109,7 +109,7 @@ void body_buffer_read(const struct body_buffer *buffer, uint8_t *ret_bytes)
 	}
 }
 
-/* The next piece that has bytes to give; NULL: none has. */
+/* Returns the next piece with unread bytes, or NULL. */
 static struct body_buffer_piece *piece_next(const struct body_buffer *buffer)
 {
 	struct body_buffer_piece *piece = buffer->now;

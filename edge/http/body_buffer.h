@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * body_buffer: a request's body, held in blocks of the slab: until it is whole, or for as long as
- * it may have to be sent again. Bytes are copied: a client that sends them one by one holds no more
- * blocks than they fill. The worker's thread.
+ * body_buffer: buffers a request body in slab blocks, until it is complete or while a retry may
+ * need it. Bytes are copied, so a client that sends them one by one holds no more blocks than they
+ * fill. Worker thread only.
  */
 #pragma once
 
@@ -17,29 +17,29 @@ struct body_buffer {
 	struct slab *slab; /* borrowed */
 	uint64_t max_bytes, n_bytes;
 	struct body_buffer_list pieces;
-	bool keeps;                    /* what was given out stays, for body_buffer_rewind() */
-	struct body_buffer_piece *now; /* of which some was given out, and stays; NULL: the first */
-	uint32_t n_given;              /* of its bytes */
-	struct chain front;            /* what is being given out */
+	bool keeps;                    /* retain read bytes for body_buffer_rewind() */
+	struct body_buffer_piece *now; /* last retained piece that was read; NULL: none */
+	uint32_t n_given;              /* bytes read from `current` */
+	struct chain front;            /* the bytes being read */
 };
 
 void body_buffer_init(struct body_buffer *buffer, struct slab *slab, uint64_t max_bytes);
 void body_buffer_fini(struct body_buffer *buffer);
 
 enum body_buffer_outcome { BODY_BUFFER_OK = 0, BODY_BUFFER_FULL = 1 };
-/* Copies all of `body` and empties it; not when FULL. Errors: -ENOMEM. */
+/* Copies all of `body` and empties it, unless the result is FULL. Errors: -ENOMEM. */
 int body_buffer_take(struct body_buffer *buffer, struct chain *body);
-/* Copies all n_bytes, which stay, before any was given out. */
+/* Copies out all n_bytes without consuming them. Call it before any body_buffer_next(). */
 void body_buffer_read(const struct body_buffer *buffer, uint8_t *ret_bytes);
-/* The same into another buffer, behind what it has. As body_buffer_take(). */
+/* Appends the contents of `from`. Returns the same results as body_buffer_append(). */
 int body_buffer_copy(struct body_buffer *buffer, const struct body_buffer *from);
-/* The next bytes, to be moved out of it; call again when it is empty. *ret_last: there are none
- * behind these. */
+/* Returns the next bytes, for the caller to move out; call again when the chain is empty.
+ * *ret_last: no buffered bytes follow these. */
 struct chain *body_buffer_give(struct body_buffer *buffer, bool *ret_last);
-/* Is there nothing to give out now? */
+/* Returns true if no unread bytes are buffered. */
 bool body_buffer_is_dry(const struct body_buffer *buffer);
 
-/* With `keeps`: all of it is given out once more. */
+/* Restarts reading at the first byte. Requires `retain`. */
 void body_buffer_rewind(struct body_buffer *buffer);
-/* It keeps no more; what was given out goes. */
+/* Clears `retain` and frees the bytes that were already read. */
 void body_buffer_let_go(struct body_buffer *buffer);

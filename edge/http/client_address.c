@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * client_address: hops are read from the right, and no further than the first that is not trusted:
- * what stands left of it, anyone may have written.
+ * client_address: hops are read from the right, up to the first untrusted one. Everything to its
+ * left may be forged.
  */
 #include "edge/http/client_address.h"
 
@@ -15,8 +15,8 @@ bool client_is_proxy(const struct client_conf *conf, const struct addr *addr)
 	return prefixes_have(conf->trusted, conf->n_trusted, addr);
 }
 
-/* "192.0.2.1", "192.0.2.1:80", "2001:db8::1", "::ffff:192.0.2.1", "[2001:db8::1]",
- * "[2001:db8::1]:80". One colon alone is that of a port. */
+/* Accepts "192.0.2.1", "192.0.2.1:80", "2001:db8::1", "::ffff:192.0.2.1", "[2001:db8::1]" and
+ * "[2001:db8::1]:80". A single colon introduces a port. */
 static bool hop_parse(struct span text, struct addr *ret_addr)
 {
 	size_t close = span_find(text, ']'), colon = span_find(text, ':');
@@ -29,8 +29,8 @@ static bool hop_parse(struct span text, struct addr *ret_addr)
 	return addr_parse_ip(text, ret_addr);
 }
 
-/* Cuts off the first pair of an element of Forwarded. A quoted value, which may be a Host of the
- * client's making, may hold anything. */
+/* Cuts the first pair off an element of Forwarded. A quoted value may contain any byte, because it
+ * may be a Host that the client chose. */
 static bool pair_cut(struct span *element, struct span *ret_pair)
 {
 	bool quoted = false;
@@ -74,9 +74,8 @@ static bool is_escaped(struct span text, size_t at)
 	return (at - from) & 1;
 }
 
-/* The last element of a list; what stands before it stays in *list. With `quotes` a comma between
- * two of them separates nothing. Read from the right, as the quotes of who wrote last are closed,
- * whatever stands left of them. */
+/* Cuts the last element off *list. With `quotes`, a quoted comma is no separator. Scanning from the
+ * right is safe because the last proxy's quotes are balanced, whatever precedes them. */
 static struct span last_cut(struct span *list, bool quotes)
 {
 	size_t from = list->len;
@@ -91,7 +90,7 @@ static struct span last_cut(struct span *list, bool quotes)
 	return last;
 }
 
-/* Looks through one field's value. True: the client was found, or no further hop counts. */
+/* Scans one header value. Returns true if the client was found or no further hop counts. */
 static bool hops_look(const struct client_conf *conf, enum http_name id, struct span list,
 		      struct addr *addr)
 {
@@ -101,7 +100,7 @@ static bool hops_look(const struct client_conf *conf, enum http_name id, struct 
 		if (id == HTTP_NAME_FORWARDED)
 			hop = forwarded_for(hop);
 		if (!hop_parse(hop, &next))
-			return true; /* "unknown", or no address: the one before stands */
+			return true; /* "unknown", or no address: keep the previous hop */
 		*addr = next;
 		if (!client_is_proxy(conf, &next))
 			return true;
@@ -131,7 +130,7 @@ static int behind_proxies(const struct client_conf *conf, const struct http_head
 	return 0;
 }
 
-/* What others wrote goes into logs and headers: letters, digits and a few marks. */
+/* A received ID goes into logs and headers, so only letters, digits and a few marks are allowed. */
 static bool id_is_sound(struct span id)
 {
 	if (id.len == 0 || id.len > MAX_ID_BYTES)

@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conditional_range: of a 200 alone; other statuses have no parts.
+ * conditional_range: only a 200 response is subject to selection.
  */
 #include "edge/http/conditional_range.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-/* ---- heads without a body ----------------------------------------------------------------------
- */
-
-/* Of what is not sent nothing is to be said (RFC 9110 15.4.5). */
+/* Removes the headers that describe a body that is not sent (RFC 9110 15.4.5). */
 static void content_forget(struct http_head *head, bool all)
 {
 	uint16_t n = 0;
@@ -48,9 +45,6 @@ static int unsatisfiable(const struct selection_setup *setup, struct http_head *
 	return err_pass(http_head_add(head, HTTP_NAME_CONTENT_RANGE, value));
 }
 
-/* ---- parts -------------------------------------------------------------------------------------
- */
-
 static void head_partial(struct http_head *head, uint64_t length)
 {
 	head->status = 206;
@@ -80,7 +74,7 @@ static int many_parts(const struct selection_setup *setup, struct http_head *hea
 	struct selected_parts *parts = ARENA_NEW(setup->arena, struct selected_parts);
 
 	if (!parts)
-		return 0; /* the whole will do */
+		return 0; /* fall back to the full response */
 	parts->ranges = *ranges;
 	if (multipart_compose(ranges, type ? type->value : SPAN_NONE, head->body_length, setup->rng,
 			      setup->arena, &parts->text) < 0)
@@ -114,9 +108,6 @@ static int range_select(const struct selection_setup *setup, struct http_head *h
 	}
 	UNREACHABLE();
 }
-
-/* ---- both --------------------------------------------------------------------------------------
- */
 
 bool selection_is_asked(const struct http_head *request)
 {

@@ -1,24 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conditional_range: how much of a representation answers a request: conditions first, then ranges
- * (RFC 9110 13.2.2). The head of the whole becomes that of what is sent; whoever has the bytes
- * gives those that are told. Pure: whoever calls says what time it is.
+ * conditional_range: applies preconditions and then Range to a response (RFC 9110 13.2.2). It
+ * rewrites the 200 head as 206, 304, 412 or 416; the caller sends the selected bytes. Pure.
  */
 #pragma once
 
 #include "edge/http/multipart.h"
 #include "edge/http/precondition.h"
 
-/* multipart/byteranges under way. */
+/* The progress of a multipart/byteranges body. */
 struct selected_parts {
 	struct range_set ranges;
 	struct multipart text;
-	size_t next; /* the part that comes next; past the last: the closing line */
+	size_t next; /* the next part; after the last one, the closing delimiter */
 	bool ended;
 };
 
 enum selection_kind {
-	SELECTION_WHOLE,  /* the head stays as it was */
+	SELECTION_WHOLE,  /* the head is unchanged */
 	SELECTION_EMPTY,  /* 304, 412 or 416 */
 	SELECTION_RANGE,  /* 206, of `range` */
 	SELECTION_RANGES, /* 206, of `parts` */
@@ -39,13 +38,13 @@ struct selection_setup {
 	struct arena *arena;
 };
 
-/* May the answer to this request be less than the whole? Most ask for all. */
+/* Returns true if the request has Range or a precondition header. Most requests have neither. */
 bool selection_is_asked(const struct http_head *request);
-/* `head`: of the whole, a 200, with its length if that is known: without one it has no parts.
- * Errors: -ENOBUFS. */
+/* `head` is the full 200 response. Ranges are ignored if its length is unknown. Errors: -ENOBUFS.
+ */
 int selection_make(const struct selection_setup *setup, struct http_head *head,
 		   struct selection *ret_selection);
-/* What stands before the next part, and that part; behind the last the closing text, and no range.
- * False: all was told. */
+/* Returns the next part's delimiter text and range; after the last part, the closing text and a
+ * NULL range. Returns false when nothing is left. */
 bool selection_next(struct selected_parts *parts, struct span *ret_text,
 		    const struct range **ret_range);

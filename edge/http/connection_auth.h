@@ -15,5 +15,5 @@ enum connection_auth_challenge {
 	CONNECTION_AUTH_OFFERED,   /* the scheme alone: the client may begin a handshake */
 	CONNECTION_AUTH_CONTINUED, /* with a token: the answer must come on the same connection */
 };
-/* What WWW-Authenticate and Proxy-Authenticate ask for in a 401 or 407 response. */
+/* Returns the challenge in WWW-Authenticate or Proxy-Authenticate of a 401 or 407 response. */
 enum connection_auth_challenge connection_auth_in_response(const struct http_head *response);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * date: written by hand, for strftime() asks the locale for the names.
+ * date: avoids strftime(), whose day and month names depend on the locale.
  */
 #include "edge/http/date.h"
 
@@ -12,7 +12,7 @@
 static const char day_names[] = "SunMonTueWedThuFriSat";
 static const char month_names[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
 
-/* The first and the last second that four digits of year can say. */
+/* The first and last second with a four-digit year. */
 #define FIRST_S INT64_C(-62167219200)
 #define LAST_S  INT64_C(253402300799)
 
@@ -20,7 +20,7 @@ struct span http_date(int64_t wall_s, char text[HTTP_DATE_BYTES + 1])
 {
 	time_t t = (time_t)MAX(FIRST_S, MIN(LAST_S, wall_s));
 	struct tm tm;
-	char out[96]; /* what gcc fears that the numbers could need */
+	char out[96]; /* large enough for gcc's truncation warning */
 
 	MUST(gmtime_r(&t, &tm) == &tm);
 	snprintf(out, sizeof(out), "%.3s, %02d %.3s %04d %02d:%02d:%02d GMT",
@@ -41,10 +41,6 @@ struct span http_date_now(struct http_date_cache *cache, int64_t wall_s)
 	return span_of(cache->text, HTTP_DATE_BYTES);
 }
 
-/* ---- reading -----------------------------------------------------------------------------------
- */
-
-/* What is left of the text, and whether all of it so far was right. */
 struct reader {
 	struct span left;
 	bool ok;
@@ -58,7 +54,6 @@ static void expect(struct reader *reader, const char *word)
 	reader->left = span_from(reader->left, text.len);
 }
 
-/* Exactly so many digits. */
 static int number(struct reader *reader, size_t n_digits)
 {
 	int value = 0;
@@ -73,7 +68,7 @@ static int number(struct reader *reader, size_t n_digits)
 	return value;
 }
 
-/* The place of a name of three letters in `names`. */
+/* Reads a three-letter name and returns its index in `names`. */
 static int name_of_three(struct reader *reader, const char *names)
 {
 	for (int i = 0; names[i * (ptrdiff_t)3]; i++) {
@@ -169,7 +164,7 @@ static bool is_long_day(struct span text)
 	return false;
 }
 
-/* timegm() takes the 31st of June for the 1st of July. */
+/* Rejects dates that timegm() normalizes, such as June 31. */
 static bool is_of_the_calendar(const struct tm *said, time_t t)
 {
 	struct tm tm;
@@ -193,7 +188,7 @@ bool http_date_parse(struct span text, int64_t now_s, int64_t *ret_wall_s)
 		return false;
 	struct tm normal = tm;
 	if (normal.tm_sec == 60)
-		normal.tm_sec = 59; /* a leap second has no number of its own */
+		normal.tm_sec = 59; /* Unix time has no leap seconds */
 	time_t t = timegm(&normal);
 	*ret_wall_s = t;
 	return is_of_the_calendar(&tm, t);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * date: a moment as HTTP writes it (IMF-fixdate, RFC 9110 5.6.7), and as it reads it: also in the
- * two old forms.
+ * date: formats HTTP dates (IMF-fixdate, RFC 9110 5.6.7) and parses all three date formats.
  */
 #pragma once
 
@@ -12,15 +11,15 @@
 
 enum { HTTP_DATE_BYTES = 29 }; /* "Sun, 06 Nov 1994 08:49:37 GMT" */
 
-/* Into `text` (HTTP_DATE_BYTES + 1, NUL-terminated). Years 0 to 9999; others give the nearest. */
+/* NUL-terminates `text`. Times outside the years 0 to 9999 are clamped. */
 struct span http_date(int64_t wall_s, char text[HTTP_DATE_BYTES + 1]);
 
-/* Any of the three forms (RFC 9110 5.6.7), the spaces as they are written there; names of days and
- * months, and GMT, in any case, for that cannot be misread. A year of two digits is of the last
- * hundred years, or at most 50 after `now_s`. False: it is none. */
+/* Spacing must be exact. Day and month names and GMT may have any case, which is unambiguous. A
+ * two-digit year is in the last 100 years, or at most 50 after `now_s`. Returns false if invalid.
+ */
 bool http_date_parse(struct span text, int64_t now_s, int64_t *ret_wall_s);
 
-/* The Date of this second, composed once. Zeroed at first. */
+/* Caches the Date value of the current second. Initialize it with zeros. */
 struct http_date_cache {
 	int64_t at_s;
 	char text[HTTP_DATE_BYTES + 1];

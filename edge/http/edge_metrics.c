@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * edge_metrics: the table of definitions. A service's block has its first few.
+ * edge_metrics: the metric definitions. A service's block uses only the first few.
  */
 #include "edge/http/edge_metrics.h"
 

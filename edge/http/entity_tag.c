@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * entity_tag: commas may stand between the quotes of a tag; what is malformed ends at the next
- * comma, so that it takes none of the tags behind it along.
+ * entity_tag: a quoted tag may contain commas. A malformed tag ends at the next comma, so that it
+ * does not swallow the following tags.
  */
 #include "edge/http/entity_tag.h"
 
-/* How many bytes a well-formed tag takes at the front of `text`; 0: there is none. Spaces may stand
- * in it: they might when it was a quoted-string (RFC 2616 3.11). */
+/* Returns the length of a well-formed tag at the start of `text`, or 0. Spaces are allowed, as they
+ * were when a tag was a quoted-string (RFC 2616 3.11). */
 static size_t tag_len(struct span text)
 {
 	size_t n_weak = span_starts(text, SPAN_LIT("W/")) ? 2 : 0;

@@ -1,29 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * entity_tag: ETag's value, alone and in lists (RFC 9110 8.8.3), and its two comparisons (8.8.3.2).
- * Pure.
+ * entity_tag: parses and compares ETag values, alone and in lists (RFC 9110 8.8.3). Pure.
  *
- * Origins send tags that are none (without quotes, "w/" for "W/"), and clients send them back. Such
- * a text is taken as a weak tag that equals the same text alone: enough for a 304, never for
- * joining parts.
+ * Origins send malformed tags (no quotes, "w/" for "W/"), and clients echo them. Such a tag is weak
+ * and equals only identical text: enough for a 304, but never for combining ranges.
  */
 #pragma once
 
 #include "core/base/span.h"
 
 struct entity_tag {
-	struct span opaque; /* with its quotes; of a malformed one all of it */
+	struct span opaque; /* with its quotes; the entire text if malformed */
 	bool weak;          /* or malformed */
 };
 
-/* All of `text` is one tag. False: it is empty. */
+/* Parses all of `text` as one tag. Returns false if it is empty. */
 bool entity_tag_parse(struct span text, struct entity_tag *ret_tag);
-/* The next of *rest, which goes on behind it. False: there is none. */
+/* Parses the next tag of a list and advances *rest. Returns false at the end. */
 bool entity_tag_next(struct span *rest, struct entity_tag *ret_tag);
-/* A tag between quotes, with or without W/. */
+/* Accepts a quoted tag, with or without W/. */
 bool entity_tag_is_valid(struct span text);
 
-/* The same if the bytes need not be (RFC 9110 8.8.3.2: for caching). */
+/* Weak and strong comparison (RFC 9110 8.8.3.2). Only strong equality implies identical bytes. */
 bool entity_tag_same_weakly(const struct entity_tag *a, const struct entity_tag *b);
-/* The same byte for byte. */
 bool entity_tag_same_strongly(const struct entity_tag *a, const struct entity_tag *b);

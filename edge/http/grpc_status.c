@@ -58,12 +58,12 @@ unsigned grpc_status_meant(const struct http_head *response)
 		return 503;
 	case CODE_DEADLINE_EXCEEDED:
 		return 504;
-	default: /* of the request, not of who answers it */
+	default: /* the request is at fault, not the origin */
 		return 200;
 	}
 }
 
-/* Percent-encoded, but for what is printable and no '%'. */
+/* Percent-encodes '%' and unprintable bytes. */
 static struct span message_encode(const char *message, struct arena *arena)
 {
 	static const char digits[] = "0123456789ABCDEF";

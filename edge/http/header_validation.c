@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * header_validation: by number where a name has one, by text otherwise. A barred name that is given
- * a number later stays barred.
+ * header_validation: compares by ID where a name has one, otherwise by text. A barred name stays
+ * barred if it gets an ID later.
  */
 #include "edge/http/header_validation.h"
 
@@ -69,7 +69,7 @@ static const struct span barred[] = {
 	WORD("age"), WORD("cache-control"), WORD("expires"), WORD("pragma"), WORD("range"),
 	WORD("vary"), WORD("warning"), WORD("allow"), WORD("alt-svc"), WORD("refresh"),
 	WORD("strict-transport-security"), WORD("early-data"), WORD("origin"),
-	/* who asks, and how to ask */
+	/* authentication and session state */
 	WORD("set-cookie"), WORD("www-authenticate"), WORD("proxy-authenticate"),
 	WORD("proxy-authorization"),
 };
@@ -114,7 +114,7 @@ bool http_field_is_barred_from_trailers(enum http_name id, struct span name)
 	case HTTP_NAME_RETRY_AFTER:
 		return true;
 	default:
-		/* A digest of the content is what trailers are for (RFC 9530 2). */
+		/* A content digest is a legitimate trailer (RFC 9530 2). */
 		if (begins(name, SPAN_LIT("content-")))
 			return !span_ieq(name, SPAN_LIT("content-digest"));
 		return begins(name, SPAN_LIT("if-")) || begins(name, SPAN_LIT("x-forwarded-")) ||
@@ -124,7 +124,7 @@ bool http_field_is_barred_from_trailers(enum http_name id, struct span name)
 
 bool http_field_is_end_to_end(enum http_name id, struct span name)
 {
-	/* Of those with a number, the connection's own have left the fields before it is asked. */
+	/* The hop-by-hop headers that have an ID were removed before this call. */
 	return id != HTTP_NAME_OTHER || http_field_is_barred_from_trailers(id, name);
 }
 

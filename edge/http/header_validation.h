@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * header_validation: which fields and pseudo-fields may come, for the versions of HTTP that have no
- * text to be read (RFC 9113 8.2, 8.3), and which may come behind a body in any (RFC 9110 6.5.1).
- * The bytes are the same as in HTTP/1.1, for what comes by one goes out by the other. Pure.
+ * header_validation: validates HTTP/2 headers and pseudo-headers (RFC 9113 8.2, 8.3), and trailers
+ * of any version (RFC 9110 6.5.1). The allowed bytes are those of HTTP/1.1, because a message may
+ * arrive in one version and leave in the other. Pure.
  */
 #pragma once
 
@@ -10,20 +10,19 @@
 
 /* A token in lower case (RFC 9113 8.2.1). */
 bool http2_name_is_valid(struct span name);
-/* Field content: no control but HTAB, no space or tab at either end. */
+/* Rejects control characters except HTAB, and leading or trailing white space. */
 bool http_value_is_valid(struct span value);
 /* For :method and :protocol. */
 bool http_token_is_valid(struct span text);
-/* What stands in :path: "*", or from '/' on what a target may hold. */
+/* Accepts "*", or '/' followed by bytes that are valid in a request target. */
 bool http2_path_is_valid(struct span path);
-/* Connection and its kin, and TE when it says anything but "trailers" (RFC 9113 8.2.2). */
+/* Matches hop-by-hop headers, and TE with any value but "trailers" (RFC 9113 8.2.2). */
 bool http2_field_is_connection_specific(enum http_name id, struct span name, struct span value);
-/* What must be known before the body, or never at all: framing, routing, who asks, modifiers of a
- * request, control data, the content's form. It is dropped, not refused. */
+/* Matches headers that must precede the body: framing, routing, authentication, request modifiers,
+ * control data and content metadata. Such a trailer is dropped, not refused. */
 bool http_field_is_barred_from_trailers(enum http_name id, struct span name);
-/* Is for all who read the message, so that Connection must not name it (RFC 9110 7.6.1) and takes
- * nothing away when it does: who sends through us, or through a proxy before us that hands
- * Connection on, could strip what was added on the way. */
+/* Matches end-to-end headers, which Connection must not name (RFC 9110 7.6.1) and cannot remove.
+ * Otherwise a client could strip headers that the edge or an earlier proxy added. */
 bool http_field_is_end_to_end(enum http_name id, struct span name);
-/* For Host and :authority. *ret_host: lower case, in the arena; without port and trailing dot. */
+/* Parses Host or :authority. *ret_host: in the arena, lower case, without port or trailing dot. */
 bool http_authority_parse(struct span authority, struct arena *arena, struct span *ret_host);

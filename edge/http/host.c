@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * host: the name is checked and lowered in one walk. Left out of RFC 3986 are what nobody sends and
- * readers differ on: an empty label ("a..b"), IPvFuture, zone identifiers, ports of 0 and of more
- * than five digits.
+ * host: validates and lower-cases the name in one pass. It rejects unused parts of RFC 3986 on
+ * which parsers disagree: empty labels ("a..b"), IPvFuture, zone identifiers, port 0, and ports of
+ * more than five digits.
  */
 #include "edge/http/host.h"
 
@@ -10,9 +10,9 @@
 #include "core/base/error.h"
 #include "edge/http/http_char.h"
 
-enum { MAX_TEXT = 255 + 6 }; /* the longest name, a port */
+enum { MAX_TEXT = 255 + 6 }; /* the longest name and a port */
 
-/* What a byte of a name becomes; 0: it may not stand there. An escape's '%' is looked at apart. */
+/* The lower-case form of each byte; 0: not allowed in a name. '%' is checked separately. */
 /* clang-format off */
 #define SAME(c) [c] = (c)
 #define LETTER(c) [c] = (c) | 0x20, [(c) | 0x20] = (c) | 0x20
@@ -36,8 +36,8 @@ static bool is_escape(struct span text, size_t at)
 	       http_char_is(text.at[at + 2], HTTP_CHAR_HEX);
 }
 
-/* Up to a colon or the end: labels of at least one byte; one trailing dot is the root. The length,
- * 0: it is no name. */
+/* Lower-cases a name up to a colon or the end. Returns its length, or 0 if it is invalid. Labels
+ * must not be empty, but one trailing dot is allowed. */
 static size_t name_lower(struct span text, uint8_t *lower)
 {
 	uint8_t before = '.';
@@ -54,7 +54,7 @@ static size_t name_lower(struct span text, uint8_t *lower)
 	return n;
 }
 
-/* An address in brackets, as name_lower(). */
+/* Does the same for an IPv6 address in brackets. */
 static size_t ipv6_lower(struct span text, uint8_t *lower)
 {
 	size_t end = span_find(text, ']');
@@ -70,7 +70,7 @@ static size_t ipv6_lower(struct span text, uint8_t *lower)
 	return end + 1;
 }
 
-/* What stands behind the name: nothing, or ':' and a port. */
+/* Parses what follows the name: nothing, or ':' and a port. */
 static bool port_read(struct span text, struct http_host *host)
 {
 	uint64_t port = 0;
@@ -79,7 +79,7 @@ static bool port_read(struct span text, struct http_host *host)
 		return true;
 	if (text.at[0] != ':' || text.len > 6)
 		return false;
-	if (text.len == 1) { /* "host:" is legal (RFC 3986 3.2.3); the colon says nothing */
+	if (text.len == 1) { /* "host:" is legal (RFC 3986 3.2.3) */
 		host->authority.len--;
 		return true;
 	}

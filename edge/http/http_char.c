@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * http_char: the table behind http_char.h. What is not listed (controls, DEL) may stand nowhere.
+ * http_char: the character class table. Unlisted bytes (controls, DEL) are never valid.
  */
 #include "edge/http/http_char.h"
 

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * http_char: which byte may stand where in a head, whatever version of HTTP it came in; and the
- * search for the first that may not, sixteen bytes at a time. Any thread.
+ * http_char: the character classes of HTTP heads in all versions, and SIMD searches for the first
+ * byte outside a class, 16 bytes (one lane) at a time. Any thread.
  *
- * SSE2 belongs to every x86-64; other machines take the portable lanes, which the compiler turns
- * into what they have. The unit test holds both to the table. There is no AVX2: compiled in for the
- * search for controls, without the cost of choosing at run time, it took 4 to 6% off heads of 300
- * bytes and more, and nothing that could be told from noise off a short one.
+ * Every x86-64 has SSE2; other CPUs use portable loops that the compiler vectorizes. The unit test
+ * checks both against the table. AVX2 is not used: even without run-time dispatch, it saved only 4
+ * to 6% on heads of 300 bytes or more, and nothing measurable on short ones.
  */
 #pragma once
 
@@ -17,13 +16,14 @@
 #include "core/base/span.h"
 
 enum {
-	HTTP_CHAR_TOKEN = 1,  /* tchar, RFC 9110 5.6.2 */
-	HTTP_CHAR_VALUE = 2,  /* field-content with its inner spaces: HTAB, SP, VCHAR, obs-text */
-	HTTP_CHAR_TARGET = 4, /* VCHAR but '#', and raw bytes above ASCII: the gaps of RFC 3986 are
-				 left to the origin, as clients send them */
-	HTTP_CHAR_LOWER = 8,  /* tchar but A to Z: names in HTTP/2 (RFC 9113 8.2.1) */
+	HTTP_CHAR_TOKEN = 1, /* tchar, RFC 9110 5.6.2 */
+	HTTP_CHAR_VALUE = 2, /* field-content with its inner spaces: HTAB, SP, VCHAR, obs-text */
+	/* VCHAR except '#', and non-ASCII bytes: clients send more than RFC 3986 allows, and the
+	 * origin decides */
+	HTTP_CHAR_TARGET = 4,
+	HTTP_CHAR_LOWER = 8, /* tchar except A to Z: names in HTTP/2 (RFC 9113 8.2.1) */
 	HTTP_CHAR_HEX = 16,
-	HTTP_CHAR_NAME = 32, /* letters, digits, '-': what names of fields are made of as a rule */
+	HTTP_CHAR_NAME = 32, /* letters, digits, '-': typical header names */
 };
 
 enum { HTTP_LANE_BYTES = 16 };
@@ -49,9 +49,9 @@ static inline bool http_is_token(struct span s)
 	return s.len && http_all(s, HTTP_CHAR_TOKEN);
 }
 
-/* ---- lanes: what sixteen bytes hold, a bit for each ---- */
+/* ---- lanes: a mask with one bit for each of 16 bytes ---- */
 
-/* Those that are not of the kind. */
+/* Marks the bytes that are not of this kind. */
 static inline unsigned http_lane_portable(const uint8_t *at, unsigned kind)
 {
 	unsigned mask = 0;
@@ -76,7 +76,7 @@ static inline __m128i http_lane_load(const uint8_t *at)
 	return _mm_loadu_si128((const __m128i *)(const void *)at);
 }
 
-/* Of those unsigned: which are from `first` to `last`? */
+/* Marks the unsigned bytes from `first` to `last`. */
 static inline __m128i http_lane_between(__m128i bytes, uint8_t first, uint8_t last)
 {
 	__m128i from_first = _mm_sub_epi8(bytes, _mm_set1_epi8((char)first));
@@ -85,7 +85,7 @@ static inline __m128i http_lane_between(__m128i bytes, uint8_t first, uint8_t la
 			      from_first);
 }
 
-/* Below 0x20 but HTAB, and DEL. */
+/* Marks DEL and the bytes below 0x20, except HTAB. */
 static inline unsigned http_lane_not_value(const uint8_t *at)
 {
 	__m128i bytes = http_lane_load(at);
@@ -107,7 +107,6 @@ static inline unsigned http_lane_not_target(const uint8_t *at)
 	return (unsigned)_mm_movemask_epi8(_mm_or_si128(_mm_or_si128(mark, low), del));
 }
 
-/* All but letters, digits and '-'. */
 static inline unsigned http_lane_not_name(const uint8_t *at)
 {
 	__m128i bytes = http_lane_load(at);
@@ -146,8 +145,8 @@ static inline unsigned http_lane_equal(const uint8_t *at, uint8_t byte)
 }
 #endif
 
-/* Of up to 64 bytes those that may not stand in a value, a bit for each. Reads none but these: what
- * is behind whole lanes is looked at in the last sixteen bytes, some of them again. */
+/* Marks which of up to 64 bytes are invalid in a header value. It never reads past `len`: the tail
+ * is covered by a last lane that overlaps the previous one. */
 static inline uint64_t http_controls(const uint8_t *at, size_t len)
 {
 	uint64_t mask = 0;
@@ -169,7 +168,7 @@ static inline uint64_t http_controls(const uint8_t *at, size_t len)
 	return mask | (uint64_t)http_lane_not_value(at + i) << i;
 }
 
-/* ---- searches: where, from `from` on, the first byte stands that is meant; s.len: nowhere ---- */
+/* ---- searches: the index of the first match at or after `from`, or s.len ---- */
 
 #define HTTP_FIND(s, from, lane_mask, is_meant)                                                    \
 	size_t at = (from);                                                                        \
@@ -188,13 +187,13 @@ static inline uint64_t http_controls(const uint8_t *at, size_t len)
 		at++;                                                                              \
 	return at
 
-/* In a line: a CR, a LF, or another control. */
+/* Finds CR, LF or another control character except HTAB. */
 static inline size_t http_find_control(struct span s, size_t from)
 {
 	HTTP_FIND(s, from, http_lane_not_value(lane), !http_char_is(s.at[at], HTTP_CHAR_VALUE));
 }
 
-/* In a request line: the end of the target, or what may not stand in it. */
+/* Finds the end of a request target, or an invalid byte in it. */
 static inline size_t http_find_target_end(struct span s, size_t from)
 {
 	HTTP_FIND(s, from, http_lane_not_target(lane), !http_char_is(s.at[at], HTTP_CHAR_TARGET));
@@ -207,8 +206,8 @@ static inline size_t http_find_cr(struct span s, size_t from)
 
 #undef HTTP_FIND
 
-/* How many bytes of a token stand at `from`. Names of letters, digits and dashes, up to fifteen
- * bytes, are read at once. */
+/* Returns the length of the token at `from`. A typical header name of up to 15 bytes takes one
+ * step. */
 static inline size_t http_token_len(struct span s, size_t from)
 {
 	size_t n = 0;

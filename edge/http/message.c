@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * message: the fields of a head, and the words of HTTP that have a number: names, methods,
- * statuses.
+ * message: header lists, and the lookup tables of header names, methods and status codes.
  */
 #include "edge/http/message.h"
 
@@ -12,7 +11,7 @@
 
 #pragma GCC diagnostic ignored "-Woverride-init" /* last_of_length: the last of each is meant */
 
-/* Enough for what browsers and common servers send; more grows in the arena. */
+/* Enough for browsers and common servers; larger lists grow in the arena. */
 enum { USUAL_FIELDS = 24, MANY_FIELDS = 1024 };
 
 struct word {
@@ -32,8 +31,8 @@ static const struct word names[HTTP_N_NAMES] = {
 #undef X
 };
 
-/* header_names.def is in the order of lengths. BEFORE_ is one more than the length before it, as an
- * enumerator without a value is. */
+/* Checks that header_names.def is sorted by length. BEFORE_ has no initializer, so it is the
+ * previous length plus one. */
 enum {
 	LENGTH_NONE,
 #define X(ID, text) BEFORE_##ID, LENGTH_##ID = sizeof(text) - 1,
@@ -45,7 +44,7 @@ enum {
 #include "edge/http/header_names.def"
 #undef X
 
-/* Of the names of each length the last; and what each begins with. */
+/* The last name of each length, and the first byte of each name. */
 static const uint8_t last_of_length[32] = {
 #define X(ID, text) [sizeof(text) - 1] = HTTP_NAME_##ID,
 #include "edge/http/header_names.def"
@@ -70,7 +69,7 @@ static const struct word methods[] = {
 	[HTTP_METHOD_CONNECT] = WORD("CONNECT"),
 };
 
-/* The registry of RFC 9110 16.2.1, as far as it is in use. */
+/* The codes of the registry (RFC 9110 16.2.1) that are in use. */
 static const struct word reasons[512] = {
 	[100] = WORD("Continue"),
 	[101] = WORD("Switching Protocols"),
@@ -150,7 +149,7 @@ int http_head_init(struct http_head *head, struct arena *arena)
 	return 0;
 }
 
-/* Cleared when there is no room, which the caller looks for once. */
+/* Sets *failed if the arena is full, so that the caller checks only once. */
 static void text_copy(struct span *text, struct arena *arena, bool *failed)
 {
 	if (text->len == 0)
@@ -209,8 +208,8 @@ bool http_head_is_grpc(const struct http_head *head)
 
 static int head_grow(struct http_head *head)
 {
-	/* Outgrown arrays stay in the arena, and HPACK sends a field in one byte. One large step
-	 * keeps a head of a thousand fields at 47 KB; doubling would take 122 KB. */
+	/* Outgrown arrays stay in the arena, and HPACK sends a header in one byte. One large step
+	 * keeps a head of a thousand headers at 47 KB; doubling would take 122 KB. */
 	int least = head->max_fields >= 4 * USUAL_FIELDS ? MANY_FIELDS : 0;
 	uint16_t room = (uint16_t)MIN(MAX(2 * head->max_fields, least), (int)HTTP_MAX_FIELDS);
 
@@ -249,7 +248,7 @@ int http_head_add_other(struct http_head *head, struct span name, struct span va
 	return http_head_add_found(head, (struct http_field){ name, value, id });
 }
 
-/* Removes those of `id`, or of `name` when id is HTTP_NAME_OTHER. */
+/* Matches by `id`, or by `name` if the ID is HTTP_NAME_OTHER. */
 static void head_remove(struct http_head *head, enum http_name id, struct span name)
 {
 	size_t n = 0;
@@ -322,8 +321,8 @@ int http_head_vary(struct http_head *head, struct span name)
 	return err_pass(http_head_add(head, HTTP_NAME_VARY, name));
 }
 
-/* Whether bytes of a name differ from those of a known one by more than the case of letters. Known
- * names hold letters, digits and '-': of these only letters have the bit 0x40. */
+/* Returns non-zero if the bytes differ other than in letter case. Known names contain only letters,
+ * digits and '-', of which only letters have the bit 0x40. */
 static uint64_t differ(uint64_t bytes, uint64_t known)
 {
 	return (bytes ^ known) & ~((known & UINT64_C(0x4040404040404040)) >> 1);
@@ -345,7 +344,7 @@ static uint32_t four_at(const void *at)
 	return bytes;
 }
 
-/* Both of `len` bytes. Words of eight, the last of them overlapping. */
+/* Compares `len` bytes, eight at a time; the last load overlaps the previous one. */
 static bool name_is(const uint8_t *name, const char *known, size_t len)
 {
 	uint64_t found = 0;
@@ -371,7 +370,7 @@ enum http_name http_name_lookup(struct span name)
 	unsigned id = last_of_length[name.len];
 	if (id == HTTP_NAME_OTHER)
 		return HTTP_NAME_OTHER;
-	for (; names[id].len == name.len; id--) { /* the empty word stands before the first */
+	for (; names[id].len == name.len; id--) { /* the empty name at index 0 ends the loop */
 		if (((initials[id] ^ name.at[0]) & ~0x20) == 0 &&
 		    name_is(name.at, names[id].text, name.len))
 			return (enum http_name)id;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * multipart: at most RANGE_MAX texts of a few lines, so that they are simply written, and their
- * lengths added.
+ * multipart: there are at most RANGE_MAX short texts, so all are formatted to find the length.
  */
 #include "edge/http/multipart.h"
 
@@ -22,7 +21,7 @@ static int text_made(const char *text, struct span *ret_text)
 	return 0;
 }
 
-/* What stands in all parts alike, but for the line break before all but the first. */
+/* Builds the text that all parts share. The first part omits the leading CRLF. */
 static int part_head_compose(const char *boundary, struct span content_type, struct arena *arena,
 			     struct span *ret_text)
 {
@@ -47,7 +46,7 @@ static int parts_compose(const struct range_set *set, uint64_t complete, struct 
 			      &multipart->before[i]);
 		if (r < 0)
 			return err_pass(r);
-		if (i == 0) /* nothing stands before it that would have to end */
+		if (i == 0)
 			multipart->before[0] = span_from(multipart->before[0], 2);
 		if (!add(&multipart->length, multipart->before[i].len) ||
 		    !add(&multipart->length, range_bytes(set->ranges[i])))

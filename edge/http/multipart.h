@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * multipart: the text around the bytes of several ranges (multipart/byteranges, RFC 9110 14.6), all
- * of it known before the first byte is sent. Pure.
+ * multipart: builds the delimiters of a multipart/byteranges body (RFC 9110 14.6) in advance. Pure.
  */
 #pragma once
 
@@ -10,15 +9,14 @@
 
 /* The body is, for each range, before[i] and its bytes; then `closing`. */
 struct multipart {
-	struct span content_type; /* of the response; Content-Range is of the parts alone */
+	struct span content_type; /* of the response; only the parts have Content-Range */
 	struct span before[RANGE_MAX];
 	struct span closing;
-	uint64_t length; /* of the whole body: the Content-Length */
+	uint64_t length; /* the Content-Length */
 };
 
-/* For the ranges of `set` out of a representation of `complete` bytes. `content_type` is that of
- * the representation; empty: it has none. The boundary is drawn from `rng`: 128 bits, which no
- * representation holds but by intent. All texts are in the arena. Errors: -ENOBUFS, -EOVERFLOW
- * (longer than can be counted). */
+/* `complete` and `content_type` (empty: none) are the representation's length and type. The
+ * boundary has 128 random bits, so it does not occur in a body by accident. All texts are in the
+ * arena. Errors: -ENOBUFS, -EOVERFLOW (the length exceeds 64 bits). */
 int multipart_compose(const struct range_set *set, struct span content_type, uint64_t complete,
 		      struct rng *rng, struct arena *arena, struct multipart *ret_multipart);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * path: most paths are normal, which one look tells.
+ * path: most paths are already normal, which one scan detects.
  */
 #include "edge/http/path.h"
 
@@ -14,7 +14,7 @@ static int digit_of(uint8_t byte)
 	return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
 }
 
-/* No byte is coded, and no segment is empty or begins with a dot. */
+/* A normal path has no escapes, and no segment that is empty or starts with a dot. */
 static bool is_normal(struct span path)
 {
 	for (size_t i = 0; i < path.len; i++) {
@@ -27,7 +27,7 @@ static bool is_normal(struct span path)
 	return true;
 }
 
-/* The byte at *i, which moves behind it. -1: it names nothing. */
+/* Decodes the byte at *i and advances *i. Returns -1 if the byte is invalid. */
 static int byte_next(struct span path, size_t *i)
 {
 	uint8_t byte = path.at[(*i)++];
@@ -44,7 +44,7 @@ static int byte_next(struct span path, size_t *i)
 	return decoded == 0 || decoded == '/' ? -1 : decoded;
 }
 
-/* out[0..n) is normal but for its last segment, which has ended. Its new length; -1: "..". */
+/* Ends the segment out[from..n). Returns the new length of `out`, or -1 for "..". */
 static int64_t segment_end(const uint8_t *out, size_t from, size_t n)
 {
 	if (n - from == 1 && out[from] == '.')
@@ -56,7 +56,7 @@ static int64_t segment_end(const uint8_t *out, size_t from, size_t n)
 
 int path_normalize(struct span path, struct arena *arena, struct span *ret_normal)
 {
-	size_t i = 1, n = 1, from = 1; /* where the present segment begins */
+	size_t i = 1, n = 1, from = 1; /* the start of the current segment */
 
 	if (path.len == 0 || path.at[0] != '/')
 		return PATH_NONE;
@@ -89,7 +89,6 @@ int path_normalize(struct span path, struct arena *arena, struct span *ret_norma
 	return PATH_OK;
 }
 
-/* Whether all read it alike. */
 static bool is_clear(struct span path)
 {
 	for (size_t i = 0; i < path.len; i++) {
@@ -118,13 +117,13 @@ static size_t decode_freely(struct span path, uint8_t *out)
 	return n;
 }
 
-/* In place: what comes out is never longer than what was read. */
+/* Works in place, because the output is never longer than the input consumed. */
 static size_t segments_resolve(uint8_t *text, size_t len)
 {
 	size_t n = 0, i = 0;
 
 	while (i < len) {
-		size_t from = ++i; /* behind the slash */
+		size_t from = ++i; /* skip the slash */
 		while (i < len && text[i] != '/')
 			i++;
 		struct span segment = span_of(text + from, i - from);

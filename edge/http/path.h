@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * path: the path of a URL as it names a file: percent-decoded once, without empty or "." segments.
- * The reverse is uri_encode(). Pure.
+ * path: normalizes a URL path for use as a file name: percent-decodes it once, and removes empty
+ * and "." segments. uri_encode() is the reverse. Pure.
  *
- * What could mean one thing here and another elsewhere names nothing: "..", an encoded slash, a
- * NUL, a "%" without two digits (RFC 3986 2.1, 6.2.2).
+ * Ambiguous paths are invalid: those with "..", an encoded slash, a NUL, or a "%" without two
+ * digits (RFC 3986 2.1, 6.2.2).
  */
 #pragma once
 
@@ -12,15 +12,14 @@
 
 enum path_outcome { PATH_OK = 0, PATH_NONE = 1 };
 
-/* The normal form, beginning with "/", and ending with one if what came speaks of a folder: mostly
- * `path` itself, and else in the arena. Errors: -ENOBUFS. */
+/* The result starts with "/", and ends with one if `path` names a directory. It is usually `path`
+ * itself, otherwise in the arena. Errors: -ENOBUFS. */
 int path_normalize(struct span path, struct arena *arena, struct span *ret_normal);
-/* As the most obliging of origins would read it: what is coded is decoded, slashes too, a backslash
- * is one, parameters behind a `;` are none of the path, and empty, "." and ".." segments are
- * resolved. Mostly `path` itself, and else in the arena. Errors: -ENOBUFS. */
+/* Interprets a path as the most lenient origin would: decodes all escapes, treats a backslash as a
+ * slash, drops `;` parameters, and resolves empty, "." and ".." segments. The result is usually
+ * `path` itself, otherwise in the arena. Errors: -ENOBUFS. */
 int path_read_freely(struct span path, struct arena *arena, struct span *ret_read);
-/* Has a normal path a segment that begins with a dot? ".well-known" at its beginning (RFC 8615) is
- * none. */
+/* Returns true if a segment starts with a dot, except a leading ".well-known" (RFC 8615). */
 bool path_is_hidden(struct span normal);
-/* What is behind the last dot of its last segment; empty: there is none. */
+/* Returns what follows the last dot of the last segment; empty without a dot. */
 struct span path_extension(struct span path);

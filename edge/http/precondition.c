@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * precondition: a field that does not count (no date, two dates) is as one that is not there.
+ * precondition: an invalid or repeated date header is treated as absent.
  */
 #include "edge/http/precondition.h"
 
@@ -28,14 +28,12 @@ void validators_read(const struct http_head *response, int64_t came_at_s,
 	*ret_validators = validators;
 }
 
-/* RFC 9110 8.8.2.2: nothing changed in the second that Last-Modified names after it was sent. */
+/* RFC 9110 8.8.2.2: the response was sent after the second that Last-Modified names had ended. */
 static bool date_is_strong(const struct validators *validators)
 {
 	return validators->has_last_modified && validators->has_date &&
 	       validators->date_s > validators->last_modified_s;
 }
-
-/* ---- requests ---- */
 
 enum presence { ABSENT, ONCE, OFTEN };
 
@@ -53,7 +51,7 @@ static enum presence field_find(const struct http_head *request, enum http_name 
 	return presence;
 }
 
-/* False: there is none that counts (RFC 9110 13.1.3, 13.1.4). */
+/* Returns false if the header is absent, repeated or invalid (RFC 9110 13.1.3, 13.1.4). */
 static bool since_read(const struct http_head *request, enum http_name id, int64_t now_s,
 		       int64_t *ret_since_s)
 {
@@ -65,7 +63,7 @@ static bool since_read(const struct http_head *request, enum http_name id, int64
 
 typedef bool (*same_fn)(const struct entity_tag *a, const struct entity_tag *b);
 
-/* Is the stored tag in one line of a list, or the line a star? */
+/* Returns true if one header line is "*" or lists the stored tag. */
 static bool line_names(struct span line, const struct validators *stored, same_fn same)
 {
 	struct entity_tag tag;
@@ -79,7 +77,7 @@ static bool line_names(struct span line, const struct validators *stored, same_f
 	return false;
 }
 
-/* All lines of If-Match or If-None-Match are one list. False: there is no such field. */
+/* All lines of If-Match or If-None-Match form one list. Returns false if the header is absent. */
 static bool tags_compare(const struct http_head *request, enum http_name id,
 			 const struct validators *stored, same_fn same, bool *ret_named)
 {
@@ -169,11 +167,11 @@ bool precondition_takes_range(const struct http_head *request, const struct vali
 	       date_s == stored->last_modified_s;
 }
 
-/* ---- a 304 ---- */
+/* ---- 304 responses ---- */
 
 enum likeness { UNLIKE, LIKE_WEAKLY, LIKE_STRONGLY };
 
-/* Which of its validators an answer shares with a stored response: the entity tags come first. */
+/* Entity tags take precedence over Last-Modified. */
 static enum likeness compare(const struct validators *answer, const struct validators *stored)
 {
 	bool both_tagged = answer->has_etag && stored->has_etag;
@@ -200,7 +198,7 @@ static uint64_t selected_strongly(const struct validators *answer, const struct 
 	return selected;
 }
 
-/* The most recent of those that are alike. */
+/* Selects the most recent match. */
 static uint64_t selected_weakly(const struct validators *answer, const struct validators *stored,
 				size_t n_stored)
 {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * progress_timeout: how long another side may keep us waiting.
+ * progress_timeout: a timeout with a minimum transfer rate, against slow clients.
  *
- * It gets a span of time, and when enough bytes have moved in it, the next one. A byte now and then
- * is not enough: who trickles would hold a request, and an origin with it, for as long as he likes.
+ * The timeout restarts only after `min_bytes` have moved. Otherwise a peer that trickles bytes
+ * could hold a request, and an origin connection with it, indefinitely.
  */
 #pragma once
 
@@ -11,8 +11,8 @@
 #include "core/base/obj.h"
 
 struct progress {
-	mono_t until;       /* MONO_NEVER: nobody is waited for */
-	uint64_t due_bytes; /* that must move until then */
+	mono_t until;       /* MONO_NEVER: not waiting */
+	uint64_t due_bytes; /* must move before `until` */
 };
 
 struct progress_span {
@@ -25,7 +25,7 @@ static inline void progress_begin(struct progress *progress, mono_t now, struct 
 	*progress = (struct progress){ mono_add_ms(now, span.timeout_ms), span.min_bytes };
 }
 
-/* So many bytes have moved. What `span` asks may have changed since it began. */
+/* Records that `n` bytes have moved. `limit` may have changed since the timeout started. */
 static inline void progress_note(struct progress *progress, mono_t now, struct progress_span span,
 				 uint64_t n)
 {

@@ -148,7 +148,7 @@ void http_fault_log_tolerated(const struct requester_setup *setup, const struct 
 {
 	static struct log_site sites[HTTP_N_FAULTS];
 
-	/* The operator knows that this origin is sloppy, and every response may have the fault. */
+	/* The operator knows that this origin is sloppy, and every response may have the error. */
 	if (log_reminder_is_due(hash_fixed(span_str(pool_of(setup)), fault.kind)))
 		malformed_log(&sites[fault.kind], setup, origin, fault, true);
 }

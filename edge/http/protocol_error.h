@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * protocol_error: why an HTTP message was refused or repaired, and the log entries that report it.
- * Each kind of fault has its own rate limit, so a frequent one does not hide another. Header values
+ * Each kind of error has its own rate limit, so a frequent one does not hide another. Header values
  * are never logged. Any thread.
  */
 #pragma once
@@ -33,12 +33,12 @@ struct http_request_limits {
 	size_t line_bytes, head_bytes, fields;
 };
 
-/* Logs a request that exceeds a limit. Does nothing for other kinds of fault. */
+/* Logs a request that exceeds a limit. Does nothing for other kinds of error. */
 void http_fault_log_request(const struct conn *client, enum http_fault_kind kind,
 			    struct http_request_limits limits);
 /* Logs a response that is refused, and returns the reason for the access log. */
 enum close_reason http_fault_log_refused(const struct requester_setup *setup,
 					 const struct conn *origin, struct http_fault fault);
-/* Logs a response that is served despite its fault. */
+/* Logs a response that is served despite its error. */
 void http_fault_log_tolerated(const struct requester_setup *setup, const struct conn *origin,
 			      struct http_fault fault);

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * proxy_headers: one pass copies the client's fields and leaves out what we say ourselves; then
- * ours are added. The client's head stays as it is, for the access log wants it as it came; the
- * response's fields are changed in place.
- *
- * What a client says of itself and of others before it counts only when it is trusted.
+ * proxy_headers: one pass copies the client's headers, except those that the edge then adds itself.
+ * The client's head is unchanged, because the access log needs it as received. Forwarding headers
+ * are accepted only from a trusted proxy.
  */
 #include "edge/http/proxy_headers.h"
 
@@ -13,7 +11,6 @@
 
 enum { ROOM_FIELDS = 14, MAX_HOPS = 1000000 };
 
-/* A head under way. */
 struct draft {
 	const struct forward_conf *conf;
 	const struct http_head *request;
@@ -21,13 +18,13 @@ struct draft {
 	const struct conn_info *conn;
 	struct arena *arena;
 	struct http_head *head;
-	struct span peer;                   /* the address of who speaks to us, as text */
-	struct span id_name;                /* of the field of our number; empty: none */
-	bool has_proto, has_host, has_port; /* a trusted one has said so */
+	struct span peer;                   /* the peer's IP address as text */
+	struct span id_name;                /* the request ID header; empty: none */
+	bool has_proto, has_host, has_port; /* a trusted proxy sent the header */
 	bool failed;                        /* the arena is full */
 };
 
-/* All of it in the arena, one after the other; .at NULL when that is full. */
+/* Concatenates the parts in the arena. The result's .at is NULL if the arena is full. */
 static struct span joined(struct arena *arena, const struct span *parts, size_t n_parts)
 {
 	size_t len = 0;
@@ -54,7 +51,7 @@ static void add_other(struct draft *draft, struct span name, struct span value)
 	draft->failed |= !value.at || http_head_add_other(draft->head, name, value) < 0;
 }
 
-/* Adds one field: the values that a trusted proxy sent under that name, if `append`, then ours. */
+/* Adds one header: with `append`, the values that a trusted proxy sent, and then `own_value`. */
 static void list_add(struct draft *draft, enum http_name id, bool append, struct span ours)
 {
 	const struct http_head *request = draft->request;
@@ -79,8 +76,7 @@ static void list_add(struct draft *draft, enum http_name id, bool append, struct
 	add(draft, id, list ? span_of(list, len + ours.len) : SPAN_NONE);
 }
 
-/* ---- what comes from the client ----------------------------------------------------------------
- */
+/* ---- received headers ---- */
 
 static bool is_about_certificate(struct span name)
 {
@@ -99,8 +95,8 @@ static bool is_about_certificate(struct span name)
 	return false;
 }
 
-/* Of fields without a number: those of a proxy that is not trusted, and those that are written with
- * an underscore to pass for one of ours, which a trusted proxy lets through, too. */
+/* Checks a name without an ID. It matches forwarding headers from an untrusted peer, and underscore
+ * spellings of the edge's own headers, which even a trusted proxy passes through. */
 static bool is_claim(const struct draft *draft, struct span name)
 {
 	const struct span forwarded = SPAN_LIT("x-forwarded-");
@@ -114,14 +110,12 @@ static bool is_claim(const struct draft *draft, struct span name)
 	       (draft->conf->client_certificate && is_about_certificate(name));
 }
 
-/* What says how the client came: believed of a trusted one, worth nothing of others. */
 static bool kept(const struct draft *draft, bool *ret_has)
 {
 	*ret_has = draft->client->trusted;
 	return draft->client->trusted;
 }
 
-/* Whether the field goes on as it is. */
 static bool passes(struct draft *draft, const struct http_field *field)
 {
 	const struct forward_conf *conf = draft->conf;
@@ -169,13 +163,12 @@ static int fields_copy(struct draft *draft)
 	head->fields = fields;
 	head->n_fields = n;
 	head->max_fields = (uint16_t)n_max;
-	head->expects_continue = false; /* we answered that ourselves */
+	head->expects_continue = false; /* the edge answers Expect itself */
 	head->upgrade = SPAN_NONE;
 	return 0;
 }
 
-/* ---- what we add -------------------------------------------------------------------------------
- */
+/* ---- added headers ---- */
 
 static struct span ip_span(const struct addr *addr, struct arena *arena)
 {
@@ -184,7 +177,7 @@ static struct span ip_span(const struct addr *addr, struct arena *arena)
 	return arena_copy(arena, span_str(addr_ip_text(addr, text)));
 }
 
-/* RFC 7239 6: IPv6 in brackets, and so in quotes. */
+/* RFC 7239 6: an IPv6 address needs brackets, and therefore quotes. */
 static struct span node_span(struct draft *draft, struct span ip)
 {
 	const struct span parts[] = { SPAN_LIT("\"["), ip, SPAN_LIT("]\"") };
@@ -232,7 +225,6 @@ static void add_certificate(struct draft *draft)
 	add_other(draft, SPAN_LIT("Client-Cert"), joined(draft->arena, parts, ARRAY_LEN(parts)));
 }
 
-/* Who asked, from where, and how. */
 static void add_client(struct draft *draft)
 {
 	const struct forward_conf *conf = draft->conf;
@@ -257,8 +249,8 @@ static void add_client(struct draft *draft)
 		add_other(draft, draft->id_name, draft->client->id);
 }
 
-/* Via is a list in the order of the hops: ours goes behind what is there (RFC 9110 7.6.3). The
- * version is that of the message as it came to us. */
+/* Via lists the hops in order, so the edge appends itself, with the version in which it received
+ * the message (RFC 9110 7.6.3). */
 static int via_add(const struct forward_conf *conf, struct http_head *head, struct arena *arena)
 {
 	struct span version = head->version_major == 2 ? SPAN_LIT("2.0 ")
@@ -282,7 +274,7 @@ static bool counts_hops(const struct http_head *request)
 	return request->method == HTTP_METHOD_OPTIONS || request->method == HTTP_METHOD_TRACE;
 }
 
-/* More than none are left: that was looked at. */
+/* The caller has checked forward_hops(). */
 static int hops_count_down(struct http_head *head, struct arena *arena)
 {
 	const struct http_field *field =
@@ -309,8 +301,7 @@ int forward_hops(const struct http_head *request)
 	return hops ? FORWARD_HOPS_LEFT : FORWARD_HOPS_NONE;
 }
 
-/* ---- the door ----------------------------------------------------------------------------------
- */
+/* ---- entry points ---- */
 
 int forward_request(const struct forward_conf *conf, const struct http_head *request,
 		    const struct client *client, const struct conn_info *conn, struct arena *arena,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * proxy_headers: what a proxy adds to a head and takes out of it on the way through (RFC 9110 7.6),
- * beside what is hop-by-hop, which never gets in here.
+ * proxy_headers: adds and removes X-Forwarded-*, Forwarded, Via and client certificate headers, and
+ * applies Max-Forwards (RFC 9110 7.6). The parser has already removed hop-by-hop headers.
  */
 #pragma once
 
@@ -16,11 +16,11 @@ struct forward_conf {
 	bool x_forwarded_proto, x_forwarded_host, x_forwarded_port, x_real_ip;
 	bool forwarded;          /* RFC 7239 */
 	bool client_certificate; /* X-SSL-Client-*, Client-Cert (RFC 9440) */
-	const char *via;         /* our name in it; "": no Via */
+	const char *via;         /* the edge's name in Via; "": no Via */
 };
 
-/* The head for the origin, in the arena, from the client's, which stays as it is and must live as
- * long. Errors: -ENOBUFS, for which 431 is the answer. */
+/* Builds the head for the origin in the arena. `request` is unchanged and must outlive the result.
+ * Errors: -ENOBUFS, which the caller answers with 431. */
 int forward_request(const struct forward_conf *conf, const struct http_head *request,
 		    const struct client *client, const struct conn_info *conn, struct arena *arena,
 		    struct http_head *ret_head);
@@ -28,10 +28,10 @@ int forward_request(const struct forward_conf *conf, const struct http_head *req
 int forward_response(const struct forward_conf *conf, struct http_head *response,
 		     struct arena *arena);
 
-/* Max-Forwards counts for OPTIONS and TRACE alone (RFC 9110 7.6.2). */
+/* Max-Forwards applies only to OPTIONS and TRACE (RFC 9110 7.6.2). */
 enum forward_hops {
-	FORWARD_HOPS_LEFT = 0,  /* none given, or more than none left */
-	FORWARD_HOPS_NONE = 1,  /* we are the last: answer */
-	FORWARD_HOPS_WRONG = 2, /* no number: 400 */
+	FORWARD_HOPS_LEFT = 0,  /* absent, or above 0 */
+	FORWARD_HOPS_NONE = 1,  /* 0: the edge must answer */
+	FORWARD_HOPS_WRONG = 2, /* not a number: 400 */
 };
 int forward_hops(const struct http_head *request);

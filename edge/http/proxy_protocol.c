@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * proxy_protocol: a line of text, or sixteen bytes and what they announce.
+ * proxy_protocol: version 1 is a line of text; version 2 is 16 bytes and a variable part.
  */
 #include "edge/http/proxy_protocol.h"
 
@@ -85,7 +85,7 @@ static uint32_t crc32c(struct span bytes, uint32_t crc)
 	return crc;
 }
 
-/* Of the whole header, its own four bytes as zeros. */
+/* The checksum covers the entire header, with its own four bytes as zeros. */
 static bool checksum_is_right(struct span header, const uint8_t *field)
 {
 	static const uint8_t zeros[4];
@@ -129,13 +129,13 @@ static struct addr v6_addr(struct span ip, uint16_t port)
 	return addr_from_sockaddr((const struct sockaddr *)&sa, sizeof(sa));
 }
 
-/* False: too short for its family. */
+/* Returns false if the data is too short for the address family. */
 static bool v2_addresses(struct cursor *c, uint8_t family, struct proxy_header *header)
 {
 	size_t ip_len = family == V2_TCP4 ? sizeof(struct in_addr) : sizeof(struct in6_addr);
 
 	if (family == V2_UNSPEC || family == V2_UNIX) {
-		header->local = true; /* there is nothing of use in it */
+		header->local = true; /* no usable address */
 		if (family == V2_UNIX)
 			cursor_bytes(c, 2 * (size_t)UNIX_PATH_BYTES);
 		else
@@ -165,7 +165,7 @@ static int v2_parse(struct span bytes, struct proxy_header *header)
 		return PROXY_MALFORMED;
 	if (bytes.len < header->len)
 		return PROXY_NEED_MORE;
-	if (command == V2_LOCAL) { /* its addresses are to be passed over */
+	if (command == V2_LOCAL) { /* the addresses must be ignored */
 		header->local = true;
 		return PROXY_PARSED;
 	}
@@ -191,7 +191,7 @@ int proxy_parse(struct span bytes, struct proxy_header *ret_header)
 /* ---- writing -----------------------------------------------------------------------------------
  */
 
-/* Of both addresses in a header: IPv4 beside IPv6 is mapped into it. 0: one of them is neither. */
+/* Returns the larger of the two IP address lengths, or 0 if either address is not IP. */
 static size_t common_ip_len(const struct addr *from, const struct addr *to)
 {
 	size_t a = addr_ip(from).len, b = addr_ip(to).len;

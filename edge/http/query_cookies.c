@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * query_cookies: parts between separators, cut at their first '='. A cookie's blanks are trimmed, a
- * parameter's are none.
+ * query_cookies: a pair is split at its first '='. Cookies are trimmed; parameters are not.
  */
 #include "edge/http/query_cookies.h"
 
@@ -17,7 +16,7 @@ struct http_pairs http_cookie_pairs(const struct http_head *request)
 	return (struct http_pairs){ .head = request, .separator = ';' };
 }
 
-/* The next line of cookies. False: there is none. */
+/* Moves to the next Cookie header. Returns false if there is none. */
 static bool line_next(struct http_pairs *pairs)
 {
 	const struct http_head *head = pairs->head;
@@ -64,8 +63,8 @@ bool http_pairs_find(struct http_pairs pairs, struct span name, struct span *ret
 	return false;
 }
 
-/* What is left of a text without the parts of that name, behind the `n` bytes that are in `out`;
- * its new length. */
+/* Appends `text` without the pairs of that name to the `n` bytes in `out`. Returns the new length.
+ */
 static size_t without(struct span text, uint8_t separator, struct span name, uint8_t *out, size_t n)
 {
 	size_t begin = n;

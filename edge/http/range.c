@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * range: what is asked for is put in order by its place, joined in one walk, and put back into the
- * order of the request. So few are sorted best by insertion.
+ * range: ranges are sorted by offset, merged in one pass, and sorted back into request order.
+ * Insertion sort is fastest for so few.
  */
 #include "edge/http/range.h"
 
@@ -10,7 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-/* Of RFC 9110 14.2: "more than two overlapping ranges". */
+/* RFC 9110 14.2: "more than two overlapping ranges". */
 enum { MAX_OVERLAPS = 1 };
 
 struct asked {
@@ -18,7 +18,7 @@ struct asked {
 	size_t place; /* in the request */
 };
 
-/* Digits alone. What is too large to be counted is as large as can be (RFC 9110 14.1.2). */
+/* Accepts only digits, and saturates on overflow (RFC 9110 14.1.2). */
 static bool position_read(struct span text, uint64_t *ret_position)
 {
 	uint64_t position = 0;
@@ -34,7 +34,7 @@ static bool position_read(struct span text, uint64_t *ret_position)
 	return text.len > 0;
 }
 
-/* "-5": the last five. False: malformed. *ret_some: bytes of the representation are among them. */
+/* Parses the 5 of "-5", the last five bytes. Returns false if it is malformed. */
 static bool suffix_read(struct span text, uint64_t complete, struct range *ret_range,
 			bool *ret_some)
 {
@@ -47,7 +47,7 @@ static bool suffix_read(struct span text, uint64_t complete, struct range *ret_r
 	return true;
 }
 
-/* "5-", "5-9", "-5", with suffix_read()'s answers. */
+/* Parses "5-", "5-9" or "-5". Returns false if it is malformed. */
 static bool spec_read(struct span text, uint64_t complete, struct range *ret_range, bool *ret_some)
 {
 	size_t dash = span_find(text, '-');
@@ -66,7 +66,7 @@ static bool spec_read(struct span text, uint64_t complete, struct range *ret_ran
 	return true;
 }
 
-/* False: malformed, or more than anybody needs. None: all lie behind the end. */
+/* Returns false for malformed or too many ranges. *ret_n is 0 if none is satisfiable. */
 static bool specs_read(struct span rest, uint64_t complete, struct asked asked[RANGE_MAX],
 		       size_t *ret_n)
 {
@@ -106,8 +106,7 @@ static void sort(struct asked *asked, size_t n, bool by_place)
 	}
 }
 
-/* Joins those that overlap or lie close together, all in order of their first bytes. Returns how
- * many are left. */
+/* Merges overlapping and nearby ranges, which must be sorted by offset. Returns how many remain. */
 static size_t join(struct asked *asked, size_t n, size_t *ret_n_overlaps)
 {
 	size_t n_left = 1, n_overlaps = 0;
@@ -169,7 +168,7 @@ enum range_outcome range_of_request(const struct http_head *request, uint64_t co
 		if (request->fields[i].id != HTTP_NAME_RANGE)
 			continue;
 		if (range)
-			return RANGE_IGNORED; /* it is no list: RFC 9110 5.3 */
+			return RANGE_IGNORED; /* Range is not a list header (RFC 9110 5.3) */
 		range = &request->fields[i];
 	}
 	return range ? range_parse(range->value, complete, ret_set) : RANGE_IGNORED;

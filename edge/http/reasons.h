@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reasons: why an exchange ended or a connection was closed; reasons.def is the one list.
+ * reasons: why an exchange ended or a connection was closed. reasons.def lists the reasons.
  */
 #pragma once
 
@@ -16,5 +16,5 @@ enum close_reason {
 /* clang-format on */
 
 const char *reason_word(enum close_reason reason); /* "origin-closed" */
-unsigned reason_status(enum close_reason reason);  /* 502; 0: nobody to tell */
+unsigned reason_status(enum close_reason reason);  /* 502; 0: no response is sent */
 const char *reason_help(enum close_reason reason);

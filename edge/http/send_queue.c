@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * send_queue: the text that lies behind other text in the same block lengthens its slice.
+ * send_queue: text that directly follows other text in the same block extends its slice.
  */
 #include "edge/http/send_queue.h"
 

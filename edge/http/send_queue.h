@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * send_queue: what waits to leave on a conn. Text is composed in a block, bodies go by reference,
- * and all of it leaves in one write. Text that follows text is one slice.
+ * send_queue: the output that waits to be written to a conn. Text is copied into a block, bodies
+ * are queued by reference, and one write sends both. Adjacent text shares a slice.
  *
- * The error sticks: without a block, or past the chain's room, `failed` is set and nothing more is
- * composed, so that a writer of many pieces looks once, at the end. One worker's thread.
+ * Errors are sticky: if blocks or slices run out, `failed` is set and further text is ignored, so a
+ * caller checks once, at the end. One worker thread only.
  */
 #pragma once
 
@@ -13,20 +13,19 @@
 
 struct outlet {
 	struct slab *slab;   /* borrowed */
-	struct block *block; /* text is composed behind its end; owned reference; NULL: none */
+	struct block *block; /* text is appended here; an owned reference, or NULL */
 	struct chain chain;
-	struct slice
-		*open; /* of the chain; ends where the block does, so text lengthens it; or NULL */
+	struct slice *open; /* the last slice, if appended text can extend it; otherwise NULL */
 	bool failed;
-	uint64_t n_queued;  /* bytes that were put in */
-	uint64_t n_written; /* bytes that the conn has taken */
+	uint64_t n_queued;  /* bytes */
+	uint64_t n_written; /* bytes that the conn has accepted */
 };
 
 void outlet_init(struct outlet *outlet, struct slab *slab);
 void outlet_fini(struct outlet *outlet);
-void outlet_clear(struct outlet *outlet); /* what was not written is dropped */
+void outlet_clear(struct outlet *outlet); /* drops unwritten bytes */
 void outlet_text_slow(struct outlet *outlet, struct span text);
-/* Copies. */
+/* Copies the text. */
 static inline void outlet_text(struct outlet *outlet, struct span text)
 {
 	struct block *block = outlet->block;
@@ -41,22 +40,20 @@ static inline void outlet_text(struct outlet *outlet, struct span text)
 		outlet->n_queued += text.len;
 	}
 }
-/* Room for n bytes in a row (at most BLOCK_BYTES), to be written and then said by outlet_grew()
- * before anything else is put in. NULL: failed. */
+/* Reserves n contiguous bytes (at most BLOCK_BYTES), or returns NULL. Fill them and call
+ * sendq_commit() before queueing anything else. */
 uint8_t *outlet_room(struct outlet *outlet, size_t n);
-/* Would outlet_room(n) be given a block? Else it can be tried again later, and nothing has failed.
- */
+/* Returns true if sendq_reserve(n) would get a block. It does not set `failed`, so retry later. */
 bool outlet_may_have_room(const struct outlet *outlet, size_t n);
 void outlet_grew(struct outlet *outlet, size_t n);
-/* Copies the first n bytes: cheaper than a slice when they are few. Room for them (and for what is
- * put around them) was made by outlet_room(). */
+/* Copies the first n bytes, which is cheaper than a slice if they are few. The caller has called
+ * sendq_reserve() for them and their framing. */
 void outlet_copy(struct outlet *outlet, struct chain *from, size_t n);
-/* Moves the first n bytes by reference; the chain has room for their slices. */
+/* Moves the first n bytes by reference. The queue must have enough free slices. */
 void outlet_move(struct outlet *outlet, struct chain *from, size_t n);
 /* Is any of the chain's first n bytes without an owner? Such bytes lie in a request's arena or in
  * the configuration. Once the exchange has ended, that memory may hold another client's data. */
 bool outlet_is_borrowed(const struct chain *chain, size_t n);
-/* How many slices more the chain holds. */
 static inline unsigned outlet_slices(const struct outlet *outlet)
 {
 	return CHAIN_SLICES - (unsigned)outlet->chain.n;
@@ -69,9 +66,9 @@ static inline size_t outlet_bytes(const struct outlet *outlet)
 {
 	return outlet->chain.bytes;
 }
-/* Copying so much costs less than a reference. */
+/* Up to this size, a copy is cheaper than a reference. */
 enum { OUTLET_COPY_BYTES = 2048 };
-/* Writes until all has left (CONN_OK), or CONN_BLOCKED, or CONN_BROKEN. */
+/* Writes until the queue is empty (CONN_OK), or returns CONN_BLOCKED or CONN_BROKEN. */
 int outlet_flush(struct outlet *outlet, struct conn *conn);
-/* The same for the last bytes of a conn that is closed then: conn_writev_last(). */
+/* Flushes the last bytes before a close, with conn_writev_last(). */
 int outlet_flush_last(struct outlet *outlet, struct conn *conn);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * structured_fields: RFC 8941 4.2, function by function. Each reader takes what is its from the
- * front of the rest; false: it is not there.
+ * structured_fields: follows the algorithms of RFC 8941 4.2. Each parser consumes its item from the
+ * front of *rest, and returns false if the item is invalid.
  */
 #include "edge/http/structured_fields.h"
 
@@ -235,5 +235,5 @@ enum sf_outcome sf_dictionary_next(struct span *rest, struct sf_member *ret_memb
 	if (!take_byte(rest, ','))
 		return SF_MALFORMED;
 	skip_blanks(rest);
-	return rest->len ? SF_MEMBER : SF_MALFORMED; /* a comma at the end */
+	return rest->len ? SF_MEMBER : SF_MALFORMED; /* a trailing comma */
 }

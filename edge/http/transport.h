@@ -1,25 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * transport: the two borders between an exchange and the versions of HTTP. Towards the client a
- * `responder` (http1/h1_server fills it in; http2/h2_server will), towards an origin a `requester`
- * (http1/h1_client; http2/h2_client will). Neither side knows more of the other than what is here.
+ * transport: the two interfaces between an exchange and the HTTP versions. A `responder` faces the
+ * client (h1_server, h2_server), and a `requester` faces an origin (h1_client, h2_client). Neither
+ * side knows more about the other than this header declares.
  *
- * A request and its response are two independent bodies, each a pump of its own: a response may
- * begin, and end, before the request's body has. Body bytes move as chains; what a side cannot take
- * stays in the giver's chain, and the giver is called when there is room: that is all of the
- * back-pressure. Everything runs on one worker's thread. Nobody calls back from inside a call: what
- * follows from a call comes in a later callback (or at the end of this turn).
+ * The two bodies flow independently: a response may begin, and end, before the request body has
+ * ended. Bytes move as chains. Whatever the receiver cannot accept stays in the sender's chain, and
+ * the sender is notified when there is space; that is the only back-pressure. Everything runs on
+ * one worker thread. No call invokes a callback directly: its effects come in a later callback, or
+ * at the end of the loop iteration.
  *
- * Where both sides can and nobody looks at them, bytes of a response's body may pass in pipes of
- * the kernel's instead (core/net/splice.h): the exchange lets the requester use_pipes(), gets
- * filled ones by on_pipe, and gives them to send_pipe(). They keep their place among the chains.
+ * If both sides support it and nothing inspects the response body, the body may pass through kernel
+ * pipes (core/net/splice.h). The exchange calls use_pipes(), receives filled pipes in on_pipe, and
+ * passes them to send_pipe(). Pipes and chains stay in order.
  *
- * Trailers are told before the end of the body that they follow, in the fields of a head that has
- * nothing else; the end of the body is theirs, too.
+ * Trailers are delivered before the end of their body, in a head that has only headers. The end of
+ * the body also ends the trailers.
  *
- * A tunnel is a request with `upgrade` and a response of 101 with HTTP_BODY_TUNNEL. The request had
- * no body; with the 101 both bodies begin anew, as bytes until each side ends. HTTP/2 says 200 for
- * it and keeps what RFC 8441 has no use for to itself.
+ * A tunnel is a request with `upgrade` and no body, and a 101 response with HTTP_BODY_TUNNEL. After
+ * the 101 both bodies restart as opaque bytes, until each side ends its own. The HTTP/2 code
+ * translates the 101 to 200, and hides the handshake details that RFC 8441 does not use.
  */
 #pragma once
 
@@ -31,61 +31,57 @@
 struct responder;
 struct requester;
 
-/* ---- towards the client -------------------------------------------------------------------- */
+/* ---- client side ---- */
 
-/* What a protocol's server side calls on the exchange it was given (exchange/exchange.c fills it
- * in). */
+/* The callbacks from a protocol's server side to its exchange. */
 struct request_events {
-	/* Request body has come, in order. Takes what it has room for out of `body`; what stays is
-	 * kept by the server side, which pauses its reading until responder_ops.want_body(). `end`:
-	 * no more comes after what is in `body` (said again with each call until the chain is
-	 * empty). */
+	/* Request body bytes have arrived. The exchange takes what it can from `body`. The server
+	 * side keeps the rest, and pauses reading until responder_ops.want_body(). `end`: nothing
+	 * follows `body`; it is repeated on each call until the chain is empty. */
 	void (*on_body)(void *exchange, struct chain *body, bool end);
-	/* The request's trailers, before the on_body with `end`. They live as long as the head. */
+	/* Precedes the on_body with `end`. The trailers live as long as the head. */
 	void (*on_trailers)(void *exchange, const struct http_head *trailers);
-	/* There is room for response bytes again, after send_body left some. */
+	/* There is space for response bytes again, after send_body left some. */
 	void (*on_writable)(void *exchange);
-	/* The client broke the rules in its body, or was too slow with it, and nothing of a
-	 * response was said: the exchange answers with the reason's status. No more of the body
-	 * comes. */
+	/* The request body is invalid or timed out, and no response has started. The exchange
+	 * answers with the reason's status. No more body follows. */
 	void (*on_fault)(void *exchange, enum close_reason reason);
-	/* The client has gone, or broke the protocol, before the response ended. The responder is
-	 * not to be called again; the exchange ends by itself. */
+	/* The client disconnected or violated the protocol before the response ended. The exchange
+	 * ends itself, and must not call the responder again. */
 	void (*on_gone)(void *exchange, enum close_reason reason);
-	/* The whole response, end included, has left us (or is in the kernel's hands): finish and
-	 * log. The responder is not to be called again. */
+	/* The complete response has been passed to the kernel. The exchange finishes and logs, and
+	 * must not call the responder again. */
 	void (*on_sent)(void *exchange);
-	/* The client has said all that it will. It may wait for the response (RFC 9112 9.6), or
-	 * have gone: false: find out which; if it has gone, on_gone follows. NULL: true. */
+	/* The client has half-closed. It may be waiting for the response (RFC 9112 9.6), or be
+	 * gone. Return false to have that probed; on_gone follows if it is gone. NULL means true.
+	 */
 	bool (*on_finished)(void *exchange);
 };
 
 struct responder_ops {
-	/* An interim response (100, 103): none or several before the head. */
+	/* Sends an interim response (100, 103). Any number may precede the head. */
 	int (*send_interim)(struct responder *responder, const struct http_head *head);
-	/* The head, once. It is framed for the client's version: chunked, length, or until close;
-	 * Date and Connection are the server side's business. `end`: no body follows. Errors:
-	 * -ENOBUFS, -ENOMEM. */
+	/* Sends the head, once. The server side chooses the framing for the client's version, and
+	 * sets Date and Connection. `end`: no body follows. Errors: -ENOBUFS, -ENOMEM. */
 	int (*send_head)(struct responder *responder, const struct http_head *head, bool end);
-	/* Takes from `body` what it has room for; on_writable follows when some stayed. `end`: the
-	 * response ends when the chain is empty. Bytes may wait in the responder until the turn's
-	 * end, then leave in one write with all else. */
+	/* Takes what it can from `body`; on_writable follows if bytes remain. `end`: the response
+	 * ends when the chain is empty. Bytes may be held until the end of the loop iteration, so
+	 * that one write sends them all. */
 	int (*send_body)(struct responder *responder, struct chain *body, bool end);
-	/* After the head: may the body come by send_pipe(), too? NULL: never. */
+	/* Returns true if send_pipe() may be used. Call it after send_head. NULL: never. */
 	bool (*takes_pipes)(struct responder *responder);
-	/* Takes all that is in the pipe, which is lent until it is empty: at once when `bytes` says
-	 * so, else on_writable tells, and no body is to be sent before. With on_gone or abort() it
-	 * is given back as it is. Errors: as send_body. */
+	/* Sends the pipe's contents, and borrows the pipe until it is empty. If its `bytes` is not
+	 * 0 on return, send no more body before on_writable. on_gone and abort() return the pipe as
+	 * it is. Errors: as send_body. */
 	int (*send_pipe)(struct responder *responder, struct splice_pipe *pipe);
-	/* What follows the body, before the send_body with `end`; not sent to who cannot take it.
-	 * Borrowed until then. */
+	/* Sets the trailers, which are borrowed until the send_body with `end` that must follow.
+	 * They are dropped if the client cannot receive trailers. */
 	void (*set_trailers)(struct responder *responder, const struct http_head *trailers);
-	/* The exchange has room for request body again. (At the start it has: on_body comes unasked
-	 * once the exchange has called this the first time; with Expect: 100-continue the first
-	 * call sends the 100.) */
+	/* The exchange has space for request body bytes. on_body starts after the first call, which
+	 * also sends the 100 for Expect: 100-continue. */
 	void (*want_body)(struct responder *responder);
-	/* The response cannot be finished (the origin broke off): the client must be able to tell
-	 * (RFC 9112 8: close without the last chunk). on_gone does not follow. */
+	/* Ends a response that cannot be completed, in a way that the client can detect (RFC 9112
+	 * 8: close without the last chunk). on_gone does not follow. */
 	void (*abort)(struct responder *responder, enum close_reason reason);
 	/* Describes the client's connection; all its requests get the same object. It is valid
 	 * until on_gone or on_sent has returned, or abort was called. */
@@ -96,12 +92,12 @@ struct responder {
 	const struct responder_ops *ops;
 };
 
-/* How a server side gets its exchanges: worker.c hands this to the listeners. */
+/* Creates the exchanges of a server side. The worker passes it to its listeners. */
 struct exchange_maker {
-	/* A request with a complete head; or what is known of one that is refused for `fault`
-	 * (REASON_DONE: none), which is answered, logged and counted like any other. `arena` holds
-	 * the head's bytes and is the exchange's to use until on_sent/on_gone/abort; it belongs to
-	 * the responder. NULL without memory: answer 500 and close. */
+	/* Starts an exchange for a complete request head. If `error` is not REASON_DONE, the head
+	 * may be partial; the request is refused, but answered, logged and counted like any other.
+	 * `arena` holds the head and belongs to the responder; the exchange may use it until
+	 * on_sent, on_gone or abort. Returns NULL without memory: answer 500 and close. */
 	void *(*begin)(void *arg, struct responder *responder, struct http_head *head,
 		       enum close_reason fault, struct arena *arena,
 		       const struct request_events **ret_events);
@@ -111,9 +107,9 @@ struct exchange_maker {
 	struct metric_block *metrics;
 };
 
-/* ---- towards an origin --------------------------------------------------------------------- */
+/* ---- origin side ---- */
 
-/* What a protocol's client side calls on the fetch that uses it (fetch/fetch.c fills it in). */
+/* The callbacks from a protocol's client side to its fetch. */
 struct response_events {
 	/* 100 or 103. `head` is borrowed for the call. */
 	void (*on_interim)(void *fetch, const struct http_head *head);
@@ -121,32 +117,34 @@ struct response_events {
 	void (*on_head)(void *fetch, struct http_head *head, bool end);
 	/* As request_events.on_body. */
 	void (*on_body)(void *fetch, struct chain *body, bool end);
-	/* The same in a pipe, which is moved: want_body() for more. After use_pipes() alone. */
+	/* Delivers body bytes in a pipe, which is moved; want_body() requests more. Only after
+	 * use_pipes(). */
 	void (*on_pipe)(void *fetch, struct splice_pipe *pipe);
 	/* As request_events.on_trailers; in the arena given to begin(). */
 	void (*on_trailers)(void *fetch, const struct http_head *trailers);
-	void (*on_writable)(void *fetch); /* room for request body again */
-	/* The origin failed: before or after the head. `untouched`: the origin cannot have begun to
-	 * act on the request (a kept connection was closed before a byte of an answer, or nothing
-	 * was sent), so it may be tried elsewhere. The requester is then not to be called again. */
+	void (*on_writable)(void *fetch); /* there is space for request body bytes again */
+	/* The origin failed, before or after the head. `unprocessed`: nothing was sent, or a reused
+	 * connection closed before any response byte, so the request may be retried elsewhere. The
+	 * requester must not be called again. */
 	void (*on_failed)(void *fetch, enum close_reason reason, bool untouched);
-	/* The response has ended cleanly; the requester has given its connection back (or closed
-	 * it, as when the request had not been given whole) and is not to be called again. Its last
-	 * on_body has run. */
+	/* The response has ended cleanly, after the last on_body. The requester has released its
+	 * connection, or closed it (as after an incomplete request), and must not be called again.
+	 */
 	void (*on_done)(void *fetch);
 };
 
 struct requester_ops {
-	/* The head, once, framed for the origin's version. `head` is borrowed for the call. */
+	/* Sends the head, once, framed for the origin's version. `head` is borrowed for the call.
+	 */
 	int (*send_head)(struct requester *requester, const struct http_head *head, bool end);
 	int (*send_body)(struct requester *requester, struct chain *body,
 			 bool end); /* as responder_ops */
 	void (*set_trailers)(struct requester *requester, const struct http_head *trailers);
 	void (*want_body)(struct requester *requester);
-	/* After on_head: the body may come by on_pipe, in pipes out of this pool, where that is
-	 * cheaper. NULL: it never does. */
+	/* Allows on_pipe, with pipes from this pool, where that is cheaper. Call it after on_head.
+	 * NULL: not supported. */
 	void (*use_pipes)(struct requester *requester, struct splice_pool *pool);
-	/* Not wanted any more: closes what cannot be reused. No event follows. */
+	/* Abandons the request, and closes whatever cannot be reused. No event follows. */
 	void (*cancel)(struct requester *requester);
 };
 
@@ -154,13 +152,13 @@ struct requester {
 	const struct requester_ops *ops;
 };
 
-/* How long each step towards an origin may take; deadlines are kept by the client side. */
+/* The limits of one origin request. The protocol's client side enforces them. */
 struct requester_limits {
 	int64_t send_timeout_ms;       /* no progress in sending */
 	int64_t first_byte_timeout_ms; /* request sent, no head */
 	int64_t read_timeout_ms;       /* no progress in the body */
 	size_t max_head_bytes;
-	uint16_t max_fields; /* 0: as many as a head holds */
+	uint16_t max_fields; /* 0: HTTP_MAX_HEADERS */
 	bool accept_invalid; /* HTTP/1: tolerate what edge/http/protocol_error.def allows */
 };
 
@@ -169,14 +167,13 @@ static inline uint16_t requester_max_fields(const struct requester_limits *limit
 	return limits->max_fields ? limits->max_fields : (uint16_t)HTTP_MAX_FIELDS;
 }
 
-/* Given an open conn (fresh or kept), makes a requester for one request. conn is moved; when it
- * ends reusable it is given to `keep(conn, keep_arg)`, else closed. Declared for each version in
- * its own header: h1_client_begin(). */
+/* The arguments that start one request on an open conn, as in h1_client_begin(). `conn` is moved.
+ * At the end it is passed to `keep(conn, keep_arg)` if it is reusable, and otherwise closed. */
 struct requester_setup {
 	struct loop *loop;
 	struct slab *slab;
 	struct conn *conn;
-	bool kept; /* the conn has served before: a close before the answer may be `untouched` */
+	bool kept; /* a keep-alive conn: a close before the response may be `unprocessed` */
 	struct arena *arena;
 	struct requester_limits limits;
 	const char *pool_name; /* for the log; borrowed */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * uri_escape: RFC 3986, read strictly where we write and loosely where others read.
+ * uri_escape: applies RFC 3986 strictly to output, and leniently to predict other parsers.
  */
 #include "edge/http/uri_escape.h"
 
@@ -11,16 +11,12 @@ static uint8_t hex_value(uint8_t digit)
 	return digit <= '9' ? (uint8_t)(digit - '0') : (uint8_t)((digit | 0x20) - 'a' + 10);
 }
 
-/* Does "%41" stand there? */
 static bool is_encoded(struct span text, size_t at)
 {
 	return text.len - at >= 3 && text.at[at] == '%' &&
 	       http_char_is(text.at[at + 1], HTTP_CHAR_HEX) &&
 	       http_char_is(text.at[at + 2], HTTP_CHAR_HEX);
 }
-
-/* ---- written -----------------------------------------------------------------------------------
- */
 
 static bool may_stand(struct span text, size_t at, enum uri_part part)
 {
@@ -85,10 +81,7 @@ struct span uri_one_slash(struct span path)
 	return path;
 }
 
-/* ---- read --------------------------------------------------------------------------------------
- */
-
-/* The next byte as who decodes once sees it. */
+/* Returns the next byte, percent-decoded once. */
 static uint8_t byte_next(struct span path, size_t *at)
 {
 	size_t i = *at;
@@ -101,7 +94,7 @@ static uint8_t byte_next(struct span path, size_t *at)
 	return (uint8_t)(hex_value(path.at[i + 1]) << 4 | hex_value(path.at[i + 2]));
 }
 
-/* A segment's parameters do not count (";x" of RFC 2396 3.3, which servlets still read). */
+/* A segment's parameters are ignored (";x" of RFC 2396 3.3, which servlets still parse). */
 static bool ends_name(uint8_t byte)
 {
 	return byte == '/' || byte == '\\' || byte == ';';
@@ -109,7 +102,7 @@ static bool ends_name(uint8_t byte)
 
 bool uri_path_climbs(struct span path)
 {
-	size_t n_dots = 0, n_bytes = 0; /* of the segment */
+	size_t n_dots = 0, n_bytes = 0; /* in the current segment */
 
 	for (size_t at = 0; at < path.len;) {
 		uint8_t byte = byte_next(path, &at);

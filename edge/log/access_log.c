@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * access_log: the lines of one writer are gathered in one place, whichever of a worker's
- * configurations they are of: an old one lives as long as its last request.
+ * access_log: a worker has one buffer for each writer. Its configurations share that buffer,
+ * because an old one lives as long as its last request.
  */
 #include "edge/log/access_log.h"
 
@@ -15,20 +15,19 @@
 
 enum {
 	LINE_MAX_BYTES = 32 * 1024,
-	CUT_VALUE_BYTES = 256, /* of each value, where a line would be longer */
+	CUT_VALUE_BYTES = 256, /* the limit on each value in an overlong line */
 	SCRATCH_MAX_BYTES = 1024 * 1024,
 	N_CHUNKS = 4,
 	FLUSH_MS = 500,
 };
 
-/* What is written for one writer. */
 struct sheet {
 	uint32_t kind, n_refs;
-	struct access_log_writer *writer; /* borrowed of the rules that it was made for */
+	struct access_log_writer *writer; /* borrowed from the rules */
 	struct loop *loop;
 	struct loop_timer flush;
 	struct access_log_chunk *chunks[N_CHUNKS]; /* owned */
-	struct access_log_chunk *current;          /* one of them, not busy; NULL: all were */
+	struct access_log_chunk *current;          /* the idle chunk being filled, or NULL */
 };
 
 struct access_logs {
@@ -37,13 +36,10 @@ struct access_logs {
 	size_t n;
 	struct metric_block *metrics;
 	struct rng rng;
-	struct arena scratch; /* for what a line's variables make */
+	struct arena scratch; /* for the values of one line's variables */
 	struct buf line;
-	struct sheet *sheets[]; /* references: one for each of the rules */
+	struct sheet *sheets[]; /* one reference for each of the rules */
 };
-
-/* ---- a sheet -----------------------------------------------------------------------------------
- */
 
 static void hand_over(struct sheet *sheet)
 {
@@ -68,8 +64,8 @@ static void flush_later(struct sheet *sheet)
 	loop_timer_set(&sheet->flush, mono_add_ms(loop_now(sheet->loop), FLUSH_MS));
 }
 
-/* While the writer waits for a disk or a server, chunks are filled: else a few lines would use up
- * all that there are. */
+/* While the writer is blocked on a disk or a server, the current chunk keeps filling. Otherwise a
+ * few lines would use up all chunks. */
 static void on_flush(void *arg)
 {
 	struct sheet *sheet = OBJ_CAST(struct sheet, arg, SHEET_KIND);
@@ -119,7 +115,7 @@ static struct access_log_chunk *chunk_free(const struct sheet *sheet)
 	return NULL;
 }
 
-/* Room for a line in the current chunk, or in a new one. NULL: the writer is too slow. */
+/* Returns a chunk with space for `len` bytes, or NULL if the writer is too slow. */
 static struct access_log_chunk *chunk_with_room(struct sheet *sheet, size_t len)
 {
 	if (sheet->current && ACCESS_LOG_CHUNK_BYTES - sheet->current->len < len)
@@ -130,9 +126,6 @@ static struct access_log_chunk *chunk_with_room(struct sheet *sheet, size_t len)
 		flush_later(sheet);
 	return sheet->current;
 }
-
-/* ---- lines -------------------------------------------------------------------------------------
- */
 
 static void line_write(struct access_logs *logs, const struct access_log_rules *rules,
 		       struct facts *facts)
@@ -150,7 +143,7 @@ static void line_add(struct access_logs *logs, size_t i, struct facts *facts)
 	facts->scrub = &rules->scrub;
 	facts->max_value_bytes = 0;
 	line_write(logs, rules, facts);
-	if (logs->line.failed) { /* nobody hides by asking for much */
+	if (logs->line.failed) { /* an oversized request must not escape the log */
 		facts->max_value_bytes = CUT_VALUE_BYTES;
 		line_write(logs, rules, facts);
 	}
@@ -176,9 +169,6 @@ void access_logs_add(struct access_logs *logs, struct facts *facts)
 			line_add(logs, i, facts);
 	}
 }
-
-/* ---- life --------------------------------------------------------------------------------------
- */
 
 static struct sheet *sheet_of(const struct access_logs *logs,
 			      const struct access_log_writer *writer)

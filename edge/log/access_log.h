@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * access_log: lines for each exchange, off the hot path.
+ * access_log: formats and buffers access log lines in a worker. Worker thread only.
  *
- * A worker gathers the lines of each log in a chunk and hands it, full or half a second old, to the
- * log's writer. It has a few chunks for each; when all are with the writer, lines are dropped and
- * counted: serving goes on. A worker's thread.
+ * A worker collects each log's lines in a chunk, and passes it to the log's writer thread when it
+ * is full or 500 ms old. If the writer holds all of the worker's chunks, lines are dropped and
+ * counted, so that serving never blocks.
  */
 #pragma once
 
 #include "core/metrics/metrics.h"
 #include "edge/log/access_log_rules.h"
 
-struct access_logs; /* those of one configuration, at one worker */
+struct access_logs; /* the logs of one configuration in one worker */
 
-/* The rules are borrowed, and have writers. What the logs `before` them (NULL: there are none) have
- * begun for the same writers is gone on with. Errors: -ENOMEM. */
+/* The rules are borrowed, and must have writers. The buffers of `before` (may be NULL) are shared
+ * where the writer is the same. Errors: -ENOMEM. */
 int access_logs_new(const struct access_log_rules *rules, size_t n_rules,
 		    const struct access_logs *before, struct loop *loop,
 		    struct metric_block *metrics, struct access_logs **ret_logs);
-/* Hands over what is left. NULL is fine. */
+/* Flushes the remaining lines. Accepts NULL. */
 void access_logs_free(struct access_logs *logs);
-/* A line in each that wants one. `facts->escape`, `.scrub` and `.log_weight` are set by the log. */
+/* Adds a line to each log that selects the request. Sets `escape`, `redact` and `log_weight`. */
 void access_logs_add(struct access_logs *logs, struct facts *facts);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * access_log_rules: the lines of the formats, and who gets one.
+ * access_log_rules: the built-in formats, and the sampling decision.
  */
 #include "edge/log/access_log_rules.h"
 
@@ -16,7 +16,7 @@ enum { TEMPLATE_BYTES = 16 * 1024, RETERR_BYTES = 160 };
 	"$client_address - $user [$time_log] \"$method $target $version\" $status "                \
 	"$response_body_bytes \"$header_referer\" \"$header_user_agent\""
 
-/* A sampled log's says for how many requests it stands; but the combined one is what it is. */
+/* A sampled log appends `weight`, except in the combined format, which is fixed. */
 static const struct {
 	const char *line, *weight, *end;
 } formats[] = {
@@ -43,9 +43,6 @@ static const struct {
 			      "\"request_id\":\"$request_id\",\"trace_id\":\"$trace_id\"",
 			      ",\"weight\":$log_weight", "}" },
 };
-
-/* ---- the line ----------------------------------------------------------------------------------
- */
 
 static int template_make(struct access_log_rules *rules, char *reterr)
 {
@@ -115,9 +112,6 @@ bool access_log_rules_lack_weight(const struct access_log_rules *rules)
 	return true;
 }
 
-/* ---- who gets one ------------------------------------------------------------------------------
- */
-
 static bool is_of_services(const struct access_log_conf *conf, const char *service)
 {
 	for (size_t i = 0; service && i < conf->n_services; i++) {
@@ -127,7 +121,7 @@ static bool is_of_services(const struct access_log_conf *conf, const char *servi
 	return conf->n_services == 0;
 }
 
-/* What broke after its head was sent has a good status, and a reason that stands for a bad one. */
+/* A response that fails after its head was sent has a success status, so its reason counts too. */
 static bool is_always_in(const struct access_log_rules *rules, const struct facts *facts)
 {
 	int64_t slower_than_us = rules->conf->sample.slower_than_ms * 1000;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * access_log_rules: what the configuration says of one access log: which requests have a line
- * there, what it looks like, and what it does not say of people. Made once; then only read: any
- * thread.
+ * access_log_rules: the compiled configuration of one access log: its format, service filter,
+ * sampling and redaction. It is immutable, so any thread may read it.
  */
 #pragma once
 
@@ -16,7 +15,7 @@ enum access_log_format { ACCESS_LOG_TEXT, ACCESS_LOG_COMBINED, ACCESS_LOG_JSON }
 struct access_log_conf {
 	struct access_log_target target;
 	int format;           /* enum access_log_format */
-	const char *template; /* NULL: the format's own line */
+	const char *template; /* NULL: the format's default line */
 	const char **services;
 	size_t n_services; /* 0: all */
 	struct access_log_sample_conf {
@@ -24,28 +23,28 @@ struct access_log_conf {
 		const char **always;
 		size_t n_always;
 		bool always_set;        /* not set: "5xx" */
-		int64_t slower_than_ms; /* 0: however slow */
+		int64_t slower_than_ms; /* 0: disabled */
 	} sample;
 	struct scrub_conf scrub;
 };
 
 struct access_log_rules {
 	const struct access_log_conf *conf; /* borrowed */
-	struct var_template *template;      /* owned; of edge_vars */
+	struct var_template *template;      /* owned; compiled with edge_vars */
 	enum facts_escape escape;
 	struct status_set always;
 	struct scrub scrub;
 	struct access_log_writer *writer; /* a reference; NULL until the log is opened */
 };
 
-/* `reterr`: 160 bytes. Errors: -EINVAL (the template is wrong), -ENOMEM. */
+/* `reterr` holds 160 bytes. Errors: -EINVAL (invalid template), -ENOMEM. */
 int access_log_rules_init(struct access_log_rules *rules, const struct access_log_conf *conf,
 			  char *reterr);
-void access_log_rules_fini(struct access_log_rules *rules); /* a zeroed one is fine */
-/* Its lines stand for more requests than one, and none says so. */
+void access_log_rules_fini(struct access_log_rules *rules); /* accepts a zeroed struct */
+/* Returns true if the log is sampled, but its template has no $log_weight. */
 bool access_log_rules_lack_weight(const struct access_log_rules *rules);
 
-/* For how many requests the line of this one stands; 0: it has none. `draw`: a random number: logs
- * that are given the same choose the same requests. */
+/* Returns how many requests this request's line represents, or 0 if it is not logged. `draw` is a
+ * random number; logs that get the same one sample the same requests. */
 uint32_t access_log_weight(const struct access_log_rules *rules, const struct facts *facts,
 			   uint64_t draw);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * access_log_writer: chunks come by mailbox and go back by an atomic flag. The loop's last mail
- * tells it to stop, so everything before it is written.
+ * access_log_writer: chunks arrive by mailbox and are returned through an atomic flag. The stop
+ * request is the last mail, so every earlier chunk is written.
  */
 #include "edge/log/access_log_writer.h"
 
@@ -17,12 +17,12 @@
 #define WRITER_KIND OBJ_KIND('a', 'l', 'o', 'w')
 #define CHUNK_KIND  OBJ_KIND('a', 'l', 'o', 'c')
 
-enum { PATIENCE_MS = SYSLOG_PATIENCE_MS }; /* with who reads a pipe, and with a server */
+enum { PATIENCE_MS = SYSLOG_PATIENCE_MS }; /* for pipes and syslog servers */
 
 enum chunk_state {
-	CHUNK_IDLE,      /* the worker's */
-	CHUNK_BUSY,      /* with the writer */
-	CHUNK_ABANDONED, /* with the writer, and the worker has gone: the writer frees it */
+	CHUNK_IDLE,      /* owned by the worker */
+	CHUNK_BUSY,      /* held by the writer */
+	CHUNK_ABANDONED, /* held by the writer, which frees it because the worker has dropped it */
 };
 
 struct access_log_writer {
@@ -30,13 +30,10 @@ struct access_log_writer {
 	_Atomic uint32_t n_refs;
 	struct loop_thread thread;
 	struct access_log_target target; /* .file is owned */
-	struct log_file file;            /* .fd: -1: it is a server */
-	struct syslog *syslog;           /* owned; NULL: it is a file */
-	struct metric_block *metrics;    /* owned; the thread's */
+	struct log_file file;            /* .fd is -1 for syslog */
+	struct syslog *syslog;           /* owned; NULL for a file */
+	struct metric_block *metrics;    /* owned; the writer thread updates it */
 };
-
-/* ---- writing -----------------------------------------------------------------------------------
- */
 
 static uint32_t count_lines(struct span lines)
 {
@@ -122,9 +119,6 @@ void access_log_chunk_drop(struct access_log_chunk *chunk)
 		OBJ_FREE(chunk);
 }
 
-/* ---- rotation ----------------------------------------------------------------------------------
- */
-
 struct reopen_mail {
 	struct mail mail;
 	struct access_log_writer *writer;
@@ -159,9 +153,6 @@ int access_log_writer_reopen(struct access_log_writer *writer)
 	mailbox_post(&writer->thread.mailbox, &order->mail);
 	return 0;
 }
-
-/* ---- life --------------------------------------------------------------------------------------
- */
 
 static int writer_open(struct access_log_writer *writer, const struct access_log_target *target)
 {

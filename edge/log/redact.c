@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * redact: a text is read once, from one character that may begin a parameter to the next. Where it
- * is in doubt, it hides too much.
+ * redact: scans a text once, delimiter by delimiter. In ambiguous cases it masks too much.
  */
 #include "edge/log/redact.h"
 
@@ -40,9 +39,6 @@ struct scrub scrub_of(const struct scrub_conf *conf)
 	return scrub;
 }
 
-/* ---- names -------------------------------------------------------------------------------------
- */
-
 static int folded(int byte)
 {
 	return byte == '-' ? '_' : tolower(byte);
@@ -78,10 +74,7 @@ bool scrub_hides_field(const struct scrub *scrub, struct span name)
 	       scrub_hides(scrub, name);
 }
 
-/* ---- URLs --------------------------------------------------------------------------------------
- */
-
-/* Up to the first of these, or the whole. */
+/* Returns the text before the first byte that is in `ends`, or all of it. */
 static struct span until_any(struct span text, const char *ends)
 {
 	size_t i = 0;
@@ -96,7 +89,7 @@ static bool begins_parameter(uint8_t before)
 	return before == '?' || before == '#' || before == '&' || before == ';';
 }
 
-/* What to do at a place of a text: keep so many bytes, and hide so many. */
+/* The bytes to keep at a position, and the bytes to mask after them. */
 struct hiding {
 	size_t keep, hide;
 };
@@ -108,7 +101,7 @@ static struct hiding hiding_of_parameter(const struct scrub *scrub, struct span 
 
 	if (name.len == text.len || text.at[name.len] != '=' || !scrub_hides(scrub, name))
 		return (struct hiding){ 0 };
-	/* In a path it ends where the segment does; in a query it may hold a ; or a ?. */
+	/* A path parameter ends with its segment. A query parameter may contain ';' or '?'. */
 	struct span value =
 		until_any(span_from(text, name.len + 1), before == ';' ? "/?#&;" : "&#");
 	return (struct hiding){ .keep = name.len + 1, .hide = value.len };
@@ -124,8 +117,8 @@ static bool has_something(const struct scrub *scrub, struct span text)
 	return false;
 }
 
-/* `before`: what the text stood behind; 0: nothing. A mask is never longer than what it hides, so
- * the copy fits into as much memory as the text takes. */
+/* `before` is the byte that preceded the text, or 0. A mask is never longer than what it replaces,
+ * so the copy needs at most text.len bytes. */
 static struct span scrub_after(const struct scrub *scrub, struct span text, uint8_t before,
 			       struct arena *arena)
 {
@@ -164,9 +157,6 @@ struct span scrub_query(const struct scrub *scrub, struct span query, struct are
 	return scrub->drop_query ? SPAN_LIT("") : scrub_after(scrub, query, '?', arena);
 }
 
-/* ---- addresses ---------------------------------------------------------------------------------
- */
-
 struct addr scrub_addr(const struct scrub *scrub, const struct addr *addr)
 {
 	return scrub->truncate_addresses ? addr_network(addr) : *addr;
@@ -195,7 +185,7 @@ struct span scrub_field(const struct scrub *scrub, struct span value, struct are
 		struct span word = until_any(value, separators);
 		size_t n = word.len;
 		if (addr_read(word, &addr)) {
-			addr = scrub_addr(scrub, &addr); /* has fewer digits, if anything */
+			addr = scrub_addr(scrub, &addr); /* never has more digits than before */
 			word = span_first(span_str(addr_ip_text(&addr, text)), word.len);
 		}
 		if (word.len)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * request_rate: stripes of counters, which the control thread empties.
+ * request_rate: striped counters, which the control thread reads and resets.
  */
 #include "edge/log/request_rate.h"
 
@@ -9,13 +9,13 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-enum { N_STRIPES = 64, GAP = 64 / sizeof(uint32_t) /* a cache line between two */ };
+enum { N_STRIPES = 64, GAP = 64 / sizeof(uint32_t) /* a cache line between stripes */ };
 
 struct demand {
 	size_t stride;
 	_Atomic size_t n_workers;
 	_Atomic uint32_t *counters; /* owned */
-	double per_s[];             /* negative: not taken yet */
+	double per_s[];             /* negative: no sample yet */
 };
 
 int demand_new(size_t n_services, struct demand **ret_demand)
@@ -49,7 +49,7 @@ _Atomic uint32_t *demand_counters(struct demand *demand)
 	       atomic_fetch_add(&demand->n_workers, 1) % N_STRIPES * demand->stride;
 }
 
-/* A new plan does not begin at nothing, but with its first second. */
+/* After a reload the average starts at the first sample, not at 0. */
 uint32_t demand_take(struct demand *demand, size_t service)
 {
 	size_t n_workers = atomic_load(&demand->n_workers);

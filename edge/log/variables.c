@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * variables: the getters. What a stranger has written goes through foreign(), which escapes as the
- * template's user asked.
+ * variables: the getters. Untrusted values pass through sanitize_value(), which redacts, truncates
+ * and escapes them as the request_info specifies.
  */
 #include "edge/log/variables.h"
 
@@ -22,9 +22,6 @@ static struct span printed(struct arena *arena, const char *text)
 {
 	return arena_copy(arena, span_str(text));
 }
-
-/* ---- escaping ----------------------------------------------------------------------------------
- */
 
 static bool is_harmless(uint8_t byte)
 {
@@ -106,7 +103,7 @@ static struct span foreign(const struct facts *facts, struct span value, struct 
 	return i == value.len ? value : escape(value, facts->escape, arena);
 }
 
-/* The value of a parameter, a cookie or the like; its name may make a secret of it. */
+/* Sanitizes the value of a parameter, cookie or capture, and masks it if `name` is a secret's. */
 static struct span named(const struct facts *facts, struct span name, struct span value,
 			 struct arena *arena)
 {
@@ -115,8 +112,7 @@ static struct span named(const struct facts *facts, struct span name, struct spa
 		       : foreign(facts, value, arena);
 }
 
-/* ---- of the client -----------------------------------------------------------------------------
- */
+/* ---- the client ---- */
 
 static struct span ip_of(const struct facts *facts, const struct addr *addr, struct arena *arena)
 {
@@ -185,7 +181,7 @@ static struct span get_server_address(void *subject, struct span rest, struct ar
 	return printed(arena, addr_text(conn_local(facts->conn), text));
 }
 
-/* One member of the client's certificate, at this place in the struct; empty without one. */
+/* Returns the member of struct tls_peer at `offset`; empty without a client certificate. */
 static struct span peer_member(const struct facts *facts, size_t offset, struct arena *arena)
 {
 	struct tls_peer peer;
@@ -243,8 +239,7 @@ static struct span get_tls_server_name(void *subject, struct span rest, struct a
 	return foreign(facts, conn_server_name(facts->conn), arena);
 }
 
-/* ---- of the request ----------------------------------------------------------------------------
- */
+/* ---- the request ---- */
 
 static struct span get_method(void *subject, struct span rest, struct arena *arena)
 {
@@ -314,7 +309,7 @@ static struct span get_version(void *subject, struct span rest, struct arena *ar
 	(void)rest;
 	(void)arena;
 	if (request->version_major == 0)
-		return SPAN_LIT("-"); /* no HTTP */
+		return SPAN_LIT("-"); /* not HTTP */
 	if (request->version_major == 2)
 		return SPAN_LIT("HTTP/2");
 	return request->version_minor ? SPAN_LIT("HTTP/1.1") : SPAN_LIT("HTTP/1.0");
@@ -374,7 +369,7 @@ static struct span get_response_header(void *subject, struct span rest, struct a
 	return field_of(facts, facts->response, rest, arena);
 }
 
-/* The first of that name; names of variables are in lower case, so letters' case does not count. */
+/* Finds the first pair of that name, ignoring case because variable names are lower case. */
 static struct span pair_of(const struct facts *facts, struct http_pairs pairs, struct span name,
 			   struct arena *arena)
 {
@@ -419,7 +414,7 @@ static struct span get_cookie(void *subject, struct span rest, struct arena *are
 	return named(facts, is_secret ? rest : similar.name, similar.value, arena);
 }
 
-/* A number, or a name whose letters' case does not count, as that of no variable does. */
+/* `rest` is a group's number or its case-insensitive name. */
 static struct span get_capture(void *subject, struct span rest, struct arena *arena)
 {
 	const struct facts *facts = subject;
@@ -448,8 +443,7 @@ static struct span get_map(void *subject, struct span rest, struct arena *arena)
 		       : SPAN_NONE;
 }
 
-/* ---- of its way through us ---------------------------------------------------------------------
- */
+/* ---- routing and tracing ---- */
 
 static struct span get_node(void *subject, struct span rest, struct arena *arena)
 {
@@ -551,7 +545,7 @@ static struct span get_user(void *subject, struct span rest, struct arena *arena
 	return facts->identity ? foreign(facts, facts->identity->user, arena) : SPAN_NONE;
 }
 
-/* A list's items with a comma between. */
+/* Joins the items of a list with commas. */
 static struct span claim_text(struct span value, struct arena *arena)
 {
 	if (span_find(value, FACTS_CLAIM_ITEM) == value.len)
@@ -577,8 +571,7 @@ static struct span get_claim(void *subject, struct span rest, struct arena *aren
 	return similar.at ? foreign(facts, claim_text(similar, arena), arena) : SPAN_NONE;
 }
 
-/* ---- numbers -----------------------------------------------------------------------------------
- */
+/* ---- numbers and times ---- */
 
 static struct span get_status(void *subject, struct span rest, struct arena *arena)
 {
@@ -713,7 +706,7 @@ const struct var_def edge_vars[] = {
 };
 /* clang-format on */
 
-/* In the URL, or the same for all; and where a client is, which no two have in common. */
+/* Excludes what is in the URL, is the same for all requests, or is unique, such as an address. */
 static bool is_choosing(const struct var_def *def, struct span rest)
 {
 	static const char *const others[] = {
@@ -736,7 +729,7 @@ static bool is_choosing(const struct var_def *def, struct span rest)
 		if (strcmp(def->name, others[i]) == 0)
 			return false;
 	}
-	/* By number: of the path. */
+	/* Numbered captures come from the path. */
 	return strcmp(def->name, "capture_*") != 0 || !span_to_u64(rest, UINT32_MAX, &number);
 }
 

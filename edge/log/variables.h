@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * variables: the edge's variables, $client_address and the rest: one table for headers, keys, logs,
- * limits and rewrites. The subject is a struct facts.
+ * variables: the edge's variables, such as $client_address, in one table for headers, cache keys,
+ * logs, limits and rewrites. Their subject is a struct request_info.
  */
 #pragma once
 
@@ -10,9 +10,9 @@
 
 extern const struct var_def edge_vars[]; /* ends with .name NULL */
 
-/* Of what such a template puts into a request, that which an origin's answer may hang on and which
- * the URL does not say: fields, cookies, who a certificate says it is; not an address, nor what is
- * the same for all. Appended as text of a template: a line for each. */
+/* Appends, as one template line each, the variables of `template` that the URL does not determine
+ * and on which an origin's response may depend: headers, cookies and the certificate's identity.
+ * Addresses and values that are the same for all requests are omitted. */
 void edge_vars_choosing(const struct var_template *template, struct buf *out);
-/* That text as a template; NULL when it is empty. Errors: -ENOMEM. */
+/* Compiles that text. Leaves *ret_template unchanged if the text is empty. Errors: -ENOMEM. */
 int edge_vars_choosing_new(const struct buf *text, struct var_template **ret_template);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * match: a few lists, asked in the order of what they cost: the method, the client, the fields, the
- * query, the cookies.
+ * match: tests the cheapest conditions first: method, client, headers, query, then cookies.
  */
 #include "edge/match/match.h"
 
@@ -20,9 +19,9 @@ struct condition {
 	enum match_source source;
 	enum match_test test;
 	struct span name, text;
-	enum http_name id;    /* MATCH_FIELD */
+	enum http_name id;    /* MATCH_HEADER */
 	struct regex *regex;  /* owned; MATCH_REGEX */
-	uint32_t first_group; /* its place among all groups */
+	uint32_t first_group; /* the index among all groups */
 };
 
 struct match {
@@ -33,8 +32,7 @@ struct match {
 	struct condition conditions[];
 };
 
-/* ---- made of the configuration -----------------------------------------------------------------
- */
+/* ---- compilation ---- */
 
 static int condition_make(struct match *match, const struct match_value_conf *conf,
 			  enum match_source source, char *reterr)
@@ -56,7 +54,7 @@ static int condition_make(struct match *match, const struct match_value_conf *co
 		int r = regex_new(c->text, &c->regex, reterr);
 		if (r < 0)
 			return err_pass(r);
-		/* What must not be there has captured nothing. */
+		/* An inverted condition captures nothing. */
 		c->first_group = match->n_groups;
 		match->n_groups += conf->invert ? 0 : regex_n_groups(c->regex) + 1;
 	}
@@ -162,8 +160,7 @@ bool match_has_regex(const struct match *match)
 	return false;
 }
 
-/* ---- asked -------------------------------------------------------------------------------------
- */
+/* ---- evaluation ---- */
 
 static bool method_holds(const struct match *match, const struct http_head *head)
 {
@@ -223,7 +220,7 @@ static bool any_field_fits(const struct condition *c, struct match_request *requ
 {
 	const struct http_head *head = request->head;
 
-	/* These two have left the fields. */
+	/* These two are not in the header list. */
 	if (c->id == HTTP_NAME_HOST)
 		return head->authority.len && value_fits(c, head->authority, request, groups);
 	if (c->id == HTTP_NAME_UPGRADE)
@@ -273,15 +270,14 @@ bool match_holds(const struct match *match, struct match_request *request, struc
 		const struct condition *c = &match->conditions[i];
 		uint32_t limits_before = request->n_limits;
 		bool fits = condition_fits(c, request, groups);
-		/* Nobody knows: then it is not what the route is for. */
+		/* A regular expression that hits its limit fails even an inverted condition. */
 		if (fits == c->conf->invert || (!fits && request->n_limits > limits_before))
 			return false;
 	}
 	return true;
 }
 
-/* ---- compared ----------------------------------------------------------------------------------
- */
+/* ---- comparison ---- */
 
 static bool same_thing(const struct condition *a, const struct condition *b)
 {
@@ -290,7 +286,7 @@ static bool same_thing(const struct condition *a, const struct condition *b)
 	return a->source == MATCH_FIELD ? span_ieq(a->name, b->name) : span_eq(a->name, b->name);
 }
 
-/* Of values, without "not": whatever fits `narrow` fits `wide`. */
+/* Returns true if every value that matches `narrow` matches `wide`, ignoring `invert`. */
 static bool test_covers(const struct condition *wide, const struct condition *narrow)
 {
 	if (wide->test == MATCH_THERE)
@@ -366,7 +362,7 @@ bool match_is_contradictory(const struct match *match, const void **ret_place)
 		for (size_t j = 0; j < match->n_conditions; j++) {
 			const struct condition *a = &match->conditions[i];
 			const struct condition *b = &match->conditions[j];
-			/* This must be so, and nothing that is so may be. */
+			/* `a` requires a value that `b` forbids. */
 			if (same_thing(a, b) && !a->conf->invert && b->conf->invert &&
 			    test_covers(b, a)) {
 				*ret_place = a > b ? a->conf : b->conf;

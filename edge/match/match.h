@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * match: what a route may ask of a request besides its path: the method, who the client is, fields,
- * parameters of the query, cookies. All conditions must hold. Compiled once, then only read: any
- * thread.
+ * match: a route's conditions other than its path: method, scheme, client address, headers, query
+ * parameters and cookies. All must be true. A compiled match is immutable: any thread.
  */
 #pragma once
 
@@ -12,11 +11,12 @@
 #include "edge/log/request_info.h"
 #include "edge/match/regex.h"
 
-/* At most one of the three; none: it is there, whatever it says. */
+/* At most one of `value`, `prefix` and `regex` is set. With none, the name only has to be present.
+ */
 struct match_value_conf {
 	const char *name;
 	const char *value, *prefix, *regex;
-	bool invert; /* it holds when this does not */
+	bool invert;
 };
 
 enum match_scheme { SCHEME_ANY, SCHEME_HTTP, SCHEME_HTTPS };
@@ -31,37 +31,35 @@ struct match_conf {
 	size_t n_headers, n_query, n_cookies;
 };
 
-/* What is asked, and with what. */
 struct match_request {
 	const struct http_head *head;
 	struct span path;
 	const struct addr *client;
-	bool secure;                   /* the client came by https */
-	struct regex_scratch *scratch; /* NULL: no expression will be met */
-	struct arena *arena;           /* of what the captures are kept in */
-	uint32_t n_limits;             /* expressions that have run into theirs; grows */
+	bool secure;                   /* the client used HTTPS */
+	struct regex_scratch *scratch; /* NULL if there are no regular expressions */
+	struct arena *arena;           /* for the captures */
+	uint32_t n_limits;             /* incremented when a regular expression exceeds its limit */
 };
 
 struct match;
 
-/* The configuration is borrowed. `reterr` (REGEX_TEXT) says what is wrong with the value at
+/* The configuration is borrowed. On error, `reterr` (REGEX_ERROR_BYTES) describes the value at
  * *ret_place. Errors: -EINVAL, -ENOMEM. */
 int match_new(const struct match_conf *conf, struct match **ret_match, const void **ret_place,
 	      char *reterr);
-void match_free(struct match *match);                   /* NULL is fine */
-uint32_t match_n_conditions(const struct match *match); /* NULL has none */
-/* Groups of its expressions, all of them one after the other; their names into `ret_names` (NULL:
- * nobody asks). */
+void match_free(struct match *match);                   /* accepts NULL */
+uint32_t match_n_conditions(const struct match *match); /* 0 for NULL */
+/* Returns the number of groups in all regular expressions. Fills `ret_names` unless it is NULL. */
 uint32_t match_groups(const struct match *match, struct span *ret_names);
-/* Appends what tells such requests from others of the same URL: text of a template. NULL and the
- * method tell nothing. */
+/* Appends template text that distinguishes matching requests from others with the same URL. Appends
+ * nothing for NULL, or if only the method is tested. */
 void match_choosing(const struct match *match, struct buf *out);
 bool match_has_regex(const struct match *match);
 
-/* Do all hold? `groups` has room for match_groups(), which are set then. */
+/* Returns true if all conditions are met, and then fills the match_groups() entries of `groups`. */
 bool match_holds(const struct match *match, struct match_request *request, struct span *groups);
 
-/* Does whatever `narrow` lets through pass `wide`, too? False: not certainly. */
+/* Returns true if every request that matches `narrow` provably matches `wide`. */
 bool match_covers(const struct match *wide, const struct match *narrow);
-/* No request can pass; *ret_place is the value that contradicts another. */
+/* Returns true if no request can match. *ret_place is the value that contradicts another. */
 bool match_is_contradictory(const struct match *match, const void **ret_place);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * regex: PCRE2 behind a door of our own. Bytes, not letters: no UTF, so that no text is invalid.
+ * regex: a wrapper around PCRE2. UTF mode is disabled, so that no input is invalid.
  */
 #include "edge/match/regex.h"
 
@@ -25,7 +25,7 @@ struct regex_scratch {
 	pcre2_jit_stack *stack;
 };
 
-/* The table of names: two bytes of number, then the name with a NUL, each entry alike long. */
+/* Each fixed-size entry of the name table has a two-byte group number and a NUL-terminated name. */
 static void names_read(struct regex *regex)
 {
 	uint32_t n = 0, entry_bytes = 0;
@@ -69,7 +69,7 @@ static int code_make(struct regex *regex, struct span text, char *reterr)
 		return err_new(-EINVAL);
 	}
 	names_read(regex);
-	/* Where no memory may be written and run, it is interpreted. */
+	/* Without executable memory the JIT fails, and PCRE2 interprets the pattern. */
 	(void)pcre2_jit_compile(regex->code, PCRE2_JIT_COMPLETE);
 	return 0;
 }
@@ -132,7 +132,7 @@ int regex_scratch_new(uint32_t max_steps, struct regex_scratch **ret_scratch)
 	scratch->context = pcre2_match_context_create(NULL);
 	scratch->data = pcre2_match_data_create(REGEX_MAX_GROUPS + 1, NULL);
 	scratch->stack = pcre2_jit_stack_create(STACK_START_BYTES, STACK_MAX_BYTES, NULL);
-	/* Without machine code there is no stack for it either. */
+	/* The stack may be NULL if there is no JIT. */
 	if (!scratch->context || !scratch->data) {
 		regex_scratch_free(scratch);
 		return err_new(-ENOMEM);
@@ -156,7 +156,7 @@ void regex_scratch_free(struct regex_scratch *scratch)
 	free(scratch);
 }
 
-/* A span may be empty at no place; PCRE2 wants one. */
+/* An empty span may have a NULL pointer, which PCRE2 rejects. */
 static PCRE2_SPTR text_at(struct span text)
 {
 	return text.at ? text.at : (PCRE2_SPTR) "";
@@ -185,7 +185,7 @@ bool regex_may_follow(const struct regex *regex, struct regex_scratch *scratch, 
 	uint32_t options = 0;
 
 	pcre2_pattern_info(regex->code, PCRE2_INFO_ALLOPTIONS, &options);
-	if (!(options & PCRE2_ANCHORED)) /* it may be found in what follows */
+	if (!(options & PCRE2_ANCHORED)) /* it could match later in the text */
 		return true;
 	return pcre2_match(regex->code, text_at(begin), begin.len, 0, PCRE2_PARTIAL_HARD,
 			   scratch->data, scratch->context) != PCRE2_ERROR_NOMATCH;

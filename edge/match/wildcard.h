@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * wildcard: patterns in which one star may stand for anything. Pure.
+ * wildcard: matches patterns in which one '*' stands for any text. Pure.
  */
 #pragma once
 
 #include "core/base/span.h"
 
-/* Does the text fit the pattern? *ret_star is what its star stands for then; .at NULL: it has none.
- */
+/* On a match, *ret_star is the text that '*' matched; its .at is NULL if the pattern has no '*'. */
 static inline bool wildcard_fits(struct span text, struct span pattern, struct span *ret_star)
 {
 	size_t star = span_find(pattern, '*');

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * exporter: it looks into the ring by the clock, so that workers need not wake it. A batch stays in
- * the ring while it travels: the ring is all that a slow collector can fill.
+ * exporter: polls the ring on a timer, so that workers need not wake it. A batch stays in the ring
+ * while it is in flight, so a slow collector can fill only the ring.
  */
 #include "edge/trace/exporter.h"
 
@@ -40,13 +40,13 @@ struct trace_exporter {
 	struct mail end_mail;
 	struct trace_ring ring;
 
-	/* The thread's own. */
+	/* Only the exporter thread uses the rest. */
 	struct aim *aim; /* owned; NULL: none yet */
 	struct fetcher *fetcher;
 	struct metric_block *metrics;
 	struct loop_timer look, end;
 	const struct trace_record *batch[MAX_BATCH];
-	size_t n_batch; /* 0: none is under way */
+	size_t n_batch; /* 0: no batch is in flight */
 	bool is_failing, is_ending;
 };
 
@@ -55,8 +55,6 @@ static void look_in(struct trace_exporter *exporter, int64_t wait_ms)
 	loop_timer_set(&exporter->look, mono_add_ms(loop_now(exporter->thread.loop),
 						    exporter->is_ending ? 0 : wait_ms));
 }
-
-/* ---- a batch ---- */
 
 static void batch_end(struct trace_exporter *exporter, size_t outcome, int64_t wait_ms)
 {
@@ -78,7 +76,7 @@ static void batch_fail(struct trace_exporter *exporter, const char *why, long st
 	batch_end(exporter, FAILED, AFTER_FAILURE_MS);
 }
 
-/* Only now, so that an exemplar leads to a trace that is there. */
+/* Runs only after the export, so that an exemplar points to a trace that exists. */
 static void exemplify(const struct trace_record *record)
 {
 	struct metric_exemplar exemplar = { .us = (uint64_t)record->duration_us,
@@ -105,7 +103,7 @@ static void on_answer(const struct fetch_response *response, void *arg)
 	batch_end(exporter, SENT, exporter->n_batch == MAX_BATCH ? 0 : LOOK_MS);
 }
 
-/* NULL: it is under way; else why not. */
+/* Returns NULL if the request has started, and otherwise the cause of the failure. */
 static const char *batch_post(struct trace_exporter *exporter, const struct trace_conf *conf,
 			      const struct export_headers *headers)
 {
@@ -156,7 +154,7 @@ static void on_look(void *arg)
 	}
 }
 
-/* ---- what the control thread says ---- */
+/* ---- messages from the control thread ---- */
 
 static void aim_free(struct aim *aim)
 {
@@ -176,7 +174,7 @@ static void on_aim(struct mail *mail, bool dropped)
 	}
 	aim_free(exporter->aim);
 	exporter->aim = aim;
-	exporter->is_failing = false; /* who has tried to mend it wants to hear if it still is */
+	exporter->is_failing = false; /* log again if a reload did not fix the failure */
 	look_in(exporter, 0);
 }
 
@@ -203,7 +201,7 @@ static void on_ending(struct mail *mail, bool dropped)
 	look_in(exporter, 0);
 }
 
-/* ---- its life ---- */
+/* ---- life cycle ---- */
 
 static void on_time_over(void *loop)
 {

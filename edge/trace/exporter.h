@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * exporter: a thread that takes records out of a ring and posts them to a collector, a batch at a
- * time. What the collector does not take is dropped and counted. The control thread's.
+ * exporter: a thread that posts batches of spans from the ring to an OTLP collector. Spans that the
+ * collector does not accept are dropped and counted. Call these functions on the control thread.
  */
 #pragma once
 
@@ -13,11 +13,10 @@ struct trace_exporter;
 
 /* The names are borrowed. Errors: -ENOMEM, -EMFILE, -EAGAIN. */
 int trace_exporter_new(const char *node, const char *region, struct trace_exporter **ret_exporter);
-/* When nobody writes any more. What is left gets two seconds to leave. NULL is fine. */
+/* Call it after the last span was added. It flushes for up to two seconds. Accepts NULL. */
 void trace_exporter_free(struct trace_exporter *exporter);
 
 struct trace_ring *trace_exporter_ring(struct trace_exporter *exporter);
-/* Where to, from now on. `conf` lives in `owner`, to which a reference is taken. Errors: -ENOMEM.
- */
+/* Sets the destination. `conf` lives in `owner`, to which a reference is taken. Errors: -ENOMEM. */
 int trace_exporter_aim(struct trace_exporter *exporter, const struct trace_conf *conf,
 		       struct snapshot *owner);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * otlp: the whole message is drafted in one arena, and packed at once.
+ * otlp: the message is built in one arena, and then packed.
  */
 #include "edge/trace/otlp.h"
 
@@ -26,7 +26,7 @@ struct draft {
 	struct attributes attributes;
 };
 
-/* protobuf-c knows no const; to pack changes nothing. */
+/* protobuf-c has no const pointers, but packing modifies nothing. */
 static void *lent(const void *at)
 {
 	union {
@@ -42,8 +42,7 @@ static ProtobufCBinaryData bytes_of(const void *at, size_t len)
 	return (ProtobufCBinaryData){ len, lent(len ? at : "") };
 }
 
-/* One string that is no UTF-8 has a collector refuse the whole batch: what is no ASCII becomes %xx.
- */
+/* Percent-encodes non-ASCII bytes, because a collector rejects a batch with any invalid UTF-8. */
 static ProtobufCBinaryData text_of(struct span text, struct arena *arena)
 {
 	char *out = (char *)arena_take_bytes(arena, 3 * text.len + 1);
@@ -61,8 +60,6 @@ static ProtobufCBinaryData text_of(struct span text, struct arena *arena)
 	return bytes_of(out, n);
 }
 
-/* ---- attributes ---- */
-
 static Otlp__Value *add(struct attributes *all, const char *key)
 {
 	size_t i = all->n++;
@@ -76,7 +73,7 @@ static Otlp__Value *add(struct attributes *all, const char *key)
 	return &all->values[i];
 }
 
-/* Both leave out what is empty, or 0. */
+/* This function and the next omit an empty or zero value. */
 static void add_text(struct attributes *all, const char *key, struct span text)
 {
 	if (!text.len)
@@ -131,9 +128,8 @@ static void add_way(struct attributes *all, const struct trace_record *record)
 	add_text(all, "meridian.reason", span_str(reason_word(record->reason)));
 }
 
-/* ---- a span ---- */
-
-/* Nothing that a client can choose freely: collectors count by it. */
+/* A span's name contains nothing that a client can choose freely, because collectors group by it.
+ */
 static struct span name_of(const struct trace_record *record, struct arena *arena)
 {
 	struct span method = http_method_text(record->method);
@@ -160,7 +156,7 @@ static void draft_times(struct draft *draft, const struct trace_record *record)
 	draft->span.event = &draft->event;
 }
 
-/* What broke after its head was sent has a good status, and a reason that stands for a bad one. */
+/* A response that fails after its head was sent has a success status, so its reason counts too. */
 static void draft_error(struct draft *draft, const struct trace_record *record, struct arena *arena)
 {
 	bool is_ours = reason_status(record->reason) >= 500;
@@ -175,7 +171,7 @@ static void draft_error(struct draft *draft, const struct trace_record *record, 
 	draft->span.status = &draft->status;
 }
 
-/* NULL: the arena is full. */
+/* Returns NULL if the arena is full. */
 static Otlp__Span *draft_span(const struct trace_record *record, struct arena *arena)
 {
 	struct draft *draft = ARENA_NEW(arena, struct draft);
@@ -200,8 +196,6 @@ static Otlp__Span *draft_span(const struct trace_record *record, struct arena *a
 	span->n_attributes = draft->attributes.n;
 	return span;
 }
-
-/* ---- all of them ---- */
 
 static int pack(const struct otlp_sender *sender, Otlp__ScopeSpans *spans, struct arena *arena,
 		struct buf *out)

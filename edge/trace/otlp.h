@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * otlp: records as the body of an OTLP request, with the names that OpenTelemetry's conventions
- * have for servers of HTTP. docs/guides/operations/tracing.md lists them. Pure.
+ * otlp: encodes spans as the body of an OTLP request, with OpenTelemetry's attribute names for HTTP
+ * servers. docs/guides/operations/tracing.md lists them. Pure.
  */
 #pragma once
 

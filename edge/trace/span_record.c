@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * span_record: a worker only copies; what takes time is left to otlp.c.
+ * span_record: a worker only copies. The expensive encoding is left to otlp.c.
  */
 #include "edge/trace/span_record.h"
 

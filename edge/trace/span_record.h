@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * span_record: what is kept of a sampled exchange until it leaves as a span: plain values in a
- * fixed size, which borrow nothing. Pure.
+ * span_record: the data of a sampled exchange, kept until it is exported as a span. A record has a
+ * fixed size and borrows nothing. Pure.
  */
 #pragma once
 
@@ -9,7 +9,7 @@
 #include "edge/log/request_info.h"
 #include "edge/trace/traceparent.h"
 
-/* Those that the client chooses come last: what finds no room is cut off. */
+/* Texts that the client controls come last, because whatever does not fit is truncated. */
 enum trace_text {
 	TRACE_TEXT_SCHEME,
 	TRACE_TEXT_SERVICE,
@@ -21,16 +21,16 @@ enum trace_text {
 	TRACE_TEXT_ROUTE,
 	TRACE_TEXT_HOST,
 	TRACE_TEXT_PATH,
-	TRACE_TEXT_STATE, /* whole, or not at all */
+	TRACE_TEXT_STATE, /* dropped instead of truncated */
 	TRACE_N_TEXTS
 };
 enum { TRACE_TEXTS_BYTES = 768 };
 
 struct trace_record {
 	struct trace_ids ids;
-	struct metric_series timed_in; /* the histogram that has its duration */
-	int64_t ended_us;              /* since 1970 */
-	/* As in struct facts. */
+	struct metric_series timed_in; /* the histogram that recorded the duration */
+	int64_t ended_us;              /* Unix time */
+	/* As in struct request_info. */
 	int64_t duration_us, first_byte_us;
 	uint64_t request_body_bytes, response_body_bytes;
 	enum http_method method;
@@ -43,7 +43,7 @@ struct trace_record {
 	uint8_t texts[TRACE_TEXTS_BYTES];
 };
 
-/* All but `timed_in` and `ended_us`. `route`: its path as the configuration has it; NULL: none. */
+/* Sets all but `histogram` and `ended_us`. `route` is the route's configured path, or NULL. */
 void trace_record_fill(struct trace_record *record, const struct trace_context *context,
 		       const struct facts *facts, const char *route);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * span_ring: a slot is its writer's from the claim until it is ready, and then the reader's until
+ * span_ring: a writer owns a slot from its claim until it is ready. The reader then owns it until
  * n_released has passed it.
  */
 #include "edge/trace/span_ring.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * span_ring: records on their way from any number of workers to one reader. Nobody waits, locks or
- * allocates: who finds it full goes without.
+ * span_ring: a lock-free queue of spans from any number of workers to one reader. It never blocks
+ * or allocates; a span is dropped if the ring is full.
  */
 #pragma once
 
@@ -11,7 +11,7 @@
 
 enum { TRACE_RING_RECORDS = 4096 };
 
-/* Zeroed, it is empty. */
+/* A zeroed ring is empty. */
 struct trace_ring {
 	_Atomic uint64_t n_claimed, n_released;
 	struct trace_slot {
@@ -20,12 +20,11 @@ struct trace_ring {
 	} slots[TRACE_RING_RECORDS];
 };
 
-/* A record to be filled and committed at once. NULL: it is full. Any thread. */
+/* Returns a record that must be filled and committed at once, or NULL if full. Any thread. */
 struct trace_record *trace_ring_claim(struct trace_ring *ring);
 void trace_ring_commit(struct trace_record *record);
 
-/* The oldest that are ready, at most `max`; how many. They stay until they are released. The
- * reader's. */
+/* Gets up to `max` of the oldest committed records, which stay until released. Reader only. */
 size_t trace_ring_peek(const struct trace_ring *ring, size_t max,
 		       const struct trace_record **ret_records);
 void trace_ring_release(struct trace_ring *ring, size_t n);

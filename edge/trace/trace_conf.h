@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * trace_conf: the section `tracing`; its table has what each key means.
+ * trace_conf: the `tracing` section. edge/conf/tracing.c documents the keys.
  */
 #pragma once
 
@@ -27,8 +27,8 @@ struct trace_conf {
 	bool exemplars;
 };
 
-/* What workers trace by. */
+/* What a worker needs for tracing. */
 struct tracer {
 	const struct trace_conf *conf;
-	struct trace_ring *ring; /* the exporter's; NULL: spans go nowhere */
+	struct trace_ring *ring; /* the exporter's; NULL: spans are not exported */
 };

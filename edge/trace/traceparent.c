@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * traceparent: a traceparent is "VV-TRACE-PARENT-FF", in hexadecimal digits of lower case.
+ * traceparent: the header's format is "VV-TRACE-PARENT-FF", in lower-case hexadecimal.
  */
 #include "edge/trace/traceparent.h"
 
@@ -54,7 +54,7 @@ static void text_write(struct trace_context *context)
 	text[TRACE_AT - 1] = text[SPAN_AT - 1] = text[FLAGS_AT - 1] = '-';
 }
 
-/* Never zero. */
+/* An ID is never zero. */
 static void id_draw(struct rng *rng, uint8_t *ret_id, size_t n_bytes)
 {
 	for (size_t at = 0; at < n_bytes; at += sizeof(uint64_t)) {
@@ -65,7 +65,7 @@ static void id_draw(struct rng *rng, uint8_t *ret_id, size_t n_bytes)
 	}
 }
 
-/* How many fields have the name. *ret_value: of the only one, else empty. */
+/* Counts the headers of that name. *ret_value is empty unless there is exactly one. */
 static size_t fields_find(const struct http_head *head, struct span name, struct span *ret_value)
 {
 	size_t n = 0;
@@ -88,7 +88,7 @@ void trace_context_begin(struct trace_context *context, struct http_head *reques
 		http_head_remove_other(request, TRACEPARENT);
 	ids->has_parent = is_believed && parent_read(parent, ids);
 	if (fields_find(request, TRACESTATE, &context->state) && !ids->has_parent) {
-		http_head_remove_other(request, TRACESTATE); /* it is another trace's */
+		http_head_remove_other(request, TRACESTATE); /* it belongs to another trace */
 		context->state = SPAN_NONE;
 	}
 	if (!ids->has_parent) {
@@ -98,7 +98,7 @@ void trace_context_begin(struct trace_context *context, struct http_head *reques
 	ids->flags &= TRACE_SAMPLED | TRACE_RANDOM;
 	id_draw(rng, ids->span, TRACE_SPAN_ID_BYTES);
 	text_write(context);
-	/* No request fails for its trace. */
+	/* Tracing never makes a request fail. */
 	(void)http_head_add_other(request, TRACEPARENT, span_of(context->text, TRACEPARENT_BYTES));
 }
 

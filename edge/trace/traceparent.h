@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * traceparent: a request's place in a trace, as the fields traceparent and tracestate carry it (W3C
- * Trace Context). Pure.
+ * traceparent: propagates the traceparent and tracestate headers (W3C Trace Context). Pure.
  */
 #pragma once
 
@@ -13,7 +12,7 @@ enum { TRACE_SAMPLED = 1, TRACE_RANDOM = 2 }; /* flags */
 
 struct trace_ids {
 	uint8_t trace[TRACE_ID_BYTES];
-	uint8_t span[TRACE_SPAN_ID_BYTES]; /* ours */
+	uint8_t span[TRACE_SPAN_ID_BYTES]; /* this edge's span */
 	uint8_t parent[TRACE_SPAN_ID_BYTES];
 	bool has_parent;
 	uint8_t flags;
@@ -21,16 +20,16 @@ struct trace_ids {
 
 struct trace_context {
 	struct trace_ids ids;
-	struct span state;                /* of the request; empty: none, or in several fields */
-	char text[TRACEPARENT_BYTES + 1]; /* for those whom we ask */
+	struct span state;                /* tracestate; empty if absent or repeated */
+	char text[TRACEPARENT_BYTES + 1]; /* the outgoing traceparent */
 };
 
-/* Continues the request's trace, if it names one rightly and `is_believed`; else begins one, which
- * is sampled once in `one_in` (0: never). The request names us as the parent from now on, if it has
- * room for the field, so the context must live as long. */
+/* Continues the request's trace if `is_trusted` and its traceparent is valid. Otherwise starts a
+ * trace, sampled once in `one_in` (0: never). The request gets a traceparent that names this span,
+ * if there is space for it, so the context must live as long as the request. */
 void trace_context_begin(struct trace_context *context, struct http_head *request, bool is_believed,
 			 uint32_t one_in, struct rng *rng);
 
-/* In hex; borrowed. */
+/* Both return borrowed hexadecimal text. */
 struct span trace_context_trace_id(const struct trace_context *context);
 struct span trace_context_span_id(const struct trace_context *context);
