@@ -7,7 +7,6 @@
 
 #include "edge/http/message.h"
 
-bool grpc_is(const struct http_head *request);
 /* Follows gRPC's "HTTP to gRPC Status Code Mapping". */
 unsigned grpc_code(unsigned http_status);
 /* Returns the HTTP status by which to rate an origin: the equivalent of a trailers-only gRPC server

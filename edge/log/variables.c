@@ -13,6 +13,16 @@
 #include "core/base/obj.h"
 #include "edge/http/query_cookies.h"
 
+/* Defines a getter that returns `value`, an expression of `info`, `rest` and `arena`. */
+#define GETTER(name, value)                                                                        \
+	static struct span name(void *subject, struct span rest, struct arena *arena)              \
+	{                                                                                          \
+		const struct facts *info = subject;                                                \
+		(void)rest;                                                                        \
+		(void)arena;                                                                       \
+		return (value);                                                                    \
+	}
+
 static struct span text_of(const char *s)
 {
 	return s ? span_str(s) : SPAN_NONE;
@@ -122,13 +132,7 @@ static struct span ip_of(const struct facts *facts, const struct addr *addr, str
 	return printed(arena, addr_ip_text(&shown, text));
 }
 
-static struct span get_client_address(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return ip_of(facts, facts->client, arena);
-}
+GETTER(get_client_address, ip_of(info, info->client, arena))
 
 static struct span get_client_net(void *subject, struct span rest, struct arena *arena)
 {
@@ -148,29 +152,9 @@ static struct span get_client_subscriber(void *subject, struct span rest, struct
 		     : get_client_address(subject, rest, arena);
 }
 
-static struct span get_peer_address(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return ip_of(facts, conn_from(facts->conn), arena);
-}
-
-static struct span get_request_id(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return foreign(facts, facts->request_id, arena);
-}
-
-static struct span get_client_port(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return text_of(arena_printf(arena, "%u", addr_port(conn_from(facts->conn))));
-}
+GETTER(get_peer_address, ip_of(info, conn_from(info->conn), arena))
+GETTER(get_request_id, foreign(info, info->request_id, arena))
+GETTER(get_client_port, text_of(arena_printf(arena, "%u", addr_port(conn_from(info->conn)))))
 
 static struct span get_server_address(void *subject, struct span rest, struct arena *arena)
 {
@@ -193,16 +177,10 @@ static struct span peer_member(const struct facts *facts, size_t offset, struct 
 	return foreign(facts, value, arena);
 }
 
-#define PEER_GETTER(name, member)                                                                  \
-	static struct span name(void *subject, struct span rest, struct arena *arena)              \
-	{                                                                                          \
-		(void)rest;                                                                        \
-		return peer_member(subject, offsetof(struct tls_peer, member), arena);             \
-	}
-PEER_GETTER(get_tls_client_subject, subject)
-PEER_GETTER(get_tls_client_issuer, issuer)
-PEER_GETTER(get_tls_client_serial, serial)
-PEER_GETTER(get_tls_client_fingerprint, fingerprint)
+GETTER(get_tls_client_subject, peer_member(info, offsetof(struct tls_peer, subject), arena))
+GETTER(get_tls_client_issuer, peer_member(info, offsetof(struct tls_peer, issuer), arena))
+GETTER(get_tls_client_serial, peer_member(info, offsetof(struct tls_peer, serial), arena))
+GETTER(get_tls_client_fingerprint, peer_member(info, offsetof(struct tls_peer, fingerprint), arena))
 
 static struct span get_tls_client_verify(void *subject, struct span rest, struct arena *arena)
 {
@@ -213,14 +191,7 @@ static struct span get_tls_client_verify(void *subject, struct span rest, struct
 	return conn_peer(facts->conn, arena, &peer) ? SPAN_LIT("success") : SPAN_LIT("none");
 }
 
-static struct span get_tls_version(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	(void)arena;
-	return text_of(conn_tls_version(facts->conn));
-}
+GETTER(get_tls_version, text_of(conn_tls_version(info->conn)))
 
 static struct span get_tls_cipher(void *subject, struct span rest, struct arena *arena)
 {
@@ -231,64 +202,16 @@ static struct span get_tls_cipher(void *subject, struct span rest, struct arena 
 	return conn_is_tls(facts->conn) ? text_of(conn_tls_cipher(facts->conn)) : SPAN_NONE;
 }
 
-static struct span get_tls_server_name(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return foreign(facts, conn_server_name(facts->conn), arena);
-}
+GETTER(get_tls_server_name, foreign(info, conn_server_name(info->conn), arena))
 
 /* ---- the request ---- */
 
-static struct span get_method(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return foreign(facts, facts->request->method_text, arena);
-}
-
-static struct span get_scheme(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	(void)arena;
-	return facts->request->scheme;
-}
-
-static struct span get_host(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return foreign(facts, facts->request->host, arena);
-}
-
-static struct span get_authority(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return foreign(facts, facts->request->authority, arena);
-}
-
-static struct span get_target(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return foreign(facts, facts->request->target, arena);
-}
-
-static struct span get_path(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return foreign(facts, facts->request->path, arena);
-}
+GETTER(get_method, foreign(info, info->request->method_text, arena))
+GETTER(get_scheme, info->request->scheme)
+GETTER(get_host, foreign(info, info->request->host, arena))
+GETTER(get_authority, foreign(info, info->request->authority, arena))
+GETTER(get_target, foreign(info, info->request->target, arena))
+GETTER(get_path, foreign(info, info->request->path, arena))
 
 static struct span get_query(void *subject, struct span rest, struct arena *arena)
 {
@@ -355,19 +278,8 @@ static struct span field_of(const struct facts *facts, const struct http_head *h
 	return SPAN_NONE;
 }
 
-static struct span get_header(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	return field_of(facts, facts->request, rest, arena);
-}
-
-static struct span get_response_header(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	return field_of(facts, facts->response, rest, arena);
-}
+GETTER(get_header, field_of(info, info->request, rest, arena))
+GETTER(get_response_header, field_of(info, info->response, rest, arena))
 
 /* Finds the first pair of that name, ignoring case because variable names are lower case. */
 static struct span pair_of(const struct facts *facts, struct http_pairs pairs, struct span name,
@@ -445,33 +357,10 @@ static struct span get_map(void *subject, struct span rest, struct arena *arena)
 
 /* ---- routing and tracing ---- */
 
-static struct span get_node(void *subject, struct span rest, struct arena *arena)
-{
-	(void)rest;
-	(void)arena;
-	return text_of(((const struct facts *)subject)->node);
-}
-
-static struct span get_trace_id(void *subject, struct span rest, struct arena *arena)
-{
-	(void)rest;
-	(void)arena;
-	return ((const struct facts *)subject)->trace_id;
-}
-
-static struct span get_span_id(void *subject, struct span rest, struct arena *arena)
-{
-	(void)rest;
-	(void)arena;
-	return ((const struct facts *)subject)->span_id;
-}
-
-static struct span get_guard(void *subject, struct span rest, struct arena *arena)
-{
-	(void)rest;
-	(void)arena;
-	return text_of(((const struct facts *)subject)->guard);
-}
+GETTER(get_node, text_of(info->node))
+GETTER(get_trace_id, info->trace_id)
+GETTER(get_span_id, info->span_id)
+GETTER(get_guard, text_of(info->guard))
 
 static struct span get_rescue(void *subject, struct span rest, struct arena *arena)
 {
@@ -485,26 +374,9 @@ static struct span get_rescue(void *subject, struct span rest, struct arena *are
 			     : SPAN_NONE;
 }
 
-static struct span get_region(void *subject, struct span rest, struct arena *arena)
-{
-	(void)rest;
-	(void)arena;
-	return text_of(((const struct facts *)subject)->region);
-}
-
-static struct span get_service(void *subject, struct span rest, struct arena *arena)
-{
-	(void)rest;
-	(void)arena;
-	return text_of(((const struct facts *)subject)->service);
-}
-
-static struct span get_pool(void *subject, struct span rest, struct arena *arena)
-{
-	(void)rest;
-	(void)arena;
-	return text_of(((const struct facts *)subject)->pool);
-}
+GETTER(get_region, text_of(info->region))
+GETTER(get_service, text_of(info->service))
+GETTER(get_pool, text_of(info->pool))
 
 static struct span get_origin(void *subject, struct span rest, struct arena *arena)
 {
@@ -515,35 +387,10 @@ static struct span get_origin(void *subject, struct span rest, struct arena *are
 	return facts->origin ? printed(arena, addr_text(facts->origin, text)) : SPAN_NONE;
 }
 
-static struct span get_cache_status(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	(void)arena;
-	return facts->cache ? text_of(facts->cache) : SPAN_LIT("-");
-}
-
-static struct span get_tries(void *subject, struct span rest, struct arena *arena)
-{
-	(void)rest;
-	return text_of(arena_printf(arena, "%u", ((const struct facts *)subject)->n_tries));
-}
-
-static struct span get_reason(void *subject, struct span rest, struct arena *arena)
-{
-	(void)rest;
-	(void)arena;
-	return text_of(reason_word(((const struct facts *)subject)->reason));
-}
-
-static struct span get_user(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return facts->identity ? foreign(facts, facts->identity->user, arena) : SPAN_NONE;
-}
+GETTER(get_cache_status, info->cache ? text_of(info->cache) : SPAN_LIT("-"))
+GETTER(get_tries, text_of(arena_printf(arena, "%u", info->n_tries)))
+GETTER(get_reason, text_of(reason_word(info->reason)))
+GETTER(get_user, info->identity ? foreign(info, info->identity->user, arena) : SPAN_NONE)
 
 /* Joins the items of a list with commas. */
 static struct span claim_text(struct span value, struct arena *arena)
@@ -573,11 +420,7 @@ static struct span get_claim(void *subject, struct span rest, struct arena *aren
 
 /* ---- numbers and times ---- */
 
-static struct span get_status(void *subject, struct span rest, struct arena *arena)
-{
-	(void)rest;
-	return text_of(arena_printf(arena, "%u", ((const struct facts *)subject)->status));
-}
+GETTER(get_status, text_of(arena_printf(arena, "%u", info->status)))
 
 static struct span get_log_weight(void *subject, struct span rest, struct arena *arena)
 {
@@ -587,21 +430,10 @@ static struct span get_log_weight(void *subject, struct span rest, struct arena 
 	return text_of(arena_printf(arena, "%u", facts->log_weight ? facts->log_weight : 1));
 }
 
-static struct span get_request_bytes(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return text_of(arena_printf(arena, "%llu", (unsigned long long)facts->request_body_bytes));
-}
-
-static struct span get_response_bytes(void *subject, struct span rest, struct arena *arena)
-{
-	const struct facts *facts = subject;
-
-	(void)rest;
-	return text_of(arena_printf(arena, "%llu", (unsigned long long)facts->response_body_bytes));
-}
+GETTER(get_request_bytes,
+       text_of(arena_printf(arena, "%llu", (unsigned long long)info->request_body_bytes)))
+GETTER(get_response_bytes,
+       text_of(arena_printf(arena, "%llu", (unsigned long long)info->response_body_bytes)))
 
 static struct span ms_of(struct arena *arena, int64_t us)
 {
@@ -609,11 +441,7 @@ static struct span ms_of(struct arena *arena, int64_t us)
 		arena_printf(arena, "%lld.%03lld", (long long)(us / 1000), (long long)(us % 1000)));
 }
 
-static struct span get_duration_ms(void *subject, struct span rest, struct arena *arena)
-{
-	(void)rest;
-	return ms_of(arena, ((const struct facts *)subject)->duration_us);
-}
+GETTER(get_duration_ms, ms_of(arena, info->duration_us))
 
 static struct span get_first_byte_ms(void *subject, struct span rest, struct arena *arena)
 {
