@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/trace/span_record.h"
+#include "edge/trace/span_ring.h"
 
 struct otlp_sender {
 	const char *service_name, *node, *region;
