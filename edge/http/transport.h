@@ -19,7 +19,7 @@
  *
  * A tunnel is a request with `upgrade` and no body, and a 101 response with HTTP_BODY_TUNNEL. After
  * the 101 both bodies restart as opaque bytes, until each side ends its own. The HTTP/2 code
- * translates the 101 to 200, and hides the handshake details that RFC 8441 does not use.
+ * translates between 101 and the 200 of RFC 8441.
  */
 #pragma once
 
