@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * circuit_breaker: it looks, and then somebody counts: workers that look at the same moment may
- * exceed a limit by as many as they are. It is a limit against floods, not a quota.
+ * circuit_breaker: checking and counting are separate steps, so concurrent workers may exceed a
+ * limit by one each. The limits protect against floods and are not exact quotas.
  */
 #include "edge/balance/circuit_breaker.h"
 

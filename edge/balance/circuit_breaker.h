@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * circuit_breaker: limits on what one origin has to do with us, over all workers. Past one of them
- * it is passed over at once, where `max_connections` makes requests wait: for what would only make
- * it worse. Any thread.
+ * circuit_breaker: per-origin limits over all workers. An origin at a limit is skipped at once,
+ * because waiting (as for `max_connections`) would add to its overload. Any thread.
  */
 #pragma once
 
@@ -11,17 +10,17 @@
 
 /* clang-format off */
 enum breaker {
-	BREAKER_CLOSED,      /* nothing is in the way */
-	BREAKER_CONNECTIONS, /* open */
-	BREAKER_CONNECTING,  /* that do not stand yet */
+	BREAKER_CLOSED,      /* no limit is reached */
+	BREAKER_CONNECTIONS, /* open connections */
+	BREAKER_CONNECTING,  /* pending connections */
 	BREAKER_REQUESTS,
 	BREAKER_RETRIES,
 };
 /* clang-format on */
 
-/* For a request that is counted there already, and is, or is not, a retry. */
+/* Checks a request that `stats` already counts. */
 enum breaker breaker_for_request(const struct pool_breaker_conf *conf,
 				 const struct origin_stats *stats, bool is_retry);
-/* For one more connection. */
+/* Checks whether one more connection is allowed. */
 enum breaker breaker_for_connection(const struct pool_breaker_conf *conf,
 				    const struct origin_stats *stats);

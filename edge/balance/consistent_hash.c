@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * consistent_hash: what both kinds need. A member's numbers hang on its id alone, so that they are
- * the same everywhere.
+ * consistent_hash: common code. A member's hashes depend only on its id, so all edges agree.
  */
 #include "edge/balance/consistent_hash.h"
 

@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * hash_maglev: the table of "Maglev: A Fast and Reliable Software Network Load Balancer" (NSDI
- * 2016, 3.4). Each member has an order of its own in which it likes the slots; they take turns, the
- * heavy ones more, and take the slot that they like most of those that are free.
+ * hash_maglev: the lookup table of "Maglev: A Fast and Reliable Software Network Load Balancer"
+ * (NSDI 2016, 3.4). In weighted round robin, each member claims the next free entry in its own
+ * permutation of the table.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/balance/consistent_hash_priv.h"
 
-/* A prime: whatever the step, all slots are met. The more slots, the fewer keys move that need not:
- * when one of a hundred leaves, 1.5% with 65537, 1.3% with 262147, and 1.2% with these. Never
- * another number for more members: the one that crosses the line would move all keys. */
+/* A prime, so that every skip visits all entries. A larger table moves fewer keys: removing one of
+ * 100 members moves 1.5% with 65537 entries, 1.3% with 262147 and 1.2% with this size. The size
+ * must not depend on the member count, because resizing would move all keys. */
 enum { SLOTS = 655373 };
 
 struct taker {
-	uint32_t slot, step; /* what it likes next, and how it goes on */
+	uint32_t slot, step; /* next preferred entry; the paper's skip */
 	uint32_t credit;
 };
 

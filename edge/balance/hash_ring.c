@@ -1,18 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * hash_ring: points on a ring, sorted once by their bytes, since comparing a quarter of a million
- * of them would hold up the loop. To find the next point is one look into a list of starts, one for
- * each point or more, and a step or two.
+ * hash_ring: ring consistent hashing. Points are radix-sorted, because a comparison sort of 250,000
+ * would stall the loop. A lookup reads an index (one entry per point or more) and scans 1-2 points.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/balance/consistent_hash_priv.h"
 
-/* More points, more even shares: 256 keep them within a fifth of each other. With more members than
- * MANY less is enough, for each matters less. */
+/* 256 points keep the members' shares within 20% of each other. Above LARGE_POOL members, fewer
+ * points suffice, because each member matters less. */
 enum { POINTS = 256, POINTS_OF_MANY = 64, MANY = 256, DIGITS = 256, DIGIT_BITS = 8 };
 
-/* The heaviest has most; so when a lighter one leaves, nobody else's points change. */
+/* The heaviest member gets `max_points`, so removing a lighter one changes no other points. */
 static size_t n_points_of(const struct key_table_member *member, uint32_t max_weight, size_t most)
 {
 	size_t n = (most * member->weight + max_weight / 2) / max_weight;
@@ -33,7 +32,7 @@ static void points_fill(struct key_ring *ring, const struct key_table_member *me
 	}
 }
 
-/* By one digit, keeping the order that there is. */
+/* One stable pass of the radix sort. */
 static void points_sort_by(const uint64_t *from, uint64_t *to, size_t n, unsigned shift)
 {
 	size_t at[DIGITS + 1] = { 0 };
@@ -48,7 +47,7 @@ static void points_sort_by(const uint64_t *from, uint64_t *to, size_t n, unsigne
 
 static void points_sort(uint64_t *points, uint64_t *other, size_t n)
 {
-	/* Four digits: an even number of times, so it ends where it began. */
+	/* After four passes, an even number, the result is back in `points`. */
 	for (unsigned shift = 32; shift < 64; shift += 2 * DIGIT_BITS) {
 		points_sort_by(points, other, n, shift);
 		points_sort_by(other, points, n, shift + DIGIT_BITS);

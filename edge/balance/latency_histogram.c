@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * latency_histogram: a bucket is an octave's number and the two bits behind the first of the value.
+ * latency_histogram: a bucket index is the value's octave and the two bits after its leading one.
  */
 #include "edge/balance/latency_histogram.h"
 
@@ -17,7 +17,7 @@ static unsigned bucket_of(int64_t latency_us)
 	return MIN(bucket, (unsigned)LATENCIES_BUCKETS - 1);
 }
 
-/* The first value that is of the next one. */
+/* Returns the first value of the next bucket. */
 static int64_t bucket_end(unsigned bucket)
 {
 	unsigned octave = bucket / STEPS;
@@ -37,12 +37,12 @@ void latencies_add(struct latencies *latencies, int64_t latency_us)
 
 int64_t latencies_percentile_us(const struct latencies *latencies, uint32_t pct)
 {
-	uint64_t left = ((uint64_t)latencies->n * (100 - pct)) / 100; /* that may be above */
+	uint64_t left = ((uint64_t)latencies->n * (100 - pct)) / 100; /* allowed above */
 	unsigned i = LATENCIES_BUCKETS - 1;
 
 	if (latencies->n < LATENCIES_MIN)
 		return 0;
-	/* From above: few are there. */
+	/* Scanning from the top reaches a high percentile sooner. */
 	for (uint64_t n = 0; i > 0; i--) {
 		n += latencies->counts[i];
 		if (n > left)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * outlier_detection: the median, not the mean and its deviations: of five origins none can be two
- * standard deviations away from the five, and of five that never fail one that failed once is. See
+ * outlier_detection: compares with the median, not the mean and standard deviation. Of five origins
+ * none can be two deviations out, and if none ever fails, a single failure makes an outlier. See
  * docs/internals/load-balancing.md.
  */
 #include "edge/balance/outlier_detection.h"
@@ -22,7 +22,7 @@ struct look {
 	mono_t now;
 };
 
-/* The least that must come of a trial for it to have failed: what it was ejected for. */
+/* The least severe result that fails a trial request, by cause of ejection. */
 static const enum origin_fault trial_fails_from[] = {
 	[OUTLIER_MAX_FAILS] = ORIGIN_UNANSWERED,         [OUTLIER_UNANSWERED] = ORIGIN_UNANSWERED,
 	[OUTLIER_GATEWAY_ERRORS] = ORIGIN_GATEWAY_ERROR, [OUTLIER_5XX] = ORIGIN_ERROR,
@@ -39,8 +39,7 @@ static bool is_usable(const struct outlier_member *member)
 	return member->up && member->weighs && is_in(member);
 }
 
-/* ---- out and in --------------------------------------------------------------------------------
- */
+/* ---- ejection ---- */
 
 static void eject(const struct look *look, struct outlier_member *member, enum outlier_cause cause)
 {
@@ -87,7 +86,7 @@ static bool may_eject(const struct look *look, const struct outlier_member *memb
 	       (n_out + 1) * 100 <= look->n * look->conf->outliers.max_ejected_pct;
 }
 
-/* It deserves it, for what `why` says. */
+/* Ejects the member if the limits allow it. */
 static void condemn(const struct look *look, struct outlier_member *member,
 		    enum outlier_cause cause, const char *why)
 {
@@ -105,14 +104,13 @@ static void condemn(const struct look *look, struct outlier_member *member,
 	snprintf(outlier->why, sizeof(outlier->why), "%s", why);
 }
 
-/* ---- who is out --------------------------------------------------------------------------------
- */
+/* ---- recovery ---- */
 
 static void ejected_look(const struct look *look, struct outlier_member *member)
 {
 	struct outlier *outlier = member->outlier;
 
-	/* A check says that it answers, and nothing of how it treats requests. */
+	/* A passed check proves only that the origin responds, not that requests succeed. */
 	if (member->passed && look->conf->outliers.return_on_check &&
 	    outlier->cause <= OUTLIER_UNANSWERED) {
 		come_back(look, member, "a health check passed");
@@ -141,7 +139,7 @@ static void trial_look(const struct look *look, struct outlier_member *member)
 		 member->trial == ORIGIN_UNANSWERED ? "no response" : "an error");
 }
 
-/* Nobody is left, be it that their checks fail: who fails at times is better than none. */
+/* If no origin is usable, ejected ones return: an unreliable origin is better than none. */
 static void last_resort(const struct look *look)
 {
 	for (size_t i = 0; i < look->n; i++) {
@@ -155,8 +153,7 @@ static void last_resort(const struct look *look)
 	}
 }
 
-/* ---- what is judged at each look ---------------------------------------------------------------
- */
+/* ---- failure counts ---- */
 
 static void slice_turn(const struct look *look)
 {
@@ -170,7 +167,7 @@ static void slice_turn(const struct look *look)
 		look->members[i].outlier->unanswered[pool->slice] = 0;
 }
 
-/* The sum of what was not answered lately. */
+/* Returns the number of requests without a response within fail_timeout. */
 static uint32_t unanswered_add(const struct look *look, struct outlier_member *member)
 {
 	struct outlier *outlier = member->outlier;
@@ -238,16 +235,15 @@ static void member_look(const struct look *look, struct outlier_member *member)
 		rows_look(look, member, n_unanswered);
 }
 
-/* ---- what is compared at each window's end -----------------------------------------------------
- */
+/* ---- comparison with the median, once per window ---- */
 
 struct comparison {
 	enum outlier_cause cause;
-	/* False: too little was seen of it. */
+	/* Returns false if there are too few samples. */
 	bool (*measure)(const struct outlier_member *member, uint32_t min_requests,
 			uint32_t *ret_value);
 	void (*tell)(uint32_t value, uint32_t median, char *ret_why);
-	uint64_t factor, floor; /* so many times the median, and more than this */
+	uint64_t factor, floor; /* an outlier exceeds both factor * median and floor */
 	uint32_t min_requests;
 };
 
@@ -292,7 +288,7 @@ static int compare_u32(const void *a, const void *b)
 	return *one < *two ? -1 : *one > *two;
 }
 
-/* The lower one of an even number; false: too few to compare anybody with. */
+/* Computes the lower median. Returns false if too few origins can be compared. */
 static bool median_of(const struct look *look, const struct comparison *by, uint32_t *ret_median)
 {
 	CLEANUP(free_drop) uint32_t *values = calloc(look->n + 1, sizeof(*values));
@@ -309,7 +305,7 @@ static bool median_of(const struct look *look, const struct comparison *by, uint
 	return true;
 }
 
-/* Who is worst of those above the limit; NULL: nobody is. */
+/* Returns NULL if no member exceeds `limit`. */
 static struct outlier_member *worst_of(const struct look *look, const struct comparison *by,
 				       uint64_t limit, uint32_t *ret_value)
 {
@@ -327,7 +323,7 @@ static struct outlier_member *worst_of(const struct look *look, const struct com
 	return worst;
 }
 
-/* The worst first, for as long as one may be ejected. */
+/* Ejects the worst first, until an ejection is withheld. */
 static void compare(const struct look *look, const struct comparison *by)
 {
 	struct outlier_member *worst;

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * outlier_detection: which origins of a pool are ejected because they fail those who use them, and
- * when they come back. Pure: what was counted, what the checks say and the time are handed in.
+ * outlier_detection: passive health checks. Decides which origins of a pool are ejected and when
+ * they return. Pure: counters, active health and the time are inputs.
  *
- * An origin is ejected when so many requests in a row went wrong, when so many within a time had no
- * answer, or when it fails or dawdles many times as often as the median of its pool. After its time
- * it is on trial: one request decides. Each ejection of a row lasts longer than the last. Never is
- * so much of a pool ejected that nobody is left, nor, but for want of answers, more than the
- * configured part of it.
+ * An origin is ejected for consecutive failures, for too many requests without a response within a
+ * period, or for a failure rate or latency far above the pool's median. After the ejection time it
+ * is half-open, and one trial request decides. Repeated ejections last longer each time. The last
+ * usable origin is never ejected, and only `max_fails` may exceed the maximum ejected share.
  */
 #pragma once
 
@@ -26,17 +25,16 @@ enum outlier_cause {
 	OUTLIER_LATENCY,
 };
 
-/* What is remembered of one origin: outlier_begin() makes it. */
+/* State of one origin; see outlier_init(). */
 struct outlier {
 	enum origin_standing standing;
 	enum outlier_cause cause;
-	char why[OUTLIER_WHY_BYTES]; /* of its last change, for people */
-	uint32_t
-		n_ejections; /* in a row; one is forgotten for each ejection time without another */
+	char why[OUTLIER_WHY_BYTES]; /* of the last change, for operators */
+	uint32_t n_ejections; /* consecutive; drops by one per ejection time without an ejection */
 	mono_t ejected_at, until;
-	mono_t forget_at, withhold_at;       /* the next time that it may happen */
-	struct origin_counts seen;           /* at the last look */
-	struct origin_counts window;         /* as the window began, or it came back in it */
+	mono_t forget_at, withhold_at; /* earliest next decay; earliest next OUTLIER_WITHHELD */
+	struct origin_counts seen;     /* at the last evaluation */
+	struct origin_counts window;   /* at the window's start, or at a later return */
 	uint32_t unanswered[OUTLIER_SLICES]; /* within fail_timeout */
 };
 
@@ -45,28 +43,28 @@ enum outlier_event {
 	OUTLIER_EJECTED,
 	OUTLIER_ON_TRIAL,
 	OUTLIER_RETURNED,
-	OUTLIER_WITHHELD, /* it deserves to be ejected, and too many are already */
+	OUTLIER_WITHHELD, /* an ejection is due, but too many origins are ejected */
 };
 
 struct outlier_member {
 	struct outlier *outlier;
-	struct origin_counts counts; /* as of now */
-	bool up;                     /* its checks say nothing against it */
-	bool weighs;                 /* new clients may get it */
-	bool passed;                 /* a check has passed that began after it was ejected */
-	bool tried;                  /* its trial is over; this came of it: */
+	struct origin_counts counts; /* current */
+	bool up;                     /* active health checks do not fail */
+	bool weighs;                 /* may receive new clients */
+	bool passed;                 /* a check that began after the ejection has passed */
+	bool tried;                  /* the trial request has ended with `trial` */
 	enum origin_fault trial;
-	enum outlier_event event; /* the answer */
+	enum outlier_event event; /* output */
 };
 
-/* What is remembered of a pool. Zeroed: nothing is. */
+/* State of one pool; initially zero. */
 struct outlier_pool {
 	mono_t slice_until, window_until;
 	unsigned slice;
 };
 
-/* What was counted before does not speak against it. */
+/* Failures already in `counts` are ignored. */
 void outlier_begin(struct outlier *outlier, const struct origin_counts *counts);
-/* Often enough that a second does not matter: several times in a second. */
+/* Call this several times a second. */
 void outlier_look(const struct pool_conf *conf, struct outlier_pool *pool,
 		  struct outlier_member *members, size_t n_members, mono_t now);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * outlier_ejector: a timer, a mind for each origin that may be ejected, and what people hear of it.
+ * outlier_ejector: a timer, and a table with an entry for each origin that can be ejected.
  */
 #include "edge/balance/outlier_ejector.h"
 
@@ -37,15 +37,14 @@ struct mind {
 	uint64_t id;                /* the key */
 	struct origin_stats *stats; /* a reference */
 	struct outlier outlier;
-	bool present; /* in the view at hand */
+	bool present; /* in the current view */
 };
 
 struct ejector_pool {
 	const struct pool_conf *conf;
-	const struct origin_pool_fact *fact; /* of the view */
+	const struct origin_pool_fact *fact; /* in the view */
 	struct outlier_pool state;
-	struct metric_block
-		*metrics; /* NULL: it neither ejects nor panics, or there was no memory */
+	struct metric_block *metrics; /* NULL: no ejection or panic mode, or out of memory */
 	bool panics;
 };
 
@@ -53,16 +52,15 @@ struct ejector {
 	uint32_t kind;
 	struct ejector_setup setup;
 	struct loop_timer timer;
-	struct loop_task task; /* on_change */
+	struct loop_task task; /* calls on_change */
 	struct origin_view *view;
-	const struct pool_conf *confs; /* of these pools: */
+	const struct pool_conf *confs; /* of `pools` */
 	struct ejector_pool *pools;
 	size_t n_pools;
 	struct mind *minds;
 };
 
-/* ---- minds -------------------------------------------------------------------------------------
- */
+/* ---- entries ---- */
 
 static struct span id_span(const uint64_t *id)
 {
@@ -106,7 +104,7 @@ static int mind_make(struct ejector *ejector, const struct origin_fact *fact)
 	return 0;
 }
 
-/* Nobody judges it any more, so nobody would ever let it back. */
+/* Ends any ejection, because nothing would end it later. */
 static void mind_free(struct ejector *ejector, struct mind *mind)
 {
 	if (mind->stats->record.standing != ORIGIN_IN) {
@@ -150,8 +148,7 @@ const struct outlier *ejector_find(const struct ejector *ejector, uint64_t id)
 	return mind ? &mind->outlier : NULL;
 }
 
-/* ---- what people hear --------------------------------------------------------------------------
- */
+/* ---- logs and metrics ---- */
 
 static void event_tell(const struct ejector_pool *pool, const struct origin_fact *fact,
 		       const struct outlier *outlier, enum outlier_event event)
@@ -195,8 +192,7 @@ static void panic_tell(struct ejector_pool *pool)
 		LOG_INFO("pool.calm", kv_str("pool", pool->conf->name));
 }
 
-/* ---- a look ------------------------------------------------------------------------------------
- */
+/* ---- evaluation ---- */
 
 static struct outlier_member member_of(const struct ejector *ejector,
 				       const struct origin_fact *fact, struct mind *mind)
@@ -217,7 +213,7 @@ static struct outlier_member member_of(const struct ejector *ejector,
 	return member;
 }
 
-/* True: its standing is another. */
+/* Returns true if the origin's ejection state changed. */
 static bool event_take(const struct ejector_pool *pool, const struct origin_fact *fact,
 		       struct mind *mind, enum outlier_event event)
 {
@@ -283,8 +279,7 @@ static void on_task(void *arg)
 	ejector->setup.on_change(ejector->setup.arg);
 }
 
-/* ---- pools -------------------------------------------------------------------------------------
- */
+/* ---- pools ---- */
 
 static void pools_free(struct ejector *ejector)
 {
@@ -348,9 +343,6 @@ int ejector_set(struct ejector *ejector, const struct pool_conf *pools, struct o
 			       mono_add_ms(loop_now(ejector->setup.loop), LOOK_MS));
 	return err_pass(r);
 }
-
-/* ---- birth and death ---------------------------------------------------------------------------
- */
 
 int ejector_new(const struct ejector_setup *setup, struct ejector **ret_ejector)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * outlier_ejector: looks several times a second at what all workers have seen of the origins, lets
- * outlier_detection.h judge, and says in the log, in metrics and in each origin's record who is
- * out. One an edge, on the control thread; workers hear of it by the next origin view.
+ * outlier_ejector: runs outlier detection several times a second on all workers' counters, and
+ * reports ejections in the log, the metrics and each origin's record. One per edge, on the control
+ * thread; workers see the result in the next origin view.
  */
 #pragma once
 
@@ -14,18 +14,18 @@ struct ejector;
 
 struct ejector_setup {
 	struct loop *loop;
-	/* Somebody is out, or back: take a new view and hand it to ejector_set(). */
+	/* An origin's ejection state changed: pass a new view to ejector_set(). */
 	void (*on_change)(void *arg);
-	/* When did the last check of that origin begin that passed? Zero: there was none. */
+	/* Returns when the origin's last passed health check began, or zero. */
 	mono_t (*passed_at)(uint64_t id, void *arg);
 	void *arg;
 };
 
 int ejector_new(const struct ejector_setup *setup, struct ejector **ret_ejector);
-void ejector_free(struct ejector *ejector); /* NULL is fine */
-/* These are the pools from now on, and their origins, in the same order. The pools are borrowed
- * until the next call, the view is referenced. What is known of an origin stays for as long as its
- * pool ejects. Errors: -ENOMEM: who is new is not judged until the next call. */
+void ejector_free(struct ejector *ejector); /* accepts NULL */
+/* Sets the pools (borrowed until the next call) and their origins (referenced), in the same order.
+ * An origin keeps its state while its pool has outlier detection. Errors: -ENOMEM, and new origins
+ * are not evaluated until the next call. */
 int ejector_set(struct ejector *ejector, const struct pool_conf *pools, struct origin_view *view);
-/* What is known of that origin, until the next turn; NULL: its pool ejects nobody. */
+/* The result is valid for this loop iteration. NULL: the origin's pool has no outlier detection. */
 const struct outlier *ejector_find(const struct ejector *ejector, uint64_t id);

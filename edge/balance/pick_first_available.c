@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * pick_first_available: the first in the order of the configuration that has room: as few origins
- * as can carry it all, so that the rest may sleep. It needs max_connections to mean anything.
+ * pick_first_available: picks the first origin, in configuration order, with spare capacity, so
+ * that the others can stay idle. It is useful only with max_connections.
  */
 #include "edge/balance/pool_priv.h"
 

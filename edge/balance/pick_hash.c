@@ -1,19 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * pick_hash: the same key finds the same origin for as long as that one can take it; else the key
- * jumps to another place of the table, and on, always by the same way. Jumps spread what one origin
- * cannot take over all others, where its neighbour on a ring would get it all.
+ * pick_hash: consistent hashing. If a key's origin is unavailable, the key is rehashed in a fixed
+ * sequence. This spreads the origin's keys over all others, instead of its neighbour on the ring.
  *
  * Bounded loads (Mirrokni, Thorup, Zadimoghaddam, 2016): no origin gets more than load_factor times
- * its share of what the pool has in hand, so that one beloved key cannot drown one origin. With
- * load_floor or fewer in hand nobody drowns, and the key stays.
+ * its share of the requests in flight, so a hot key cannot overload it. The bound does not apply up
+ * to load_floor requests.
  */
 #include "core/base/obj.h"
 #include "edge/balance/pool_priv.h"
 
 enum { MAX_JUMPS = 32 };
 
-/* splitmix64: a jump from a hash to the next. */
+/* splitmix64. */
 static uint64_t jump(uint64_t hash)
 {
 	uint64_t z = hash + UINT64_C(0x9e3779b97f4a7c15);
@@ -31,12 +30,12 @@ static bool has_too_much(const struct pool_choice *choice, const struct pool_sea
 	if (pool->setup.load_factor_pct == 0 || mine <= pool->setup.load_floor)
 		return false;
 	uint64_t all = (uint64_t)origin_stats_busy(pool->all) + 1;
-	/* mine > ceil(factor * all * weight / weights) */
+	/* load > ceil(factor * total * weight / weights) */
 	return (mine - 1) * 100 * choice->tier->weight_up >=
 	       pool->setup.load_factor_pct * all * seat->member.weight;
 }
 
-/* While it starts slowly, the keys come to it one after the other and then stay. */
+/* During slow start, keys move to the origin gradually and then stay. */
 static bool takes_key(const struct pool_choice *choice, const struct pool_seat *seat)
 {
 	uint32_t pct = seat_ramp_pct(choice, seat);
@@ -44,7 +43,7 @@ static bool takes_key(const struct pool_choice *choice, const struct pool_seat *
 	return pct == 100 || jump(choice->request->key_hash ^ seat->member.id) % 100 < pct;
 }
 
-/* Somewhere is one that has room under its bound: not all can be above their mean. */
+/* Some origin is within its bound, because not all can be above the mean. */
 static struct pool_seat *any_with_room(const struct pool_choice *choice)
 {
 	const struct pool_tier *tier = choice->tier;

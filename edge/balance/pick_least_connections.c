@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * pick_least_connections: who has the fewest requests in hand for its weight; among equals by
- * turns.
+ * pick_least_connections: picks the fewest requests in flight per weight; ties go round robin.
  *
- * The heap knows what each had when it was last looked at. Our own requests are seen as they come
- * and go; those of other workers when a seat is first, and by looking at a few seats with each
- * choice. So the choice is exact for up to REFRESHED origins, and for a thousand it is at most some
- * sixty choices old.
+ * The heap caches each load. This worker's requests update it at once. Those of other workers show
+ * when a slot reaches the top, or is among the few refreshed by each pick. A pick is thus exact for
+ * up to REFRESHED origins; with 1,000, the loads are at most about 60 picks old.
  */
 #include "core/base/obj.h"
 #include "edge/balance/pool_priv.h"
@@ -55,6 +53,6 @@ void pick_least_connections_done(struct pool *pool, struct pool_seat *seat)
 {
 	if (seat->place == SIZE_MAX)
 		return;
-	seat->load = load_of(seat, 100); /* who starts slowly is looked at again before its turn */
+	seat->load = load_of(seat, 100); /* slow start is applied again before a pick */
 	seat_heap_moved(&pool->tiers[seat->tier], seat);
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * pick_random_two: two are drawn by weight, and the better one is asked: whose latency times what
- * it has in hand, the new one counted, is less. That is how long the request would take there if
- * they were served one after the other. Two are enough to leave the worst ones alone, and chance
- * keeps workers and edges, who all see the same numbers, from running to the same origin at once.
+ * pick_random_two: power of two choices. Of two origins drawn by weight, it picks the one with the
+ * lower latency * (requests in flight + 1), which is the response time if requests were served
+ * serially. Two draws suffice to avoid the worst origins. Randomness keeps workers and edges, which
+ * see the same numbers, from all picking the same origin.
  */
 #include "core/base/obj.h"
 #include "edge/balance/pool_priv.h"
@@ -26,7 +26,7 @@ static struct pool_seat *draw(const struct pool_choice *choice)
 	return tier->up[low];
 }
 
-/* Who starts slowly is passed over by as much as it is not there yet. */
+/* During slow start, an origin is accepted with the probability of its ramp. */
 static bool is_eligible(const struct pool_choice *choice, const struct pool_seat *seat)
 {
 	if (!seat_fits(choice, seat))
@@ -43,7 +43,7 @@ static struct pool_seat *better(const struct pool_choice *choice, struct pool_se
 	double busy_a = 1.0 + origin_stats_busy(a->member.stats);
 	double busy_b = 1.0 + origin_stats_busy(b->member.stats);
 
-	if (latency_a == 0 || latency_b == 0) /* of one nothing is known: no hope, no fear */
+	if (latency_a == 0 || latency_b == 0) /* a latency is unknown: compare loads only */
 		latency_a = latency_b = 1;
 	return latency_b * busy_b * a->member.weight < latency_a * busy_a * b->member.weight ? b
 											     : a;

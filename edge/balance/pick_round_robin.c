@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * pick_round_robin: smooth weighted round robin. Who has the earliest turn is next; who cannot take
- * a request loses this one.
+ * pick_round_robin: smooth weighted round robin, by earliest virtual time. A full origin loses its
+ * turn.
  */
 #include "edge/balance/pool_priv.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * pool: the seats, and what is the same for all policies: who may be asked, in which order the
- * tiers are, and what becomes of a try.
+ * pool: what all policies share: slots, eligibility, the order of tiers and result accounting.
  */
 #include "edge/balance/pool.h"
 
@@ -9,9 +8,6 @@
 #include "edge/balance/pool_priv.h"
 
 enum { RAMP_MIN_PCT = 10, MAX_RACES = 4 };
-
-/* ---- birth and death ---------------------------------------------------------------------------
- */
 
 int pool_new(const struct pool_setup *setup, struct pool **ret_pool)
 {
@@ -37,7 +33,6 @@ static void seats_none(struct pool *pool)
 	pool->n_seats = pool->n_sticky = pool->n_trials = 0;
 }
 
-/* Of the seats and all that points to them. */
 static void seats_free(struct pool *pool)
 {
 	tiers_free(pool);
@@ -66,8 +61,7 @@ void pool_share(struct pool *pool, struct origin_stats *all)
 	pool->all = origin_stats_ref(all);
 }
 
-/* ---- seats -------------------------------------------------------------------------------------
- */
+/* ---- slots ---- */
 
 static int compare_u64(uint64_t a, uint64_t b)
 {
@@ -112,7 +106,6 @@ static struct pool_seat *seat_by_sticky(const struct pool *pool, uint64_t sticky
 	return found ? *found : NULL;
 }
 
-/* Who stays keeps its turn. */
 static void seat_init(const struct pool *before, const struct pool_member *member,
 		      struct pool_seat *seat)
 {
@@ -178,8 +171,7 @@ void pool_clear(struct pool *pool)
 	pool->seating++;
 }
 
-/* ---- who may be asked --------------------------------------------------------------------------
- */
+/* ---- eligibility ---- */
 
 void pool_tried_add(struct pool_tried *tried, uint64_t id)
 {
@@ -211,7 +203,7 @@ uint32_t seat_ramp_pct(const struct pool_choice *choice, const struct pool_seat 
 		return 100;
 	int64_t up_at_ns =
 		atomic_load_explicit(&seat->member.stats->up_at_ns, memory_order_relaxed);
-	if (up_at_ns == 0 || up_at_ns == INT64_MAX) /* it is used though it is down */
+	if (up_at_ns == 0 || up_at_ns == INT64_MAX) /* it is used although it is down */
 		return 100;
 	int64_t up_ms = mono_diff_ms(choice->now, (mono_t){ up_at_ns });
 	if (up_ms >= slow_start_ms)
@@ -219,7 +211,6 @@ uint32_t seat_ramp_pct(const struct pool_choice *choice, const struct pool_seat 
 	return (uint32_t)MAX(RAMP_MIN_PCT, up_ms * 100 / slow_start_ms);
 }
 
-/* Nobody was picked: why? */
 static enum pool_outcome why_none(const struct pool_choice *choice, bool of_backups)
 {
 	const struct pool *pool = choice->pool;
@@ -237,8 +228,7 @@ static enum pool_outcome why_none(const struct pool_choice *choice, bool of_back
 	return why;
 }
 
-/* ---- choosing ----------------------------------------------------------------------------------
- */
+/* ---- picking ---- */
 
 static struct pool_seat *propose(const struct pool_choice *choice)
 {
@@ -281,7 +271,7 @@ static bool seat_enter(const struct pool_seat *seat)
 	return origin_stats_enter(seat->member.stats, seat->member.max_busy);
 }
 
-/* Other workers may fill a seat between our look and our step: then another round. */
+/* Repeats the pick if another worker fills the origin between the check and the increment. */
 static struct pool_seat *seat_take(const struct pool_choice *choice)
 {
 	struct pool_seat *seat = NULL;
@@ -334,7 +324,7 @@ static enum pool_outcome take_any(struct pool_choice *choice, struct pool_seat *
 	return POOL_PICKED;
 }
 
-/* The request is the one that tries who is on trial. A request that has failed elsewhere is not. */
+/* Makes this the trial request of a half-open origin, unless it is a retry. */
 static struct pool_seat *trial_take(const struct pool_choice *choice)
 {
 	const struct pool *pool = choice->pool;
@@ -350,7 +340,7 @@ static struct pool_seat *trial_take(const struct pool_choice *choice)
 	return NULL;
 }
 
-/* Who sticks to an origin waits for it if it is full. */
+/* A sticky or pinned request waits for its origin if that is full. */
 static enum pool_outcome take(struct pool_choice *choice, struct pool_seat **ret_seat)
 {
 	const struct pool_request *request = choice->request;
@@ -393,10 +383,8 @@ int pool_pick(struct pool *pool, const struct pool_request *request, const struc
 	return POOL_PICKED;
 }
 
-/* ---- what came of it ---------------------------------------------------------------------------
- */
+/* ---- results ---- */
 
-/* For who ejects. */
 static void record(struct pool_pick *pick, enum origin_fault fault)
 {
 	struct origin_record *record = &pick->stats->record;
@@ -415,7 +403,8 @@ void pool_heard(struct pool_pick *pick, unsigned status, int64_t latency_us, mon
 
 	MUST(pick->pool && !pick->heard && latency_us >= 0);
 	pick->heard = true;
-	/* Who fails fast is not fast: else it would draw all requests. */
+	/* Fast errors must not lower the latency, or a failing origin would attract all requests.
+	 */
 	if (status < 500 || latency > origin_stats_latency_us(pick->stats, now))
 		origin_stats_latency(pick->stats, latency, now);
 	origin_stats_result(pick->stats, status >= 500);

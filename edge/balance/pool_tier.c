@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * pool_tier: who sits where: made anew when a view comes, so that a choice finds all ready.
+ * pool_tier: builds the local, remote and backup tiers for each new view, ahead of any pick.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -41,7 +41,7 @@ static void seat_add(struct pool_tier *tier, struct pool_seat *seat)
 	tier->up[tier->n_up++] = seat;
 }
 
-/* Room for all in each of them. */
+/* Each tier gets space for all slots. */
 static int tiers_alloc(struct pool *pool)
 {
 	size_t n = pool->n_seats + 1;
@@ -70,10 +70,9 @@ void tiers_free(struct pool *pool)
 	}
 }
 
-/* ---- turns -------------------------------------------------------------------------------------
- */
+/* ---- virtual times ---- */
 
-/* A low-discrepancy sequence: newcomers are spread evenly over their first round. */
+/* A low-discrepancy sequence, which spreads new members evenly over their first round. */
 static uint32_t chance_of(const struct pool *pool, size_t i)
 {
 	return (uint32_t)(pool->setup.seed + i * UINT64_C(0x9e3779b9));
@@ -89,8 +88,7 @@ static void turns_make(struct pool *pool, struct pool_tier *tier)
 	seat_heap_make(tier);
 }
 
-/* ---- hashing -----------------------------------------------------------------------------------
- */
+/* ---- hashing ---- */
 
 static bool same_keys(const struct pool_tier *a, const struct pool_tier *b)
 {
@@ -104,7 +102,7 @@ static bool same_keys(const struct pool_tier *a, const struct pool_tier *b)
 	return true;
 }
 
-/* Who is down keeps its place in the table: its keys find others, and come back to it. */
+/* A down member stays in the table: its keys are rehashed, and return when it recovers. */
 static int table_make(const struct pool *pool, struct pool_tier *tier)
 {
 	CLEANUP(free_drop)
@@ -133,7 +131,7 @@ static int tables_make(struct pool *pool, const struct pool *before)
 	return 0;
 }
 
-/* Nothing can fail any more: what need not be made anew is taken. */
+/* Moves the unchanged tables over. Call this only when nothing can fail any more. */
 static void tables_take(struct pool *pool, struct pool *before)
 {
 	for (size_t i = 0; i < N_TIERS; i++) {
@@ -142,10 +140,9 @@ static void tables_take(struct pool *pool, struct pool *before)
 	}
 }
 
-/* ---- all of it ---------------------------------------------------------------------------------
- */
+/* ---- tiers ---- */
 
-/* While enough of the near are up they get all. With fewer the far ones get what is missing. */
+/* Local origins get all requests while enough of them are up. Remote ones get the shortfall. */
 static uint32_t near_pct(const struct pool *pool)
 {
 	const struct pool_tier *near = &pool->tiers[TIER_NEAR];
@@ -169,7 +166,7 @@ int tiers_make(struct pool *pool, struct pool *before)
 		size_t before_tier = seat->tier;
 		seat->tier = tier_of(&seat->member);
 		if (seat->tier == N_TIERS || seat->tier != before_tier)
-			seat->place = SIZE_MAX; /* turns of one tier mean nothing in another */
+			seat->place = SIZE_MAX; /* virtual times are per tier */
 		if (seat->tier < N_TIERS)
 			seat_add(&pool->tiers[seat->tier], seat);
 	}

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * server_heap: who is next. A turn is a time that runs by 1/weight with each choice, as in fair
- * queueing: who has the earliest is next. So weights 5, 1, 1 give a b a a a c a, and not
- * a a a a a b c; and a choice costs the same logarithm whatever the weights are.
+ * server_heap: a min-heap of origins for weighted scheduling. As in fair queueing, each pick
+ * advances an origin's virtual time by 1/weight, and the earliest is next. Weights 5, 1, 1 thus
+ * give a b a a a c a rather than a a a a a b c, and a pick is O(log n) for any weights.
  */
 #include "core/base/obj.h"
 #include "edge/balance/pool_priv.h"
 
-/* How many seats are looked at before the choice is given up here, and how fine a turn is. */
+/* The steps before a search gives up, and the resolution of virtual time. */
 enum { MAX_LOOKS = 32, TURN_BITS = 30 };
 
-/* Turns wrap around: only their difference counts. */
+/* Virtual times wrap around, so only their difference counts. */
 static bool is_before(const struct pool_seat *a, const struct pool_seat *b)
 {
 	if (a->load != b->load)
@@ -67,7 +67,7 @@ void seat_heap_make(struct pool_tier *tier)
 		sink(tier, tier->up[i]);
 }
 
-/* The first leaves the heap, and waits behind it. */
+/* Parks the top slot behind the heap until heap_restore(). */
 static void set_aside(struct pool_tier *tier)
 {
 	struct pool_seat *first = tier->up[0];
@@ -118,7 +118,7 @@ void seat_turn_over(const struct pool_choice *choice, struct pool_seat *seat)
 	struct pool_tier *tier = choice->tier;
 	uint64_t step = stride(seat->member.weight, seat_ramp_pct(choice, seat));
 
-	/* Who was not asked for long, being busy, does not get it all back at once. */
+	/* A slot that was busy for a long time must not catch up in a burst. */
 	if ((int64_t)(tier->turn - seat->turn) > (int64_t)step)
 		seat->turn = tier->turn - step;
 	if ((int64_t)(seat->turn - tier->turn) > 0)

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * wait_queue: a list of places with one timer, and a hall with a short lock that knows the queues
- * in which somebody waits.
+ * wait_queue: a list of entries with one timer, and a shared, briefly locked list of queues.
  *
- * No seat is lost between who finds none and who gives one back: he who waits is counted before the
- * first in line looks again, and a seat is given back before that count is read.
+ * No wake-up is lost: a waiter is counted before the first entry checks for capacity again, and
+ * capacity is released before that count is read.
  */
 #include "edge/balance/wait_queue.h"
 
@@ -21,31 +20,30 @@ LIST_HEAD(queue_list, queue);
 struct queue_hall {
 	uint32_t kind;
 	_Atomic uint32_t n_refs;
-	_Atomic uint32_t n_waiting; /* all */
-	_Atomic uint32_t n_in_line; /* those that are not choosy */
-	pthread_mutex_t lock;       /* of what follows, and of each queue's part */
-	struct queue_list queues;   /* in which somebody waits */
+	_Atomic uint32_t n_waiting;
+	_Atomic uint32_t n_in_line;
+	pthread_mutex_t lock;     /* guards `queues` and the marked fields of each queue */
+	struct queue_list queues; /* the non-empty ones */
 };
 
 struct queue {
 	uint32_t kind;
 	struct queue_setup setup;
-	TAILQ_HEAD(, queue_place) places; /* in the order in which they came */
+	TAILQ_HEAD(, queue_place) places; /* oldest first */
 	uint32_t n_choosy;
 	struct loop_timer timer;
 	struct loop_task task;
 	struct mail mail;
-	/* Under the hall's lock. */
+	/* Guarded by the shared lock. */
 	LIST_ENTRY(queue) link;
-	int64_t since_ns; /* its first one's */
+	int64_t since_ns; /* of the first entry */
 	bool first_is_choosy;
 	bool listed;
-	bool rung; /* `mail` or `task` is on its way */
-	bool left; /* freed; the mail frees what is left */
+	bool rung; /* `mail` or `task` is pending */
+	bool left; /* the pending mail releases the memory */
 };
 
-/* ---- the hall ----------------------------------------------------------------------------------
- */
+/* ---- shared state ---- */
 
 int queue_hall_new(struct queue_hall **ret_hall)
 {
@@ -80,10 +78,9 @@ uint32_t queue_hall_waiting(const struct queue_hall *hall)
 	return atomic_load_explicit(&hall->n_waiting, memory_order_relaxed);
 }
 
-/* ---- waking ------------------------------------------------------------------------------------
- */
+/* ---- waking ---- */
 
-/* The queue whose first has waited longest, of those that are not on their way; marked. */
+/* Marks and returns the queue with the oldest waiter, among those without a pending wake-up. */
 static struct queue *longest_ring(struct queue_hall *hall)
 {
 	struct queue *queue, *longest = NULL;
@@ -99,7 +96,7 @@ static struct queue *longest_ring(struct queue_hall *hall)
 	return longest;
 }
 
-/* `own`: of the caller's thread. */
+/* `local` is the calling thread's queue. */
 static void wake_longest(struct queue *own)
 {
 	struct queue *longest = longest_ring(own->setup.hall);
@@ -116,7 +113,6 @@ void queue_seat_freed(struct queue *queue)
 		wake_longest(queue);
 }
 
-/* Takes what there is for those who wait here. */
 static void queue_serve(struct queue *queue)
 {
 	bool empty = TAILQ_EMPTY(&queue->places), taken = false, stays = false;
@@ -132,7 +128,7 @@ static void queue_serve(struct queue *queue)
 		else
 			stays |= !place->choosy;
 	}
-	/* Who stays has proved that there is no more. */
+	/* A blocked entry proves that no capacity is left. */
 	if (!stays && (taken || empty))
 		queue_seat_freed(queue);
 }
@@ -153,7 +149,7 @@ static void queue_drop(struct queue *queue)
 	OBJ_FREE(queue);
 }
 
-/* Dropped, when the worker has ended: on any thread. */
+/* `dropped`: the worker has ended, and this may run on any thread. */
 static void on_mail(struct mail *mail, bool dropped)
 {
 	struct queue *queue = CONTAINER_OF(mail, struct queue, mail);
@@ -168,10 +164,9 @@ static void on_mail(struct mail *mail, bool dropped)
 		queue_serve(queue);
 }
 
-/* ---- waiting -----------------------------------------------------------------------------------
- */
+/* ---- waiting ---- */
 
-/* The first one has changed. */
+/* Call this whenever the first entry changes. */
 static void first_tell(struct queue *queue)
 {
 	struct queue_hall *hall = queue->setup.hall;
@@ -201,7 +196,7 @@ static void timer_set(struct queue *queue)
 		loop_timer_stop(&queue->timer);
 }
 
-/* Somebody who takes any seat has waited longer, elsewhere: one that is free is on its way to him.
+/* Returns true if another queue has an older unrestricted waiter, which gets free capacity first.
  */
 static bool is_behind(struct queue *own)
 {
@@ -254,7 +249,7 @@ int queue_enter(struct queue *queue, struct queue_place *place)
 		first_tell(queue);
 		timer_set(queue);
 	}
-	/* Who gave a seat back before we were counted has told nobody. */
+	/* Capacity that was released before this entry was counted caused no wake-up. */
 	if (n_before == 0)
 		wake_longest(queue);
 	return QUEUE_WAITS;
@@ -281,9 +276,6 @@ bool queue_has_line(const struct queue *queue)
 {
 	return atomic_load_explicit(&queue->setup.hall->n_in_line, memory_order_relaxed) > 0;
 }
-
-/* ---- life --------------------------------------------------------------------------------------
- */
 
 int queue_new(const struct queue_setup *setup, struct queue **ret_queue)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fetch: its life and its door. Who is asked, and how often, is in fetch_next_origin.c; how, in
- * fetch_connect.c. What comes back is handed on here.
+ * fetch: the life cycle, the public functions, and delivery of the response to the subscriber.
  */
 #include "core/base/error.h"
 #include "edge/fetch/fetch_priv.h"
@@ -12,8 +11,7 @@
 /* The arena holds the response head of every try. */
 enum { ARENA_MAX_BYTES = 2 * HTTP_ARENA_BYTES, MAX_STOCKED = 256 };
 
-/* ---- states ------------------------------------------------------------------------------------
- */
+/* ---- states ---- */
 
 #define TO(NAME) (1u << FETCH_##NAME)
 /* clang-format off */
@@ -45,8 +43,7 @@ void fetch_goto(struct fetch *fetch, enum fetch_state next)
 	fetch->state = next;
 }
 
-/* ---- birth and death ---------------------------------------------------------------------------
- */
+/* ---- life cycle ---- */
 
 static void fetch_unref(struct fetch *fetch)
 {
@@ -89,7 +86,7 @@ static struct fetch *fetch_new(struct exchange_env *env)
 	return fetch;
 }
 
-/* The last that we do. Our own reference goes: the fetch may be freed here. */
+/* Releases the fetch's own reference, which may free it. */
 static void fetch_end(struct fetch *fetch)
 {
 	fetch_goto(fetch, FETCH_ENDED);
@@ -124,7 +121,7 @@ void fetch_fail(struct fetch *fetch, enum close_reason reason)
 	const struct fetch_events *events = fetch->events;
 	void *subscriber = fetch->subscriber;
 
-	fetch_end(fetch); /* the subscriber's reference keeps it */
+	fetch_end(fetch); /* the subscriber's reference keeps it alive */
 	if (subscriber)
 		events->on_failed(subscriber, reason);
 }
@@ -145,15 +142,14 @@ static void on_task(void *arg)
 {
 	struct fetch *fetch = OBJ_CAST(struct fetch, arg, FETCH_KIND);
 
-	MUST(fetch->subscriber); /* without one we would have ended */
+	MUST(fetch->subscriber); /* otherwise the fetch would have ended */
 	if (fetch->state == FETCH_IDLE)
 		turn_or_fail(fetch);
 	else if (fetch->try->requester)
 		fetch_body_pump(fetch);
 }
 
-/* ---- the response ------------------------------------------------------------------------------
- */
+/* ---- the response ---- */
 
 static void on_interim(void *arg, const struct http_head *head)
 {
@@ -268,8 +264,7 @@ const struct response_events fetch_response_events = {
 	.on_done = on_done,
 };
 
-/* ---- the door ----------------------------------------------------------------------------------
- */
+/* ---- public functions ---- */
 
 int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch)
 {
@@ -278,7 +273,7 @@ int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch)
 	if (!fetch)
 		return err_new(-ENOMEM);
 	MUST(setup->pool < setup->world->n_pools && setup->subscriber);
-	const struct arena arena = fetch->arena; /* or else all of it is built beside, and copied */
+	const struct arena arena = fetch->arena; /* avoids a temporary copy of the whole fetch */
 	*fetch = (struct fetch){
 		.kind = FETCH_KIND,
 		.n_refs = 2,
@@ -308,8 +303,8 @@ int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch)
 	return 0;
 }
 
-/* Nothing is left to say or to hear, but to send. Of a request whose response is whole the rest is
- * of no use; a tunnel's last bytes are somebody's. */
+/* Returns true if only a tunnel's last bytes remain to be sent. They must be delivered, whereas the
+ * rest of an ordinary request is useless after a complete response. */
 static bool ends_alone(const struct fetch *fetch)
 {
 	return fetch->tunnel && fetch->state == FETCH_BODY && fetch->body_ended &&

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fetch: one request to an origin and its response, with all the tries that it took.
+ * fetch: one request to a pool's origins and its response, including all retries.
  *
- * A fetch is an object of its own: counted, with an arena of its own, and no part of the exchange
- * that began it. Who wants its response subscribes with a few functions and a pointer; who has left
- * is not called any more. It holds its world, so a reload does not disturb it. On one worker's
- * thread; no function of a subscriber is called from inside a call of the fetch.
+ * A fetch is reference-counted, has its own arena, and is independent of the exchange that began
+ * it. The response goes to a subscriber's callbacks until the subscriber leaves. The fetch holds
+ * its worker_config, so a reload does not affect it. It runs on one worker's thread, and no
+ * callback runs inside a call to the fetch.
  */
 #pragma once
 
@@ -17,10 +17,10 @@ struct fetch;
 
 /* clang-format off */
 #define FETCH_STATES(X) \
-	X(IDLE)  /* between two tries; or no try is left, and the subscriber is about to hear it */ \
-	X(QUEUE) /* every origin has as many requests in hand as it may: it waits for room       */ \
-	X(TRY)   /* an origin is asked, and the response's head has not come                     */ \
-	X(BODY)  /* the response's head has come                                                 */ \
+	X(IDLE)  /* between tries, or about to report that none is left */ \
+	X(QUEUE) /* every origin is at max_connections */ \
+	X(TRY)   /* a try is waiting for the response head */ \
+	X(BODY)  /* the response head has arrived */ \
 	X(ENDED)
 /* clang-format on */
 
@@ -33,86 +33,86 @@ enum { FETCH_N_STATES = FETCH_ENDED + 1 };
 const char *fetch_state_name(enum fetch_state state);
 extern const unsigned fetch_may_follow[FETCH_N_STATES]; /* bits: 1 << state */
 
-/* Who is asked instead of those that a fetch was begun for, and what. */
+/* A pool and a request that replace the original ones. */
 struct fetch_detour {
-	struct exchange_pool *pool;      /* of the fetch's world */
-	const struct http_head *request; /* as that of fetch_setup, and with the same body */
+	struct exchange_pool *pool;      /* in the fetch's worker_config */
+	const struct http_head *request; /* borrowed as in fetch_setup; has the same body */
 };
 
 struct fetch_events {
-	/* 1xx, but for 100, which we ask for in nobody's name. Borrowed for the call. */
+	/* A 1xx response other than 100, which the edge never requests. Borrowed for the call. */
 	void (*on_interim)(void *subscriber, const struct http_head *head);
-	/* Lives as long as the subscriber's reference to the fetch. `end`: no body follows. */
+	/* `head` lives as long as the subscriber's reference to the fetch. `end`: no body follows.
+	 */
 	void (*on_head)(void *subscriber, struct http_head *head, bool end);
-	/* Takes what it has room for; fetch_want_body() for more. */
+	/* The subscriber takes what it has space for, and calls fetch_want_body() for more. */
 	void (*on_body)(void *subscriber, struct chain *body, bool end);
-	/* Body in a pipe, which is moved; likewise. After fetch_use_pipes() alone. */
+	/* As on_body, but the data is in a pipe, which is moved. Only after fetch_use_pipes(). */
 	void (*on_pipe)(void *subscriber, struct splice_pipe *pipe);
-	/* Before the on_body with `end`; lives as the head does. */
+	/* Precedes the on_body with `end`. `trailers` lives as long as the head. */
 	void (*on_trailers)(void *subscriber, const struct http_head *trailers);
-	/* The origin takes request body: at first, and again after fetch_send_body() left some. */
+	/* The origin accepts request body: initially, and after fetch_send_body() left some. */
 	void (*on_ready)(void *subscriber);
-	/* Before on_failed, if nothing was handed on and the body can be sent again. `untouched`:
-	 * who was asked last cannot have acted. True: it goes on there. May be NULL. */
+	/* Precedes on_failed if nothing was delivered and the body can be resent. `untouched`: the
+	 * last origin cannot have acted. Returns true to go on with *ret_fallback. May be NULL. */
 	bool (*on_stuck)(void *subscriber, enum close_reason reason, bool untouched,
 			 struct fetch_detour *ret_detour);
-	/* No response, or none that is whole. The last call. */
+	/* The response is missing or incomplete. No callback follows. */
 	void (*on_failed)(void *subscriber, enum close_reason reason);
 };
 
 struct fetch_setup {
 	struct exchange_env *env;
 	struct exchange_world *world; /* a reference is taken */
-	uint32_t pool;                /* its place in the world */
-	struct pool_request choice;   /* what the choice of an origin may hang on */
+	uint32_t pool;                /* index into config->pools */
+	struct pool_request choice;
 	/* Borrowed until the subscriber leaves. */
 	const struct http_head *request;
 	const struct fetch_events *events;
 	void *subscriber;
-	/* Who asks, and where: for a pool that wants a PROXY header. As `request`. */
+	/* For the pool's PROXY protocol header, if any. Borrowed like `request`. */
 	const struct addr *from, *to;
-	/* Whose private origin connections it uses; borrowed until the response's head has come.
-	 * Left empty if the response is for several clients or for none. */
+	/* The client whose private origin connections are used; borrowed until the response head
+	 * arrives. Empty if the response is for several clients or for none. */
 	struct pin_client client;
-	/* The request's body, if it is whole already, and what follows it (NULL: nothing). As
-	 * `request`; the fetch takes out what it has no more use for. NULL: fetch_send_body(). */
+	/* A buffered request body, borrowed like `request` and `trailers` (NULL: none). The fetch
+	 * drains what it no longer needs. NULL: the body comes through fetch_send_body(). */
 	struct body_buffer *body;
-	bool body_goes_on; /* `body` is its beginning, and fetch_send_body() follows */
+	bool body_goes_on; /* `body` is only the start; fetch_send_body() follows */
 	const struct http_head *trailers;
-	const struct fetch_detour *detour; /* from the start; NULL: none */
+	const struct fetch_detour *detour; /* used from the start; NULL: none */
 };
 
-/* Begins; one reference is the caller's, for fetch_leave(). Errors: -ENOMEM. */
+/* The caller gets one reference, which fetch_leave() releases. Errors: -ENOMEM. */
 int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch);
-/* The subscriber is not called any more, and its reference is given back. A fetch that nobody wants
- * ends; a tunnel that both sides have ended first brings its last bytes to the origin. NULL is
- * fine. */
+/* Stops the callbacks, releases the subscriber's reference and ends the fetch. A tunnel that both
+ * sides have closed first flushes its last bytes to the origin. Accepts NULL. */
 void fetch_leave(struct fetch *fetch);
 
-/* Another subscriber takes the place of the one that is, and its reference, while the head is said
- * or after; `request` stands for as long as it does. */
+/* Passes the subscription and its reference to a new subscriber, during or after on_head. `request`
+ * is borrowed until that subscriber leaves. */
 void fetch_hand_over(struct fetch *fetch, const struct http_head *request,
 		     const struct fetch_events *events, void *subscriber);
 
-/* May fetch_send_body() be called? Not before on_ready, and not when it has ended. */
+/* Returns whether fetch_send_body() may be called: not before on_ready, nor after the end. */
 bool fetch_takes_body(const struct fetch *fetch);
-/* As requester_ops.send_body. Errors: -ENOMEM: leave. */
+/* As requester_ops.send_body. Errors: -ENOMEM, after which the subscriber must leave. */
 int fetch_send_body(struct fetch *fetch, struct chain *body, bool end);
-/* What follows the body, before the fetch_send_body() with `end`, under the same condition;
+/* Call this before the fetch_send_body() with `end`, while fetch_accepts_body(). `trailers` is
  * borrowed until the subscriber leaves. */
 void fetch_set_trailers(struct fetch *fetch, const struct http_head *trailers);
-/* There is room for (more) response body. Nothing when it has ended. */
+/* Signals space for more response body. Does nothing after the fetch has ended. */
 void fetch_want_body(struct fetch *fetch);
 
-/* From on_head on: body may come by on_pipe, too. */
+/* Allows delivery through on_pipe as well. Call this during or after on_head. */
 void fetch_use_pipes(struct fetch *fetch, struct splice_pool *pool);
 
-/* Ends the fetches that are alone, frees those that env keeps: for exchange_env_fini(). */
+/* Ends the detached fetches and empties the free list, for worker_context_fini(). */
 void fetch_stock_free(struct exchange_env *env);
 
-struct arena *fetch_arena(struct fetch *fetch);               /* of the response's head */
-const struct origin *fetch_origin(const struct fetch *fetch); /* asked last; NULL: none was */
-/* What a cookie is to say of that origin; 0: what it says already, or nothing. */
+struct arena *fetch_arena(struct fetch *fetch);               /* holds the response head */
+const struct origin *fetch_origin(const struct fetch *fetch); /* the last one tried, or NULL */
+/* Returns the sticky cookie value to set for that origin; 0: unchanged or none. */
 uint64_t fetch_sticky(const struct fetch *fetch);
 bool fetch_has_ended(const struct fetch *fetch); /* it no longer occupies or awaits an origin */
 uint32_t fetch_n_tries(const struct fetch *fetch);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fetch_body: the way of a request's body to an origin. Where the pool repeats requests that an
- * origin may have begun to act on, or a keep-alive connection may turn out to be closed, what
- * passes is held, up to a limit, so that it can be sent again. Past the limit it goes straight
- * through, and the request is sent once.
+ * fetch_body: sends the request body, and buffers it for retries. It is buffered if the pool
+ * retries requests that an origin may have acted on, or if a keep-alive connection may be stale. A
+ * body beyond the limit is streamed, and the request is sent only once.
  */
 #include "core/base/error.h"
 #include "edge/fetch/fetch_priv.h"
@@ -82,7 +81,7 @@ void fetch_body_settle(struct fetch *fetch)
 		body_buffer_let_go(fetch->body.held);
 }
 
-/* Sends what is held and was not sent yet. *ret_dry: there is no more of it. Errors: -ENOMEM. */
+/* Sends the unsent part of the buffer. *ret_drained: none is left. Errors: -ENOMEM. */
 static int held_send(struct fetch *fetch, bool *ret_dry)
 {
 	const struct requester_ops *ops = fetch->try->requester->ops;
@@ -95,13 +94,13 @@ static int held_send(struct fetch *fetch, bool *ret_dry)
 		bool end = last && body->whole;
 		if (chain_empty(chain) && !end)
 			break;
-		if (end && body->trailers) /* not every try has heard of them */
+		if (end && body->trailers) /* a new try does not have them yet */
 			ops->set_trailers(fetch->try->requester, body->trailers);
 		int r = ops->send_body(fetch->try->requester, chain, end);
 		if (r < 0)
 			return err_pass(r);
 		if (!chain_empty(chain))
-			return 0; /* until there is room */
+			return 0; /* resumes when the origin is writable */
 		body->sent = end;
 	}
 	*ret_dry = true;
@@ -121,8 +120,7 @@ void fetch_body_pump(struct fetch *fetch)
 	}
 }
 
-/* False: there is no room for it, and some may have been taken. When blocks are short nobody holds
- * more than he needs to go on. */
+/* Returns false if the buffer is full (a part may have been taken) or slab blocks are scarce. */
 static bool hold(struct fetch *fetch, struct chain *chain, bool end)
 {
 	struct fetch_body *body = &fetch->body;
@@ -143,7 +141,7 @@ int fetch_body_send(struct fetch *fetch, struct chain *chain, bool end)
 	if (body->held && (!body_buffer_is_dry(body->held) || body->held->keeps)) {
 		bool held = hold(fetch, chain, end);
 		int r = requester ? held_send(fetch, &dry) : 0;
-		if (r < 0 || held || !dry) /* what is left waits for on_ready() */
+		if (r < 0 || held || !dry) /* the rest waits for on_ready() */
 			return err_pass(r);
 	}
 	fetch_body_end(fetch);

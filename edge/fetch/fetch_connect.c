@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fetch_connect: gets a connection to the origin that was picked, kept or new, and sends the
- * request.
+ * fetch_connect: gets a keep-alive or new connection to the picked origin, and sends the request.
  */
 #include "core/base/error.h"
 #include "core/log/log.h"
@@ -10,8 +9,7 @@
 #include "edge/http/edge_metrics.h"
 #include "edge/http/proxy_protocol.h"
 
-/* ---- states ------------------------------------------------------------------------------------
- */
+/* ---- states ---- */
 
 #define TO(NAME) (1u << FETCH_TRY_##NAME)
 /* clang-format off */
@@ -50,8 +48,7 @@ void fetch_try_goto(struct fetch_try *try, enum fetch_try_state next)
 		connecting_end(try);
 }
 
-/* ---- the breaker -------------------------------------------------------------------------------
- */
+/* ---- circuit breaker ---- */
 
 static bool has_room(const struct fetch_try *try, enum breaker breaker)
 {
@@ -69,8 +66,7 @@ bool fetch_try_has_room(const struct fetch_try *try, bool is_retry)
 	return !conf->set || has_room(try, breaker_for_request(conf, try->pick.stats, is_retry));
 }
 
-/* ---- sending -----------------------------------------------------------------------------------
- */
+/* ---- sending ---- */
 
 /* try->origin may have become a private copy since the request was sent. */
 static void on_reusable(struct conn *conn, void *arg)
@@ -99,7 +95,7 @@ static struct requester_setup requester_setup(struct fetch_try *try, struct conn
 	};
 }
 
-/* The requester has begun, or r says why not. */
+/* `r` is the result of creating the requester. */
 static enum close_reason request_begun(struct fetch_try *try, int r, bool kept)
 {
 	struct fetch *fetch = try->fetch;
@@ -114,7 +110,7 @@ static enum close_reason request_begun(struct fetch_try *try, int r, bool kept)
 	if (r < 0) {
 		struct requester *requester = TAKE(try->requester);
 		requester->ops->cancel(requester);
-		/* An origin of HTTP/2 that has not said that it takes RFC 8441. */
+		/* -ENOTSUP: the HTTP/2 origin has not announced RFC 8441 support. */
 		return r == -ENOTSUP ? REASON_UPGRADE_REFUSED : REASON_MEMORY;
 	}
 	if (has_body && kept && http_method_is_idempotent(fetch->request->method))
@@ -124,7 +120,7 @@ static enum close_reason request_begun(struct fetch_try *try, int r, bool kept)
 	return REASON_DONE;
 }
 
-/* The conn is moved. */
+/* Takes ownership of `conn`. */
 static enum close_reason request_send(struct fetch_try *try, struct conn *conn, bool kept)
 {
 	const struct requester_setup setup = requester_setup(try, conn, kept);
@@ -143,7 +139,7 @@ static enum close_reason request_send_http2(struct fetch_try *try, struct h2_cli
 	return request_begun(try, h2_client_begin(client, &setup, &try->requester), kept);
 }
 
-/* The conn is moved. */
+/* Takes ownership of `conn`. */
 static enum close_reason http2_begin(struct fetch_try *try, struct conn *conn)
 {
 	struct h2_client *client;
@@ -153,10 +149,9 @@ static enum close_reason http2_begin(struct fetch_try *try, struct conn *conn)
 	return request_send_http2(try, client, false);
 }
 
-/* ---- connecting --------------------------------------------------------------------------------
- */
+/* ---- connecting ---- */
 
-/* Those that waited for us go on, or fail as we did. */
+/* The tries that waited for this connection continue, or fail with `reason`. */
 static void lead_end(struct fetch_try *try, enum close_reason reason)
 {
 	if (!try->leads)
@@ -223,7 +218,7 @@ static void on_conn_ready(struct conn *conn, void *arg)
 {
 	(void)conn;
 	(void)arg;
-	UNREACHABLE(); /* nothing is wanted before it is open */
+	UNREACHABLE(); /* no I/O is requested before the connection opens */
 }
 
 static const struct conn_events connect_events = {
@@ -236,7 +231,7 @@ static const struct conn_events connect_events = {
 
 static enum close_reason connection_find(struct fetch_try *try);
 
-/* The connection that we waited for stands, or could not be made. */
+/* Another fetch's HTTP/2 connection has opened or failed. */
 static void on_waited(void *arg, enum close_reason reason)
 {
 	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
@@ -245,7 +240,7 @@ static void on_waited(void *arg, enum close_reason reason)
 	MUST(try->state == FETCH_TRY_CONNECT && !try->conn);
 	if (client) {
 		reason = request_send_http2(try, client, true);
-	} else if (reason == REASON_DONE) { /* no room for us, or who made it has left */
+	} else if (reason == REASON_DONE) { /* no free stream, or that fetch was cancelled */
 		fetch_try_goto(try, FETCH_TRY_NONE);
 		reason = connection_find(try);
 	}
@@ -253,7 +248,7 @@ static void on_waited(void *arg, enum close_reason reason)
 		fetch_try_failed(try, reason, true);
 }
 
-/* REASON_DONE: it is on its way. */
+/* Returns REASON_DONE if connecting has started. */
 static enum close_reason connect_now(struct fetch_try *try)
 {
 	const struct fetch *fetch = try->fetch;
@@ -265,7 +260,7 @@ static enum close_reason connect_now(struct fetch_try *try)
 	if (breaker->set && !has_room(try, breaker_for_connection(breaker, try->pick.stats)))
 		return REASON_BREAKER_OPEN;
 	int r = origin_connect(try->origin, span_of(header, len), &connect_events, try, &try->conn);
-	if (r < 0) /* what we lack is no fault of the origin's */
+	if (r < 0) /* a lack of local resources is not the origin's fault */
 		return r == -ENOMEM || r == -EMFILE || r == -ENFILE ? REASON_MEMORY
 								    : REASON_ORIGIN_CONNECT;
 	try->connecting = breaker->set;
@@ -293,8 +288,7 @@ enum close_reason fetch_try_repeat(struct fetch_try *try)
 	return connect_begin(try);
 }
 
-/* ---- the door ----------------------------------------------------------------------------------
- */
+/* ---- starting and ending a try ---- */
 
 /* A request that could be retried, except for the size of its body, avoids the race with the
  * origin's idle timeout by using a new connection. */
@@ -308,7 +302,7 @@ static struct conn *idle_connection_take(struct fetch_try *try)
 	return origin_take_kept(try->origin);
 }
 
-/* A connection that is there, or will be. */
+/* Reuses a connection, opens one, or waits for a pending HTTP/2 connection. */
 static enum close_reason connection_find(struct fetch_try *try)
 {
 	struct h2_client *client = origin_http2(try->origin);
@@ -357,7 +351,7 @@ enum close_reason fetch_try_begin(struct fetch_try *try)
 		return REASON_MEMORY;
 	if (origin_stats_drill(try->pick.stats))
 		return request_begun(try, fetch_drill_begin(try), false);
-	/* No kept connection serves then, and a new one is refused. */
+	/* A simulated outage bypasses keep-alive connections, and refuses the new one. */
 	return origin_stats_plays_dead(try->pick.stats) ? connect_begin(try) : connection_find(try);
 }
 

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fetch_hedge: when an answer takes longer than most of its pool do, a second origin is asked
- * beside the first, and the first answer that comes is the one. Only what may be repeated and has
- * no body, and only within the budget of retries: a pool that is slow because it is full gets no
- * more work than that.
+ * fetch_hedge: hedged requests. If a response takes longer than a percentile of the pool's latency,
+ * a second origin is tried in parallel, and the first response wins. Only retryable requests
+ * without a body are hedged, within the retry budget, which limits the load added to a slow pool.
  *
- * What was given up counts for as long as it took: else the pool would look faster the more often
- * it is hedged, and a slow origin would never look slow.
+ * The cancelled try's elapsed time is recorded too. Otherwise hedging would make the pool look
+ * faster, and a slow origin would never look slow.
  */
 #include "edge/fetch/fetch_priv.h"
 #include "edge/http/edge_metrics.h"

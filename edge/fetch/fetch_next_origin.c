@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fetch_next_origin: which origin is asked, and which one after it has failed, answered badly, or
- * not in time: if retry.h lets it, and there is one that was not asked yet. What an origin has
- * answered is given up only when another has been found.
+ * fetch_next_origin: picks the origin for each try, and queues the fetch while all are full. After
+ * a failure, a listed status or a timeout, an untried origin is next, if retry.h allows it. A
+ * response is discarded only once another origin has been picked.
  *
- * A kept connection may have been closed by the other side a moment ago; that is no fault of the
- * origin, which gets a second chance on a new connection.
+ * A stale keep-alive connection is not the origin's fault: the try repeats on a new connection.
  */
 #include "core/base/error.h"
 #include "edge/fetch/fetch_priv.h"
@@ -19,8 +18,7 @@ void fetch_fail_later(struct fetch *fetch, enum close_reason reason)
 	loop_defer_soon(fetch->env->loop, &fetch->task);
 }
 
-/* ---- may it be? --------------------------------------------------------------------------------
- */
+/* ---- retry policy ---- */
 
 static enum retry_verdict judge(const struct fetch *fetch, enum retry_cause cause, unsigned status)
 {
@@ -47,8 +45,7 @@ bool fetch_affords(const struct fetch_try *try, enum retry_verdict verdict)
 	return false;
 }
 
-/* ---- one try -----------------------------------------------------------------------------------
- */
+/* ---- one try ---- */
 
 struct fetch_try *fetch_free_try(struct fetch *fetch)
 {
@@ -73,7 +70,7 @@ enum pool_outcome fetch_pick(struct fetch_try *try)
 	return (enum pool_outcome)outcome;
 }
 
-/* When there is no answer by then something is to be done: fetch_on_timer(). */
+/* Arms the hedge delay or the per-try timeout. */
 static void timer_set(struct fetch *fetch, bool may_hedge)
 {
 	const struct retry_rules *rules = &fetch->pool->retry;
@@ -91,7 +88,7 @@ static void timer_set(struct fetch *fetch, bool may_hedge)
 					      : mono_add_ms(loop_now(loop), rules->try_timeout_ms));
 }
 
-/* The origin that was picked is asked. False: that failed at once. */
+/* Returns false if the try failed at once. */
 static bool try_begin(struct fetch *fetch, struct fetch_try *try)
 {
 	if (fetch->n_tries++) {
@@ -116,7 +113,7 @@ void fetch_try_over(struct fetch_try *try)
 	pool_tried_add(&fetch->tried, origin_own_id(try->origin));
 }
 
-/* The breaker was in the way, which was no try; as long as we can remember whom we asked. */
+/* An open circuit breaker does not count as a try, while fetch->tried has space for the origin. */
 static bool passed_over(struct fetch *fetch)
 {
 	if (fetch->reason != REASON_BREAKER_OPEN || fetch->tried.n == POOL_MAX_TRIED)
@@ -147,8 +144,7 @@ void fetch_go_on(struct fetch_try *try, enum pool_outcome outcome)
 				 outcome == POOL_ALL_DOWN ? REASON_NO_ORIGIN : fetch->reason);
 }
 
-/* ---- the first, and those after it -------------------------------------------------------------
- */
+/* ---- first try and retries ---- */
 
 void fetch_next(struct fetch *fetch)
 {
@@ -160,7 +156,7 @@ void fetch_next(struct fetch *fetch)
 	bool behind = pool->queue && !fetch_is_choosy(fetch) && queue_has_line(pool->queue);
 	if (pool->retry.repeats || pool->latencies)
 		retry_budget_count(&pool->budget, loop_now(fetch->env->loop));
-	/* Who comes now is behind those who wait. */
+	/* A new request must not overtake queued ones. */
 	fetch_go_on(try, behind ? POOL_ALL_BUSY : fetch_pick(try));
 }
 
@@ -180,8 +176,7 @@ void fetch_turn(struct fetch *fetch, const struct fetch_detour *detour)
 	fetch_next(fetch);
 }
 
-/* Another origin takes the place of this one, which has not failed outright. False: there is none,
- * or it may not be. */
+/* Replaces an active try by one at another origin. False: there is none, or no retry is allowed. */
 static bool replace(struct fetch_try *try, enum retry_cause cause, unsigned status)
 {
 	struct fetch *fetch = try->fetch;
@@ -201,7 +196,7 @@ static bool replace(struct fetch_try *try, enum retry_cause cause, unsigned stat
 	}
 	fetch_try_drop(try, cause == RETRY_TIMEOUT ? POOL_BROKEN : POOL_LEFT);
 	fetch_goto(fetch, FETCH_IDLE);
-	fetch_body_hold(fetch); /* as after a try that has failed */
+	fetch_body_hold(fetch); /* as after a failed try */
 	fetch_go_on(next, POOL_PICKED);
 	return true;
 }
@@ -223,13 +218,13 @@ void fetch_on_timer(void *arg)
 		fetch_hedge(fetch);
 		timer_set(fetch, false);
 	} else if (fetch->body.held && !fetch->body.whole) {
-		timer_set(fetch, false); /* it is the client who is slow */
+		timer_set(fetch, false); /* the client is slow, not the origin */
 	} else {
 		(void)replace(fetch->try, RETRY_TIMEOUT, 0);
 	}
 }
 
-/* A connection that had served before was closed, which says nothing of its origin. */
+/* Repeats the try if its keep-alive connection was stale, which is not the origin's fault. */
 static bool second_chance(struct fetch_try *try, enum retry_cause cause)
 {
 	struct fetch *fetch = try->fetch;
@@ -249,12 +244,12 @@ void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool unto
 
 	fetch->reason = reason;
 	fetch->touched = !untouched;
-	fetch_body_hold(fetch); /* it may have been asked for, and come between two tries */
+	fetch_body_hold(fetch); /* requested body may arrive between two tries */
 	if (second_chance(try, cause))
 		return;
 	struct fetch_try *other = fetch_other_try(try);
 	fetch_try_over(try);
-	if (other) { /* its answer counts */
+	if (other) { /* the other try supplies the response */
 		fetch->try = other;
 		return;
 	}
@@ -265,7 +260,7 @@ void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool unto
 		fetch_try_end(try, POOL_LEFT);
 		outcome = POOL_ALL_TRIED;
 	} else if (outcome == POOL_ALL_BUSY && verdict == RETRY_COSTS) {
-		outcome = POOL_ALL_TRIED; /* a pool that is full gets no work twice */
+		outcome = POOL_ALL_TRIED; /* a full pool gets no duplicate work */
 	}
 	fetch_go_on(try, outcome);
 }
@@ -275,6 +270,6 @@ void fetch_try_declined(struct fetch_try *try)
 	struct requester *requester = TAKE(try->requester);
 
 	requester->ops->cancel(requester);
-	try->on_kept = false; /* it is not the connection */
+	try->on_kept = false; /* the connection was not stale */
 	fetch_try_failed(try, REASON_RESCUE_DECLINED, true);
 }

@@ -16,7 +16,7 @@ struct pin_client {
 	const struct addr *addr; /* borrowed */
 };
 
-/* Is the client pinned in any pool? */
+/* Returns true if the client is pinned in any pool. */
 bool pins_exist(const struct pin_client *client);
 /* The id of the origin that the client is pinned to in this pool; 0: none. */
 uint64_t pins_origin_id(const struct pin_client *client, const char *pool);

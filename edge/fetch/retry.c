@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * retry: two tables of bits, and two counts that lose half with each window that ends.
+ * retry: bit sets of causes and methods, and two counters that are halved after each window.
  */
 #include "edge/fetch/retry.h"
 
@@ -11,8 +11,7 @@
 
 enum { COUNT_BITS = 32 };
 
-/* ---- causes ------------------------------------------------------------------------------------
- */
+/* ---- causes ---- */
 
 bool retry_cause_parse(struct span word, enum retry_cause *ret_cause)
 {
@@ -59,8 +58,7 @@ bool retry_was_unsent(enum close_reason reason)
 	       retry_cause_of(reason, false) == RETRY_CONNECT_FAILURE;
 }
 
-/* ---- rules -------------------------------------------------------------------------------------
- */
+/* ---- rules ---- */
 
 enum http_method retry_method_parse(struct span word)
 {
@@ -133,8 +131,7 @@ int retry_judge(const struct retry_rules *rules, const struct retry_case *what)
 	return rules->methods & 1u << what->method ? RETRY_COSTS : RETRY_NOT;
 }
 
-/* ---- the budget --------------------------------------------------------------------------------
- */
+/* ---- the budget ---- */
 
 static void age(struct retry_budget *budget, mono_t now)
 {

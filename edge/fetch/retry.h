@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * retry: may a request be sent to another origin, after one has failed? Pure: what has happened and
- * what time it is are given.
+ * retry: decides whether a failed request may be sent to another origin. Pure; time is an input.
  *
- * There are two kinds of failures. After one that no origin can have acted on, any request may be
- * repeated, and it costs nobody anything: the pool still does each request once. After the others
- * an origin may have done what was asked; so only methods that may be repeated are, and a budget
- * sees to it that a pool that is sick is not given its work several times over.
+ * If no origin can have acted, any request may be retried, and the retry is free, because the pool
+ * still does the work once. Otherwise only retryable methods are retried, and a retry budget keeps
+ * the duplicate work from overloading an unhealthy pool.
  */
 #pragma once
 
@@ -19,63 +17,60 @@
 /* clang-format off */
 /* X(ID, word in the configuration) */
 #define RETRY_CAUSES(X) \
-	X(CONNECT_FAILURE, "connect_failure") /* no connection, or no TLS on it                           */ \
-	X(REFUSED_STREAM,  "refused_stream")  /* closed, or refused, before the origin can have acted     */ \
-	X(RESET,           "reset")           /* closed before the head of a response                     */ \
-	X(TIMEOUT,         "timeout")         /* no head in time                                          */
+	X(CONNECT_FAILURE, "connect_failure") /* the connection or TLS handshake failed */ \
+	X(REFUSED_STREAM,  "refused_stream")  /* closed or refused before the origin could act */ \
+	X(RESET,           "reset")           /* closed before the response head */ \
+	X(TIMEOUT,         "timeout")         /* no response head in time */
 /* clang-format on */
 
 enum retry_cause {
 #define X(ID, word) RETRY_##ID,
 	RETRY_CAUSES(X)
 #undef X
-		RETRY_STATUS, /* an answer, with a status that is listed */
-	RETRY_NEVER,          /* what another origin would not do better */
+		RETRY_STATUS, /* a response with a listed status */
+	RETRY_NEVER,          /* another origin would not help */
 };
 bool retry_cause_parse(struct span word, enum retry_cause *ret_cause);
-/* In any letter case. HTTP_METHOD_OTHER: it is not known. */
+/* Ignores case. Returns HTTP_METHOD_OTHER for an unknown method. */
 enum http_method retry_method_parse(struct span word);
-/* Why a try failed. `untouched`: as response_events.on_failed. */
+/* `untouched`: as in response_events.on_failed. */
 enum retry_cause retry_cause_of(enum close_reason reason, bool untouched);
-/* Does a fetch end so only when it has found nobody to send the request to? */
+/* Returns true if `reason` means that the fetch found no origin to send the request to. */
 bool retry_was_unsent(enum close_reason reason);
 
-/* Of a pool. */
 struct retry_rules {
-	uint32_t max_tries; /* the first included */
+	uint32_t max_tries; /* including the first */
 	unsigned causes;    /* bits: 1 << enum retry_cause */
-	unsigned
-		methods; /* bits: 1 << enum http_method: may be repeated although an origin acted */
+	unsigned methods;   /* bits: 1 << enum http_method; retryable even if an origin acted */
 	struct status_set statuses;
-	bool repeats; /* also what an origin may have acted on: bodies are held, requests counted */
-	uint64_t max_body_bytes; /* so much of a request's body is held to be sent again */
-	int64_t try_timeout_ms;  /* without a head by then another origin is asked; 0: never */
+	bool repeats; /* retries even if an origin acted: buffers bodies, counts requests */
+	uint64_t max_body_bytes; /* of a request body buffered for retries */
+	int64_t try_timeout_ms;  /* wait for the head before trying another origin; 0: no limit */
 	uint32_t budget_pct, budget_floor;
 };
-/* Of a configuration that was checked. */
+/* `conf` must have been validated. */
 struct retry_rules retry_rules_of(const struct pool_conf *conf);
 
 struct retry_case {
 	enum retry_cause cause;
 	unsigned status; /* RETRY_STATUS */
 	enum http_method method;
-	uint32_t n_tries; /* made by now */
-	bool body_lost;   /* some of the request's body was sent, and is not held */
+	uint32_t n_tries; /* so far */
+	bool body_lost;   /* a part of the request body was sent without a copy */
 };
 enum retry_verdict {
 	RETRY_NOT = 0,
 	RETRY_FREE = 1,  /* no origin can have acted */
-	RETRY_COSTS = 2, /* if the budget has room */
+	RETRY_COSTS = 2, /* allowed if the retry budget covers it */
 };
 int retry_judge(const struct retry_rules *rules, const struct retry_case *what);
 
-/* Requests and retries of one pool in one worker, of about the last RETRY_WINDOW_MS. Zeroed: none.
- */
+/* Counts of one pool in one worker, over about the last RETRY_WINDOW_MS. Initially zero. */
 enum { RETRY_WINDOW_MS = 10000 };
 struct retry_budget {
 	uint32_t n_requests, n_retries;
-	int64_t window; /* that they were last counted in */
+	int64_t window; /* of the last update */
 };
-void retry_budget_count(struct retry_budget *budget, mono_t now); /* a request has come */
-/* Takes one retry out of it. False: there is none left. */
+void retry_budget_count(struct retry_budget *budget, mono_t now); /* counts a request */
+/* Charges one retry. Returns false if the budget is exhausted. */
 bool retry_budget_take(struct retry_budget *budget, const struct retry_rules *rules, mono_t now);

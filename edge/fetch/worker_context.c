@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * worker_context: the origins of a view become the members of a worker's pool.
+ * worker_context: turns the origins of a view into the members of a worker's pool.
  */
 #include "edge/fetch/worker_context.h"
 
@@ -41,6 +41,6 @@ int exchange_pool_set(struct exchange_pool *pool, const struct origin_pool_fact 
 		pool_share(pool->pool, facts->stats);
 	r = pool_set(pool->pool, members, facts->n_origins);
 	if (r < 0)
-		pool_clear(pool->pool); /* some of its members may have gone */
+		pool_clear(pool->pool); /* some members may have been freed */
 	return err_pass(r);
 }
