@@ -4,7 +4,6 @@
  */
 #include "core/base/error.h"
 #include "core/log/log.h"
-#include "edge/fetch/fetch_drill.h"
 #include "edge/fetch/fetch_priv.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/http/proxy_protocol.h"

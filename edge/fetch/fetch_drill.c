@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fetch_drill: the fault sits below the requester interface. Retries, passive health checks, rescue
- * and steering therefore treat it as they treat a real origin.
+ * fetch_drill: simulates an origin for the drill faults `origin-errors` and `origin-hang`. It is a
+ * requester, so retries, passive health checks, rescue and steering treat it as a real origin.
  */
-#include "edge/fetch/fetch_drill.h"
-
 #include "core/base/error.h"
 #include "edge/fetch/fetch_priv.h"
 

@@ -11,7 +11,11 @@
 #include "edge/http/connection_auth.h"
 #include "edge/http/edge_metrics.h"
 
-void fetch_fail_later(struct fetch *fetch, enum close_reason reason)
+static void fetch_on_timer(void *arg);
+static void fetch_go_on(struct fetch_try *try, enum pool_outcome outcome);
+
+/* Reports the failure at the end of this loop iteration. */
+static void fetch_fail_later(struct fetch *fetch, enum close_reason reason)
 {
 	MUST(fetch->state == FETCH_IDLE);
 	fetch->reason = reason;
@@ -43,6 +47,63 @@ bool fetch_affords(const struct fetch_try *try, enum retry_verdict verdict)
 		return true;
 	metric_add(fetch->env->metrics, EDGE_METRIC_RETRIES_OVER_BUDGET, 1);
 	return false;
+}
+
+/* ---- wait queue ---- */
+
+void fetch_wait_end(struct fetch *fetch)
+{
+	struct metric_block *metrics = fetch->env->metrics;
+	int64_t waited_us = mono_diff_us(loop_now(fetch->env->loop), fetch->place.since);
+
+	queue_leave(&fetch->place);
+	metric_move(metrics, EDGE_METRIC_QUEUE_WAITING, -1);
+	metric_observe_us(metrics, EDGE_METRIC_QUEUE_TIME, (uint64_t)waited_us);
+}
+
+static bool on_seat(void *arg)
+{
+	struct fetch *fetch = OBJ_CAST(struct fetch, arg, FETCH_KIND);
+	struct fetch_try *try = fetch_free_try(fetch);
+	enum pool_outcome outcome = fetch_pick(try);
+
+	if (outcome == POOL_ALL_BUSY)
+		return false;
+	fetch_wait_end(fetch);
+	fetch_goto(fetch, FETCH_IDLE);
+	fetch_go_on(try, outcome);
+	return true;
+}
+
+static void on_late(void *arg)
+{
+	struct fetch *fetch = OBJ_CAST(struct fetch, arg, FETCH_KIND);
+
+	fetch_wait_end(fetch);
+	fetch_goto(fetch, FETCH_IDLE);
+	fetch_fail_later(fetch, REASON_QUEUE_TIMEOUT);
+}
+
+/* A sticky, pinned or retried request can use only some origins. */
+static bool fetch_is_choosy(const struct fetch *fetch)
+{
+	return fetch->choice.sticky || fetch->choice.pinned || fetch->tried.n;
+}
+
+static void fetch_wait(struct fetch *fetch)
+{
+	struct queue *queue = fetch->pool->queue;
+
+	fetch->place = (struct queue_place){ .choosy = fetch_is_choosy(fetch),
+					     .on_seat = on_seat,
+					     .on_late = on_late,
+					     .arg = fetch };
+	if (!queue || queue_enter(queue, &fetch->place) == QUEUE_FULL) {
+		fetch_fail_later(fetch, REASON_ORIGINS_BUSY);
+		return;
+	}
+	metric_move(fetch->env->metrics, EDGE_METRIC_QUEUE_WAITING, 1);
+	fetch_goto(fetch, FETCH_QUEUE);
 }
 
 /* ---- one try ---- */
@@ -122,7 +183,8 @@ static bool passed_over(struct fetch *fetch)
 	return true;
 }
 
-void fetch_go_on(struct fetch_try *try, enum pool_outcome outcome)
+/* IDLE: starts the try, queues the fetch or fails it, depending on the pick's outcome. */
+static void fetch_go_on(struct fetch_try *try, enum pool_outcome outcome)
 {
 	struct fetch *fetch = try->fetch;
 
@@ -208,7 +270,7 @@ bool fetch_passes_on(struct fetch_try *try, unsigned status)
 	return replace(try, RETRY_STATUS, status);
 }
 
-void fetch_on_timer(void *arg)
+static void fetch_on_timer(void *arg)
 {
 	struct fetch *fetch = OBJ_CAST(struct fetch, arg, FETCH_KIND);
 

@@ -125,15 +125,10 @@ bool fetch_passes_on(struct fetch_try *try, unsigned status);
 void fetch_try_declined(struct fetch_try *try);
 /* IDLE: as fetch_start_tries(), in another pool. */
 void fetch_turn(struct fetch *fetch, const struct fetch_detour *detour);
-void fetch_on_timer(void *arg);
-/* IDLE: reports the failure at the end of this loop iteration. */
-void fetch_fail_later(struct fetch *fetch, enum close_reason reason);
+void fetch_wait_end(struct fetch *fetch); /* QUEUE: leaves the queue, and records the wait */
 /* Returns an inactive try. At most one try may be active. */
 struct fetch_try *fetch_free_try(struct fetch *fetch);
 enum pool_outcome fetch_pick(struct fetch_try *try);
-/* IDLE: starts the try, queues the fetch or fails it, depending on the pick's outcome. */
-void fetch_go_on(struct fetch_try *try, enum pool_outcome outcome);
-
 /* Ends a try that failed with fetch->reason, and excludes its origin from retries. */
 void fetch_try_over(struct fetch_try *try);
 /* Checks the circuit breaker and charges the retry budget for a picked retry. False: denied. */
@@ -150,12 +145,11 @@ bool fetch_hedge_passes_on(struct fetch_try *try, unsigned status);
 /* Makes this try the winner, and cancels the other. */
 void fetch_hedge_settle(struct fetch_try *try);
 
-/* ---- fetch_queue.c ---- */
+/* ---- fetch_drill.c ---- */
 
-void fetch_wait(struct fetch *fetch);
-void fetch_wait_end(struct fetch *fetch); /* QUEUE: leaves the queue, and records the wait */
-/* A sticky, pinned or retried request can use only some origins. */
-bool fetch_is_choosy(const struct fetch *fetch);
+/* Sets try->requester to one that responds with 500, or stays silent until the pool's first-byte
+ * timeout. The real origin receives nothing. Errors: -ENOBUFS. */
+int fetch_drill_begin(struct fetch_try *try);
 
 /* ---- fetch_body.c ---- */
 
