@@ -18,7 +18,6 @@ uint32_t key_ring_find(const struct key_ring *ring, uint64_t hash);
 
 struct key_maglev {
 	uint32_t *slots;
-	size_t n_slots;
 };
 int key_maglev_init(struct key_maglev *maglev, const struct key_table_member *members,
 		    size_t n_members);

@@ -46,8 +46,7 @@ int key_maglev_init(struct key_maglev *maglev, const struct key_table_member *me
 {
 	CLEANUP(free_drop) struct taker *takers = calloc(n_members, sizeof(*takers));
 
-	*maglev = (struct key_maglev){ .slots = calloc(SLOTS, sizeof(*maglev->slots)),
-				       .n_slots = SLOTS };
+	maglev->slots = calloc(SLOTS, sizeof(*maglev->slots));
 	if (!maglev->slots || !takers)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < SLOTS; i++)
