@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_body: a small machine a byte for the lines of the chunked coding, whole pieces for data.
+ * h1_body: a state machine that reads chunk framing byte by byte, and data in whole pieces.
  *
- *     chunk   = size [ ";" extension ] CRLF data CRLF
- *     last    = "0" [ ";" extension ] CRLF *( trailer CRLF ) CRLF
+ *     chunk = size [ ";" extension ] CRLF data CRLF
+ *     last = "0" [ ";" extension ] CRLF *( trailer CRLF ) CRLF
  *
- * A line ends with CRLF, never with LF alone. Spaces around a size, which RFC 9112 7.1.1 calls bad,
- * are refused: readers that differ there have been used for smuggling. The lenient mode accepts
- * both, except for LF in an extension, which some readers take for part of a quoted string.
+ * A bare LF and whitespace around a size (RFC 9112 7.1.1) are rejected, because parsers that differ
+ * there allow request smuggling. Lenient mode accepts both, except for LF in an extension, which
+ * some parsers treat as part of a quoted string.
  */
 #include "edge/http1/h1_body.h"
 
@@ -16,20 +16,20 @@
 
 /* clang-format off */
 #define H1_BODY_STATES(X) \
-	X(LENGTH)        /* so many bytes                */ \
-	X(UNTIL_CLOSE)   /* all that comes               */ \
+	X(LENGTH)        /* Content-Length */ \
+	X(UNTIL_CLOSE)   /* until the connection closes */ \
 	X(SIZE)          /* of a chunk                   */ \
 	X(PADDING)       /* spaces after the size        */ \
-	X(EXTENSION)     /* behind its ';'               */ \
-	X(SIZE_LF)       /* behind the CR of that line   */ \
+	X(EXTENSION)     /* after the ';' */ \
+	X(SIZE_LF)       /* after the size line's CR */ \
 	X(DATA)          /*                              */ \
-	X(DATA_CR)       /* behind the data              */ \
+	X(DATA_CR)       /* after the data */ \
 	X(DATA_LF)       /*                              */ \
-	X(TRAILER)       /* where a trailer line begins  */ \
+	X(TRAILER)       /* start of a trailer line */ \
 	X(TRAILER_NAME)  /*                              */ \
 	X(TRAILER_VALUE) /*                              */ \
-	X(TRAILER_LF)    /* behind the CR of such a line */ \
-	X(LAST_LF)       /* behind the CR of the empty   */ \
+	X(TRAILER_LF)    /* after a trailer line's CR */ \
+	X(LAST_LF)       /* after the empty line's CR */ \
 	X(ENDED)         /*                              */ \
 	X(MALFORMED)     /*                              */
 /* clang-format on */
@@ -207,7 +207,7 @@ static bool in_trailers(const struct h1_body *body)
 	return body->state >= STATE_TRAILER && body->state <= STATE_TRAILER_LF;
 }
 
-/* Eats what has come of trailer lines; the empty line behind them is not theirs. */
+/* Consumes the available trailer lines, but not the empty line after them. */
 static size_t trailers_eat(struct h1_body *body, struct span input)
 {
 	size_t at = 0;

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_body: where the body of a message ends, and the chunked coding (RFC 9112 6, 7). Pure: bytes
- * in, pieces of the body out, by reference. Any thread.
- *
- * Chunk extensions are read strictly, bounded, and dropped; trailers likewise, but given.
+ * h1_body: finds the end of a message body and decodes the chunked coding (RFC 9112 6, 7). Pure;
+ * any thread. Data is returned by reference. Chunk extensions and trailers are validated and
+ * bounded; extensions are dropped, and trailers are returned.
  */
 #pragma once
 
@@ -18,10 +17,10 @@ enum {
 };
 
 enum h1_body_outcome {
-	H1_BODY_MORE = 0,      /* all input was eaten */
+	H1_BODY_MORE = 0,      /* all input was consumed */
 	H1_BODY_DATA = 1,      /* a piece of the body; call again with the rest */
-	H1_BODY_END = 2,       /* the body has ended; the rest is not its */
-	H1_BODY_MALFORMED = 3, /* the connection is of no use any more */
+	H1_BODY_END = 2,       /* the remaining input is not part of the body */
+	H1_BODY_MALFORMED = 3, /* the connection must be closed */
 	H1_BODY_TRAILER = 4,   /* a piece of the trailer section; call again with the rest */
 };
 
@@ -31,22 +30,19 @@ struct h1_body {
 	uint16_t extension_bytes; /* of this chunk */
 	uint16_t extensions_bytes, trailer_bytes;
 	uint64_t left;              /* of the body, or of this chunk */
-	bool lenient;               /* tolerable faults are accepted; set after h1_body_init() */
-	enum http_fault_kind fault; /* why it is malformed; or the first fault that was tolerated */
+	bool lenient;               /* accept tolerable errors; set after h1_body_init() */
+	enum http_fault_kind fault; /* the fatal error, or the first tolerated one */
 };
 
 void h1_body_init(struct h1_body *body, enum http_body kind, uint64_t length);
-/* Eats from the front of `input`: *ret_eaten bytes, those of *ret_data included. After END or
- * MALFORMED it says the same again. All pieces of the trailer section together are whole lines,
- * each a token, a colon and a value, with its CRLF, or with LF if `lenient`. */
+/* Consumes *ret_consumed bytes of `input`, *ret_data included. END and MALFORMED are sticky. The
+ * trailer pieces add up to complete "token:value" lines that end in CRLF, or in LF if `lenient`. */
 int h1_body_next(struct h1_body *body, struct span input, size_t *ret_eaten, struct span *ret_data);
 bool h1_body_ended(const struct h1_body *body);
-/* Whether the end of the connection is an end of the body. */
 bool h1_body_ends_at_close(const struct h1_body *body);
-/* How many of the bytes that come next are the body's, whatever they are, so that they may go by
- * unseen: none while the coding must be looked at. */
+/* How many of the next bytes are body data that needs no decoding; 0 for a chunked body. */
 uint64_t h1_body_unseen(const struct h1_body *body);
-/* So many of them went by. */
+/* Accounts for n bytes that bypassed the decoder. */
 void h1_body_pass(struct h1_body *body, size_t n);
-/* How much is to come at least: for the decision to read it or to close. */
+/* A lower bound on the remaining bytes, for deciding whether to read them or to close. */
 uint64_t h1_body_left(const struct h1_body *body);

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_client: one request to an origin and its response.
+ * h1_client: the request (`out`) and the response (`state`) progress independently. The connection
+ * is reused only if both ended cleanly and no bytes follow the response.
  *
- * Request and response are two streams that run side by side: `out` and its end, and the state of
- * the response. They meet at the end, where the connection is kept only if both ended cleanly and
- * nothing stands behind the response. The fetch may cancel from inside any callback, and with that
- * give up the memory that we lie in; so after each callback the first question is to a flag on our
- * own stack.
+ * The fetch may cancel inside any callback and free this struct, so a flag on the stack is checked
+ * after each one. Functions that can end the client return false if they did.
  */
 #include "edge/http1/h1_client.h"
 
@@ -20,20 +18,19 @@
 
 enum {
 	MAX_READS = 4,
-	LONG_TURN_US = 5000, /* then one: who asks for little does not wait for who takes much */
+	LONG_TURN_US = 5000, /* above this lag, one read: bulk must not delay small responses */
 	MAX_WRITES = 4,
 	MAX_INTERIMS = 16,
 	FAR_MS = 3600 * 1000,
-	SCARCE_MS = 20, /* until a try to get a block that was not to be had */
-	/* Pipes are for bodies of which so much is still to come: measured, in
-	 * docs/internals/proxy.md. */
+	SCARCE_MS = 20, /* retry interval when no block was available */
+	/* Smallest remaining body that is spliced; measured in docs/internals/proxy.md. */
 	PIPE_LEAST_BYTES = 512 * 1024,
 };
 
 /* clang-format off */
 #define H1_CLIENT_STATES(X) \
-	X(HEAD)    /* of the response, and the interim ones before it        */ \
-	X(BODY)    /* of the response                                        */ \
+	X(HEAD)    /* reading interim and final response heads */ \
+	X(BODY)    /* reading the response body */ \
 	X(TAIL)    /* the response has ended, the request is being written   */
 /* clang-format on */
 
@@ -50,37 +47,34 @@ struct h1_client {
 	struct requester_setup setup;
 	struct conn *conn; /* owned */
 	struct loop_task task;
-	bool *gone; /* on the stack of who calls back: set when we are no more */
+	bool *gone; /* a flag on the callback caller's stack, set when the client ends */
 	enum http_method method;
-	struct span upgrade; /* asked for; empty: nothing */
+	struct span upgrade; /* the requested protocol; empty: none */
 	struct http_head head;
 	struct h1_scan scan;
 	struct h1_in in;
 	struct h1_out out;
-	struct splice_pool *pipes; /* borrowed; NULL: all goes by blocks */
-	struct splice_pipe *pipe;  /* owned: filled, and not yet given; NULL: none */
-	bool bulk;                 /* the last read brought a block full, or more */
-	bool piped;                /* of this body some came in a pipe */
+	struct splice_pool *pipes; /* borrowed; NULL: do not splice */
+	struct splice_pipe *pipe;  /* owned; filled but not yet delivered; NULL: none */
+	bool bulk;                 /* the last read returned at least a full block */
+	bool piped;                /* part of this body was spliced */
 	uint8_t n_interims;
-	bool got_bytes; /* of an answer */
-	bool keep;      /* the origin lets the connection serve on */
+	bool got_bytes; /* of a response */
+	bool keep;      /* the origin allows keep-alive */
 	bool tolerated; /* an invalid response was accepted: the connection is not reused */
-	bool eof;       /* the origin has finished sending */
+	bool eof;
 	bool wants_body;
-	bool starved; /* send_body() left some */
-	bool scarce;  /* blocks are: reading, or the fetch's body, waits a moment */
+	bool starved; /* send_body() did not take everything */
+	bool scarce;  /* reading or the request body waits for a free block */
 	bool head_sent;
-	bool deaf;     /* the origin takes nothing more; its answer may be on its way */
-	bool asked;    /* the request has left us whole */
-	bool tunnel;   /* what follows the heads, both ways, is no HTTP */
-	bool finished; /* TUNNEL: the origin was told that no more comes */
+	bool deaf;     /* the origin stopped reading, but may still respond */
+	bool asked;    /* completely */
+	bool tunnel;   /* after a 101, both directions carry raw bytes */
+	bool finished; /* the tunnel was half-closed towards the origin */
 	mono_t send_at, read_at;
-	mono_t drained_at; /* the turn in which the last read emptied the socket; else MONO_NEVER */
+	mono_t drained_at; /* when a read last emptied the socket, or MONO_NEVER */
 };
 #define H1_CLIENT_KIND OBJ_KIND('h', '1', 'c', 'l')
-
-/* ---- small things -----------------------------------------------------------------------------
- */
 
 static mono_t in_ms(const struct h1_client *client, int64_t ms)
 {
@@ -92,7 +86,7 @@ static void run_later(struct h1_client *client)
 	loop_defer_soon(client->setup.loop, &client->task);
 }
 
-/* Runs a callback. False: it has cancelled us. */
+/* Runs a callback. Yields false if the callback cancelled the client. */
 #define CALL_BACK(client, event, ...)                                                              \
 	({                                                                                         \
 		bool gone_ = false;                                                                \
@@ -128,7 +122,7 @@ static void interest_update(struct h1_client *client)
 	conn_want(client->conn, read, !h1_out_empty(&client->out));
 }
 
-/* Gives back all but the conn and the memory that we lie in. */
+/* Releases everything except the connection and the struct's own memory. */
 static void client_fini(struct h1_client *client)
 {
 	loop_undefer(client->setup.loop, &client->task);
@@ -144,8 +138,8 @@ static void fail(struct h1_client *client, enum close_reason reason)
 {
 	const struct response_events *events = client->setup.events;
 	void *fetch = client->setup.fetch;
-	/* A kept connection that the origin closed before it can have seen the request. One who has
-	 * read it all and died looks the same: so only where twice is as once (RFC 9110 9.2.2). */
+	/* The origin closed a keep-alive connection before it saw the request. An origin that read
+	 * it and crashed looks the same, so a sent request must be idempotent (RFC 9110 9.2.2). */
 	bool stale = client->setup.kept && !client->got_bytes && reason == REASON_ORIGIN_CLOSED &&
 		     (!client->asked || http_method_is_idempotent(client->method));
 	bool untouched = stale || client->out.outlet.n_written == 0;
@@ -155,7 +149,6 @@ static void fail(struct h1_client *client, enum close_reason reason)
 	events->on_failed(fetch, reason, untouched);
 }
 
-/* Always false: the client is no more. */
 static bool refuse(struct h1_client *client, struct http_fault fault)
 {
 	fail(client, http_fault_log_refused(&client->setup, client->conn, fault));
@@ -167,8 +160,8 @@ static bool refuse_as(struct h1_client *client, enum http_fault_kind kind)
 	return refuse(client, (struct http_fault){ .kind = kind });
 }
 
-/* The origin may disagree with us about where this response ends. On a connection that is closed
- * afterwards, no bytes of it can become the response to another request. */
+/* The origin may disagree about where this response ends. Closing the connection afterwards keeps
+ * its bytes from becoming the response to another request. */
 static void tolerate(struct h1_client *client, struct http_fault fault)
 {
 	client->tolerated = true;
@@ -189,7 +182,7 @@ static bool has_surplus(struct h1_client *client)
 	       conn_read(client->conn, &byte, 1, &n) != CONN_BLOCKED;
 }
 
-/* Both sides have ended, or the response alone and the rest of the request is of no use. */
+/* Both directions have ended, or the response has and the rest of the request is not needed. */
 static void finish(struct h1_client *client)
 {
 	const struct response_events *events = client->setup.events;
@@ -207,20 +200,20 @@ static void finish(struct h1_client *client)
 /* ---- the response -----------------------------------------------------------------------------
  */
 
-/* The response has ended and the fetch knows. False: the client is no more. */
+/* The fetch has received the end of the response. */
 static bool response_end(struct h1_client *client)
 {
 	client->state = STATE_TAIL;
 	client->wants_body = false;
 	if (client->tunnel && !client->finished)
-		return true; /* the other direction goes on */
+		return true; /* the other direction continues */
 	if (client->out.ended && client->head_sent && !client->asked && !client->deaf)
-		return true; /* its last bytes are on their way */
+		return true; /* the request's last bytes are still queued */
 	finish(client);
 	return false;
 }
 
-/* Before the end of the body. False: the client is no more. */
+/* Runs before the end of the body is delivered. */
 static bool trailers_tell(struct h1_client *client)
 {
 	const struct http_head *trailers;
@@ -242,7 +235,7 @@ static bool pipe_deliver(struct h1_client *client)
 	return CALL_BACK(client, on_pipe, TAKE(client->pipe));
 }
 
-/* As h1_in_decode(), but -1 if the response has failed and the client is no more. */
+/* As h1_in_decode(), but returns -1 if the response failed and the client has ended. */
 static int body_decode(struct h1_client *client)
 {
 	enum http_fault_kind before = client->in.decoder.fault;
@@ -262,7 +255,6 @@ static int body_decode(struct h1_client *client)
 	return r;
 }
 
-/* Hands on what has come of the body. False: the client is no more. */
 static bool body_deliver(struct h1_client *client)
 {
 	if (client->pipe && !pipe_deliver(client))
@@ -291,7 +283,6 @@ static bool body_deliver(struct h1_client *client)
 	return true;
 }
 
-/* 1xx: handed on, then another head is due. False: the client is no more. */
 static bool interim_take(struct h1_client *client)
 {
 	if (client->n_interims++ == MAX_INTERIMS)
@@ -314,7 +305,7 @@ static bool head_give(struct h1_client *client, const struct h1_parsed *parsed)
 	return !end || response_end(client);
 }
 
-/* RFC 9110 15.2.2: to what was asked for, or it is nonsense. False: the client is no more. */
+/* A 101 must name the protocol that was requested (RFC 9110 15.2.2). */
 static bool tunnel_take(struct h1_client *client, const struct h1_parsed *parsed)
 {
 	if (!client->asked || !client->upgrade.len ||
@@ -327,7 +318,7 @@ static bool tunnel_take(struct h1_client *client, const struct h1_parsed *parsed
 	return head_give(client, parsed);
 }
 
-/* The parser has rejected `bytes`, the head as it arrived. False: the client is no more. */
+/* The parser has rejected `bytes`, the head as it arrived. */
 static bool head_refuse(struct h1_client *client, struct span bytes, int r,
 			const struct h1_parsed *parsed)
 {
@@ -338,8 +329,7 @@ static bool head_refuse(struct h1_client *client, struct span bytes, int r,
 	if (r < 0) /* the interim responses have filled the arena */
 		return refuse_as(client, HTTP_FAULT_INTERIMS);
 	struct http_fault fault = h1_diagnose(bytes);
-	/* The parser knows the framing better, unless it stopped at a fault that can be repaired.
-	 */
+	/* The parser's framing error is more exact, unless it stopped at a repairable error. */
 	bool is_repairable = !client->setup.limits.accept_invalid && fault.kind &&
 			     parsed->fault != HTTP_FAULT_LENGTH_AND_CODING;
 	if (r == H1_HEAD_LARGE || (parsed->fault && !is_repairable))
@@ -347,7 +337,6 @@ static bool head_refuse(struct h1_client *client, struct span bytes, int r,
 	return refuse(client, fault);
 }
 
-/* A head of so many bytes has come. False: the client is no more. */
 static bool head_parse(struct h1_client *client, size_t len, const struct h1_limits *limits)
 {
 	struct arena *arena = client->setup.arena;
@@ -373,7 +362,6 @@ static bool head_parse(struct h1_client *client, size_t len, const struct h1_lim
 	return client->head.status < 200 ? interim_take(client) : head_give(client, &parsed);
 }
 
-/* Looks for heads in what has come. False: the client is no more. */
 static bool head_take(struct h1_client *client)
 {
 	const struct requester_limits *allowed = &client->setup.limits;
@@ -388,7 +376,7 @@ static bool head_take(struct h1_client *client)
 				: h1_find_end(&client->scan, left, &limits, &len);
 		if (r == H1_NEED_MORE)
 			return true;
-		if (r == H1_MALFORMED || client->scan.start) /* no empty line before it */
+		if (r == H1_MALFORMED || client->scan.start) /* no empty line may precede it */
 			return refuse(client, h1_diagnose(left));
 		if (r != H1_PARSED)
 			return refuse_as(client, HTTP_FAULT_HEAD_BYTES);
@@ -401,7 +389,7 @@ static bool head_take(struct h1_client *client)
 /* ---- reading ----------------------------------------------------------------------------------
  */
 
-/* How much of what comes next may go by in a pipe; 0: nothing. */
+/* How many of the next bytes may be spliced. */
 static size_t pipe_max(const struct h1_client *client)
 {
 	if (!client->pipes || !client->bulk || client->state != STATE_BODY || client->in.block ||
@@ -411,7 +399,7 @@ static size_t pipe_max(const struct h1_client *client)
 	return client->piped || unseen >= PIPE_LEAST_BYTES ? MIN(unseen, SPLICE_PIPE_BYTES) : 0;
 }
 
-/* As h1_in_read(), but what has come may be in client->pipe. */
+/* As h1_in_read(), but the bytes may be in client->pipe. */
 static int input_read(struct h1_client *client, bool *ret_more)
 {
 	size_t max = pipe_max(client), n;
@@ -435,8 +423,7 @@ static int input_read(struct h1_client *client, bool *ret_more)
 	return CONN_OK;
 }
 
-/* ---- the conn calls, and the end of the turn --------------------------------------------------
- */
+/* ---- connection events and deferred work ---- */
 
 static void on_input_end(struct h1_client *client, int r)
 {
@@ -473,7 +460,7 @@ static void on_readable(struct conn *conn, void *arg)
 			on_input_end(client, r);
 			return;
 		}
-		if (client->out.outlet.n_written == 0) { /* an answer to nothing */
+		if (client->out.outlet.n_written == 0) { /* no request was sent yet */
 			refuse_as(client, HTTP_FAULT_UNSOLICITED);
 			return;
 		}
@@ -484,15 +471,15 @@ static void on_readable(struct conn *conn, void *arg)
 		if (!head_take(client) || !body_deliver(client))
 			return;
 	}
-	/* A pipe is mostly empty by the end of the turn, and then reading is wanted again: the
-	 * kernel need not be told twice. */
+	/* A pipe is usually empty by the end of the loop iteration, and reading then resumes.
+	 * Leaving read interest on saves two system calls. */
 	if (!filled)
 		interest_update(client);
 	deadline_set(client);
 }
 
-/* An origin that refuses early (413) may close before it has read all: its answer came before the
- * reset that our writing met, and is still there to be read. False: the client is no more. */
+/* An origin that rejects early (413) may close before it has read the request. Its response arrived
+ * before the reset that the write hit, and can still be read. */
 static bool writing_over(struct h1_client *client)
 {
 	if (client->out.outlet.n_written == 0 || client->tunnel) {
@@ -508,7 +495,7 @@ static bool writing_over(struct h1_client *client)
 	return false;
 }
 
-/* Writes, and lets the fetch fill up what became free. False: the client is no more. */
+/* Writes, and lets the fetch refill the queue. */
 static bool output_flush(struct h1_client *client)
 {
 	int r = CONN_OK;
@@ -531,12 +518,11 @@ static bool output_flush(struct h1_client *client)
 				return false;
 		}
 	}
-	/* It has room and was given nothing: there was no block. */
+	/* Nothing was queued although there is space: no block was available. */
 	client->scarce |= client->starved && h1_out_empty(&client->out);
 	return true;
 }
 
-/* False: the client is no more. */
 static bool tunnel_flushed(struct h1_client *client)
 {
 	if (!client->out.ended || !h1_out_empty(&client->out))
@@ -550,7 +536,7 @@ static bool tunnel_flushed(struct h1_client *client)
 	return false;
 }
 
-/* The request has left us: from now on the origin owes an answer. False: the client is no more. */
+/* Starts the first-byte timeout once the request is fully sent. */
 static bool after_flush(struct h1_client *client)
 {
 	if (client->out.outlet.failed) {
@@ -646,8 +632,8 @@ static int send_body(struct requester *requester, struct chain *body, bool end)
 	struct h1_client *client = client_of(requester);
 
 	MUST(client->head_sent);
-	if (client->deaf ||
-	    (client->state == STATE_TAIL && !client->tunnel)) { /* nobody there wants it any more */
+	if (client->deaf || (client->state == STATE_TAIL &&
+			     !client->tunnel)) { /* the origin no longer wants the body */
 		chain_clear(body);
 		return 0;
 	}

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_client: HTTP/1.1 towards an origin: one request on one connection, then the connection is kept
- * or closed. The worker's thread alone.
- *
- * The struct lies in the arena of the setup, which must live until on_done, on_failed or cancel().
- * on_head comes unasked, on_body after want_body(). A response that ends before the request was
- * given whole ends the connection: on_done follows all the same.
+ * h1_client: sends one HTTP/1.1 request to an origin, then keeps the connection alive or closes it.
+ * Worker thread only. The struct lives in the setup's arena, which must last until on_done,
+ * on_failed or cancel(). on_head needs no request; on_body follows want_body(). A response that
+ * ends before the request is fully sent closes the connection, and on_done still follows.
  */
 #pragma once
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_disconnect: tells a client that has disconnected from one that has only half-closed. Both send
- * a FIN, but only a closed socket answers data with a reset. Every response begins with "H", so
- * that byte is sent early as a probe, and left out of the response.
+ * h1_disconnect: distinguishes a client that has disconnected from one that has only half-closed.
+ * Both send a FIN, but only a closed socket answers data with a reset. Every response begins with
+ * "H", so that byte is sent early as a probe, and left out of the response.
  */
 #include "edge/http1/h1_server_priv.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_headers: field lines (RFC 9112 5), Connection (RFC 9110 7.6.1), framing (RFC 9112 6).
+ * h1_headers: header lines (RFC 9112 5), Connection (RFC 9110 7.6.1), framing (RFC 9112 6).
  */
 #include "edge/http1/h1_headers.h"
 
@@ -9,7 +9,7 @@
 #include "edge/http/header_validation.h"
 #include "edge/http/http_char.h"
 
-/* RFC 9110 10.1.4: a list of codings, and this word. */
+/* TE lists transfer codings and the keyword "trailers" (RFC 9110 10.1.4). */
 static bool names_trailers(struct span value)
 {
 	struct span part;
@@ -24,7 +24,7 @@ static bool names_trailers(struct span value)
 static int connection_note(struct h1_special *special, struct span value)
 {
 	if (special->n_connections == H1_MAX_CONNECTION_LINES)
-		return H1_HEAD_LARGE; /* more lines than anybody needs */
+		return H1_HEAD_LARGE;
 	special->connections[special->n_connections++] = value;
 	return H1_PARSED;
 }
@@ -55,7 +55,7 @@ static void keep_alive_note(struct http_head *head, struct span value)
 	}
 }
 
-/* What is the connection's own affair leaves the fields. */
+/* Hop-by-hop headers, and those with their own member in struct http_head. */
 static bool is_special(unsigned id)
 {
 	const uint64_t special =
@@ -97,13 +97,13 @@ static int special_note(struct h1_special *special, struct http_head *head, stru
 	case HTTP_NAME_TE:
 		special->takes_trailers |= names_trailers(field.value);
 		return H1_PARSED;
-	default: /* the others say nothing that is used */
+	default: /* the others are dropped unread */
 		return H1_PARSED;
 	}
 }
 
-/* One line: name ":" OWS value OWS CRLF. A line that begins with a space (obs-fold, RFC 9112 5.2)
- * and a space before the colon (5.1) are malformed. Controls were refused before. */
+/* One line: name ":" OWS value OWS CRLF. Leading whitespace (obs-fold, RFC 9112 5.2) and a space
+ * before the colon (5.1) are malformed. Control characters were rejected earlier. */
 static int line_read(struct span bytes, size_t *at, struct http_head *head,
 		     struct h1_special *special)
 {
@@ -136,8 +136,8 @@ static void option_note(struct span option, struct http_head *head, struct h1_sp
 		http_head_remove_other(head, option);
 }
 
-/* What Connection names goes, if it is the connection's own affair (RFC 9110 7.6.1). Bounded, for
- * each option costs a walk over the fields. */
+/* Removes the hop-by-hop headers that Connection names (RFC 9110 7.6.1). The options are bounded,
+ * because each costs a pass over the headers. */
 static int connection_obey(struct http_head *head, struct h1_special *special)
 {
 	unsigned n_options = 0;
@@ -178,8 +178,8 @@ int h1_fields_read(struct span bytes, const struct h1_limits *limits, struct htt
 	return special->n_connections ? connection_obey(head, special) : H1_PARSED;
 }
 
-/* `chunked` alone is understood. RFC 9112 6.3: what does not end in chunked, has it twice or is no
- * list of codings at all, is 400; 6.1: an unknown coding before it is 501. */
+/* Only `chunked` is supported. An invalid list, or one that does not end in a single chunked, is a
+ * 400 (RFC 9112 6.3); an unknown coding before it is a 501 (6.1). */
 static int coding_read(struct span value)
 {
 	const struct span chunked = SPAN_LIT("chunked");
@@ -204,7 +204,7 @@ int h1_framing_read(const struct h1_special *special, struct http_head *head, bo
 {
 	*ret_chunked = false;
 	if (special->n_codings) {
-		/* Both, or in HTTP/1.0: somebody on the way will read it otherwise (RFC 9112
+		/* With a length, or in HTTP/1.0, another hop may frame it differently (RFC 9112
 		 * 6.1). */
 		if (special->n_lengths || special->n_codings > 1 || head->version_minor == 0)
 			return H1_MALFORMED;

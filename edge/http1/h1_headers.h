@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_headers: the field lines of a head, and those that speak of the connection and of framing.
- * For h1_parse.c.
+ * h1_headers: parses header lines, and interprets the connection and framing headers. Internal to
+ * http1/.
  */
 #pragma once
 
@@ -9,22 +9,21 @@
 
 enum { H1_MAX_CONNECTION_LINES = 8, H1_MAX_CONNECTION_OPTIONS = 32 };
 
-/* What left the fields of a head while they were read. */
+/* The values of the headers that parsing removes from the head. */
 struct h1_special {
 	unsigned n_hosts, n_lengths, n_codings, n_connections;
 	struct span host, length, coding, upgrade;
 	bool expects_continue, expects_else, takes_trailers;
 	bool too_many_fields; /* with H1_HEAD_LARGE; false: Connection is over its limits */
-	/* Of Connection: */
+	/* Connection options: */
 	bool close, keep_alive, names_upgrade;
-	struct span connections[H1_MAX_CONNECTION_LINES]; /* so many as n_connections says */
+	struct span connections[H1_MAX_CONNECTION_LINES]; /* n_connections are valid */
 };
 
-/* Reads all field lines into `head`, and takes out what message.h wants out, also what Connection
- * names. `bytes`: from the first line's end to the end of the head, the empty line included: lines
- * of which h1_find_end(), or h1_body for trailers, has seen that they end in CRLF and hold no other
- * control than HTAB. Outcomes: H1_PARSED, H1_MALFORMED, H1_HEAD_LARGE. Errors: -ENOBUFS. `special`
- * is filled in on H1_PARSED. */
+/* Parses all header lines into `head`, without those that message.h excludes or Connection names.
+ * `bytes` runs from after the start line through the empty line. h1_find_end(), or h1_body for
+ * trailers, has checked that the lines end in CRLF and contain no control character but HTAB.
+ * Outcomes: H1_PARSED (fills `special`), H1_MALFORMED, H1_HEAD_LARGE. Errors: -ENOBUFS. */
 int h1_fields_read(struct span bytes, const struct h1_limits *limits, struct http_head *head,
 		   struct h1_special *special);
 /* Content-Length and Transfer-Encoding into head->body, body_length and has_length (RFC 9112 6.3,

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_in: reading. A block is taken when bytes come and given back when all of them are used; what
- * is still referred to by slices lives on without us.
+ * h1_in: holds a block only while it has unread bytes. Body slices keep their own references.
  */
 #include "edge/http1/h1_in.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-/* A read into less than this is not worth its system call. */
+/* A read into less than MIN_READ_BYTES is not worth its system call. */
 enum { LEAST_ROOM = 2048, MAX_PARKED = 4096 };
 
 void h1_in_init(struct h1_in *in, struct slab *slab)
@@ -47,7 +46,7 @@ void h1_in_park(struct h1_in *in)
 		return;
 	in->parked = malloc(left.len);
 	if (!in->parked)
-		return; /* it stays where it is */
+		return; /* the bytes stay in the block */
 	memcpy(in->parked, left.at, left.len);
 	in->n_parked = (uint32_t)left.len;
 	block_drop(in);
@@ -95,7 +94,7 @@ bool h1_in_has_room(const struct h1_in *in)
 	return !in->block || h1_in_left(in).len < BLOCK_BYTES;
 }
 
-/* The bytes that are left go to the front, of another block when slices refer to this one. */
+/* Moves the unread bytes to the front of the block, or to a new one if slices refer to it. */
 static int block_turn(struct h1_in *in)
 {
 	struct span left = h1_in_left(in);
@@ -115,8 +114,8 @@ static int block_turn(struct h1_in *in)
 	return 0;
 }
 
-/* What comes in waits, so that what is to go out can: heads go on longer than bodies, for an
- * exchange that has begun may free more than it takes. */
+/* Input yields scarce blocks to output. Heads are read for longer than bodies, because starting an
+ * exchange may free more than it uses. */
 static bool must_wait(const struct h1_in *in, bool head)
 {
 	return head ? slab_is_spent(in->slab) : slab_is_scarce(in->slab);
@@ -140,7 +139,7 @@ static int room_make(struct h1_in *in, bool head)
 	return block_turn(in);
 }
 
-/* No byte of the block has been used, so no slice refers to it. */
+/* No byte of the block has been consumed, so no slice refers to it. */
 static int large_head_read(struct h1_in *in, struct conn *conn, bool *ret_more)
 {
 	size_t len = h1_in_left(in).len, room = BLOCK_BYTES - len % BLOCK_BYTES, n;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_out: writing. A short message is one slice, and leaves in one piece; of a long one the text
- * is, and the body goes by reference.
+ * h1_out: a short message is copied into one slice. A long body is queued by reference.
  */
 #include "edge/http1/h1_out.h"
 
@@ -9,7 +8,7 @@
 #include "core/base/obj.h"
 
 enum {
-	/* Slices that body never takes: for the text around it. */
+	/* Slices reserved for the text around the body. */
 	TEXT_SLICES = 4,
 	/* The most text around one piece of body: two lines, a number, the last chunk. */
 	FRAME_BYTES = 64,
@@ -68,7 +67,7 @@ bool h1_out_has_room(const struct h1_out *out)
 	       outlet_slices(&out->outlet) > TEXT_SLICES;
 }
 
-/* The bytes of the first slices of `body` for which there is room. */
+/* How many leading bytes of `body` fit in the queue. */
 static size_t piece_bytes(const struct h1_out *out, const struct chain *body)
 {
 	size_t bytes = 0, max = max_bytes(out) - outlet_bytes(&out->outlet);
@@ -106,7 +105,7 @@ static int piece_take(struct h1_out *out, struct chain *body)
 
 	if (out->framing == HTTP_BODY_LENGTH && bytes > out->length_left)
 		return err_new(-EMSGSIZE);
-	/* All of a chunk's frame, or nothing of it. */
+	/* Queue all of a chunk's framing, or none of it. */
 	if (copied || out->framing == HTTP_BODY_STREAM) {
 		if (!outlet_may_have_room(&out->outlet, text))
 			return PIECE_WAITS;
@@ -145,7 +144,7 @@ int h1_out_body(struct h1_out *out, struct chain *body, bool end)
 	int r = 0;
 
 	MUST(!out->ended && !out->pipe);
-	if (out->framing == HTTP_BODY_NONE) /* HEAD's answer: what it would have been is dropped */
+	if (out->framing == HTTP_BODY_NONE) /* a response to HEAD has no body */
 		chain_clear(body);
 	while (r == PIECE_TAKEN && !chain_empty(body) && h1_out_has_room(out))
 		r = piece_take(out, body);
@@ -155,7 +154,7 @@ int h1_out_body(struct h1_out *out, struct chain *body, bool end)
 	return r < 0 ? err_pass(r) : 0;
 }
 
-/* Text that stays where it is until it has left: so a pipe needs no block. */
+/* References text that stays valid until it is sent, so that a pipe needs no block. */
 static void still_text(struct h1_out *out, struct span text)
 {
 	struct chain chain = { 0 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_out: what goes out on a connection of HTTP/1.1, in either role: heads and chunk lines composed
- * in a block, bodies by reference, all in one chain that leaves in one write. For http1/ alone.
+ * h1_out: the output queue of an HTTP/1.1 client or server. Heads and chunk lines are copied into a
+ * block, bodies are referenced, and one write sends the chain. Internal to http1/.
  */
 #pragma once
 
@@ -11,47 +11,43 @@
 enum { H1_OUT_CHUNK_LINE = 20 }; /* 16 digits, CRLF */
 
 struct h1_out {
-	struct outlet outlet;   /* `failed`: the message is of no use */
-	enum http_body framing; /* of the message under way */
+	struct outlet outlet;   /* if `failed`, the message is lost */
+	enum http_body framing; /* of the current message */
 	uint64_t length_left;   /* HTTP_BODY_LENGTH */
-	/* Follow a chunked body; borrowed until its end; NULL: none. */
+	/* Sent after a chunked body; borrowed until its end; NULL: none. */
 	const struct http_head *trailers;
-	/* Body that leaves behind all that is in the outlet; borrowed until it is empty, when we
-	 * forget it; NULL: none. */
+	/* Body that is sent after everything queued; borrowed until empty; NULL: none. */
 	struct splice_pipe *pipe;
-	char line[H1_OUT_CHUNK_LINE]; /* of the chunk that is in it */
-	bool ended;                   /* the message is whole in the outlet, or has left it */
+	char line[H1_OUT_CHUNK_LINE]; /* the size line of the pipe's chunk */
+	bool ended;                   /* the whole message is queued or sent */
 	bool first_byte_sent; /* by h1_out_send_first_byte(), and not yet dropped from a response */
 };
 
-/* What is composed and not sent is at most this plus one slice; a block's worth while blocks are
- * tight. */
+/* Queued bytes are limited to this plus one slice, or to one block while blocks are tight. */
 enum { H1_OUT_MAX_BYTES = 64 * 1024 };
 
 void h1_out_init(struct h1_out *out, struct slab *slab);
 void h1_out_fini(struct h1_out *out);
-/* Copies text; looks at `failed` are due once, at the end. */
+/* Copies text. One h1_out_check() at the end suffices. */
 static inline void h1_out_text(struct h1_out *out, struct span text)
 {
 	outlet_text(&out->outlet, text);
 }
-/* "Name: value" and CRLF, for each. */
 void h1_out_fields(struct h1_out *out, const struct http_head *head);
 void h1_out_number(struct h1_out *out, uint64_t value);
-/* 0, or -ENOMEM when text has failed. */
+/* Returns 0, or -ENOMEM if text could not be queued. */
 int h1_out_check(const struct h1_out *out);
-/* Takes what there is room for out of `body`, framed; nothing while the slab has no block. `end`:
- * ends the message when the chain is empty. Errors: -ENOMEM; -EMSGSIZE: the body is not as long as
- * was said. */
+/* Frames and queues as much of `body` as fits; nothing while the slab has no block. `end` ends the
+ * message once the chain is empty. Errors: -ENOMEM; -EMSGSIZE: the length is not as declared. */
 int h1_out_body(struct h1_out *out, struct chain *body, bool end);
-/* Takes all that the pipe holds, framed. There must be no other. Errors: as h1_out_body(). */
+/* Frames and queues the pipe's contents. No other pipe may be queued. Errors: as h1_out_body(). */
 int h1_out_pipe(struct h1_out *out, struct splice_pipe *pipe);
 bool h1_out_has_room(const struct h1_out *out);
-/* Writes until all has left (CONN_OK), or CONN_BLOCKED, or CONN_BROKEN. `last`: if the message is
- * whole, the conn is closed when it has left. */
+/* Writes until all is sent (CONN_OK), or CONN_BLOCKED, or CONN_BROKEN. `last`: the connection will
+ * be closed after this message. */
 int h1_out_flush(struct h1_out *out, struct conn *conn, bool last);
 /* Between two responses, interim or final: sends the next one's first byte now, unless that was
- * done or other output is waiting. Outcomes as above. */
+ * done or other output is waiting. Outcomes: as h1_out_flush(). */
 int h1_out_send_first_byte(struct h1_out *out, struct conn *conn);
 static inline bool h1_out_empty(const struct h1_out *out)
 {

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_parse: the first lines, the target's forms, and what both kinds of head have to agree with.
- *
- * Parsing begins when the head is whole: so there is one state to keep between two reads, the place
- * where the search for the empty line goes on.
+ * h1_parse: request lines, status lines, target forms and consistency checks. Parsing starts when
+ * the head is complete, so the only state between reads is the search position.
  */
 #include "edge/http1/h1_parse.h"
 
@@ -15,8 +13,8 @@
 
 /* ---- the end of a head ---- */
 
-/* One empty line before a request is tolerated (RFC 9112 2.2). What begins with no letter of a
- * method is no HTTP: a TLS hello on a plain port need not wait for its time-out. */
+/* One empty line before a request is tolerated (RFC 9112 2.2). A first byte that cannot start a
+ * method fails at once, so that a TLS hello on a plain port does not wait for the timeout. */
 static int begin_check(struct h1_scan *scan, struct span input)
 {
 	if (input.len == scan->start)
@@ -40,15 +38,15 @@ static int size_check(const struct h1_scan *scan, size_t len, const struct h1_li
 	return len - scan->start > limits->max_head_bytes ? H1_HEAD_LARGE : H1_PARSED;
 }
 
-/* The control at `at` ends a line, or it has no business in a head. The LF alone: RFC 9112 2.2 lets
- * us, but whoever parses behind us may not agree. */
+/* Any control character other than CRLF is invalid. RFC 9112 2.2 permits a bare LF, but the next
+ * hop may parse it differently. */
 static bool is_line_end(struct span input, size_t at)
 {
-	return input.at[at] == '\r' && input.at[at + 1] == '\n'; /* behind a CR is another byte */
+	return input.at[at] == '\r' && input.at[at + 1] == '\n'; /* a byte follows every CR */
 }
 
-/* A version ends a request's first line and begins a response's. Who speaks something else (SSH,
- * HTTP/0.9) may wait for us behind it, and would for as long as a head may take. */
+/* A version ends a request line and begins a status line. A peer of another protocol (SSH,
+ * HTTP/0.9) may wait for a reply after its first line, and would do so until the timeout. */
 static bool names_http(struct span line)
 {
 	static const struct span word = { (const uint8_t *)"HTTP/", 5 };
@@ -57,13 +55,13 @@ static bool names_http(struct span line)
 	       (line.len > 8 && span_starts(span_from(line, line.len - 8), word));
 }
 
-/* All controls of the next n bytes, at most 64. H1_PARSED: the head has ended. */
+/* Checks the control characters in the next n bytes, at most 64. H1_PARSED: the head has ended. */
 static int controls_read(struct h1_scan *scan, struct span input, size_t n,
 			 const struct h1_limits *limits)
 {
 	size_t from = scan->at, line = scan->line;
 	uint64_t mask = http_controls(input.at + from, n);
-	bool is_near = size_check(scan, from + n + 1, limits) != H1_PARSED; /* the limit is */
+	bool is_near = size_check(scan, from + n + 1, limits) != H1_PARSED; /* to a limit */
 
 	for (; mask; mask &= mask - 1) {
 		size_t at = from + (unsigned)__builtin_ctzll(mask);
@@ -100,7 +98,7 @@ int h1_find_end(struct h1_scan *scan, struct span input, const struct h1_limits 
 			return r;
 	}
 	if (input.at[len - 1] == '\r')
-		len--; /* to be looked at with the byte behind it */
+		len--; /* checked together with the next byte */
 	while (scan->at < len) {
 		r = controls_read(scan, input, MIN(len - scan->at, (size_t)64), limits);
 		if (r == H1_PARSED)
@@ -112,15 +110,14 @@ int h1_find_end(struct h1_scan *scan, struct span input, const struct h1_limits 
 	return r == H1_PARSED ? H1_NEED_MORE : r;
 }
 
-/* ---- what both first lines have ---- */
+/* ---- common to requests and responses ---- */
 
 static bool is_digit(uint8_t byte)
 {
 	return byte >= '0' && byte <= '9';
 }
 
-/* "HTTP/" DIGIT "." DIGIT (RFC 9112 2.3), eight bytes. A higher minor is spoken to as 1.1 (RFC 9110
- * 2.5). */
+/* "HTTP/" DIGIT "." DIGIT (RFC 9112 2.3). A higher minor version counts as 1.1 (RFC 9110 2.5). */
 static int version_read(const uint8_t *at, struct http_head *head)
 {
 	head->version_major = 1;
@@ -151,7 +148,7 @@ static int fields_read(struct span bytes, const struct h1_limits *limits, struct
 
 /* ---- requests ---- */
 
-/* Up to the space behind it; 0: it is none. */
+/* Returns 0 unless a valid method and a space come first. */
 static size_t method_len(struct span bytes)
 {
 	size_t n = 0;
@@ -163,7 +160,7 @@ static size_t method_len(struct span bytes)
 	return n <= HTTP_MAX_METHOD && n < bytes.len && bytes.at[n] == ' ' ? n : 0;
 }
 
-/* method SP target SP version CRLF, one space each (RFC 9112 3); *bytes goes on behind it. */
+/* method SP target SP version CRLF, one space each (RFC 9112 3). Advances *bytes. */
 static int request_line_read(struct span *bytes, struct http_head *head)
 {
 	size_t method = method_len(*bytes);
@@ -181,16 +178,15 @@ static int request_line_read(struct span *bytes, struct http_head *head)
 	head->target = span_of(bytes->at + method + 1, end - method - 1);
 	*bytes = span_from(rest, 10);
 	head->method = http_method_lookup(head->method_text);
-	/* CONNECT is for tunnels, and this is none (RFC 9110 9.3.6); its authority-form is not
-	 * looked at. */
+	/* CONNECT (RFC 9110 9.3.6) is not supported, so its authority-form is not parsed. */
 	return head->method == HTTP_METHOD_CONNECT ? H1_METHOD_REFUSED : H1_PARSED;
 }
 
-/* Behind "http://authority": a path, a query, or nothing. */
+/* After "http://authority" comes a path, a query, or nothing. */
 static int absolute_rest(struct span rest, struct arena *arena, struct http_head *head)
 {
 	if (rest.len == 0) {
-		/* RFC 9112 3.2.4: the asterisk of the server behind. */
+		/* RFC 9112 3.2.4: server-wide OPTIONS is forwarded as "*". */
 		head->target = head->method == HTTP_METHOD_OPTIONS ? SPAN_LIT("*") : SPAN_LIT("/");
 		return H1_PARSED;
 	}
@@ -213,8 +209,8 @@ static size_t scheme_len(struct span target)
 	return span_ieq(span_first(target, 8), SPAN_LIT("https://")) ? 8 : 0;
 }
 
-/* RFC 9112 3.2.2. An authority that is not what Host says is refused: two readers could choose two
- * servers. */
+/* RFC 9112 3.2.2. An authority that differs from Host is rejected, because two hops could choose
+ * different servers. */
 static int absolute_form(struct http_head *head, const struct http_host *host, struct arena *arena)
 {
 	struct http_host target_host;
@@ -230,7 +226,7 @@ static int absolute_form(struct http_head *head, const struct http_host *host, s
 	if (r != HTTP_HOST_OK)
 		return r < 0 ? err_pass(r) : H1_MALFORMED;
 	struct span scheme_text = span_first(head->target, scheme - 3);
-	/* RFC 9110 7.4: what is asked for as https must have come so. */
+	/* RFC 9110 7.4: an https target must have arrived over TLS. */
 	if (scheme == 8 && !span_ieq(head->scheme, SPAN_LIT("https")))
 		return H1_MALFORMED;
 	if (host->host.len && !http_host_same(host, &target_host, scheme_text))
@@ -259,7 +255,7 @@ static int target_read(struct http_head *head, const struct http_host *host, str
 	return H1_PARSED;
 }
 
-/* RFC 9112 3.2: one Host, not more, not less; in HTTP/1.0 there may be none. */
+/* RFC 9112 3.2: exactly one Host; HTTP/1.0 may omit it. */
 static int host_read(const struct h1_special *special, struct arena *arena, struct http_head *head,
 		     struct http_host *ret_host)
 {
@@ -327,9 +323,8 @@ int h1_parse_request(struct span bytes, struct span scheme, const struct h1_limi
 
 /* ---- responses ---- */
 
-/* version SP 3DIGIT [SP [reason]] CRLF (RFC 9112 4): the second space is due, but so many servers
- * leave it out with the reason that everybody takes it. Statuses outside 100 to 599 are invalid
- * (RFC 9110 15). *bytes goes on behind it. */
+/* version SP 3DIGIT [SP [reason]] CRLF (RFC 9112 4). The second space is required, but many servers
+ * omit it. Statuses outside 100 to 599 are invalid (RFC 9110 15). Advances *bytes. */
 static int status_line_read(struct span *bytes, struct http_head *head)
 {
 	size_t end = http_find_control(*bytes, 0);
@@ -349,10 +344,9 @@ static int status_line_read(struct span *bytes, struct http_head *head)
 	return version_read(line.at, head) == H1_PARSED ? H1_PARSED : H1_MALFORMED;
 }
 
-/* RFC 9112 6.3: what is not chunked in the end lasts until the close, and nothing can follow it
- * that would be read wrongly. A word that nobody knows is taken for no coding at all. What we know
- * and do not undo would reach the client undone, and unsaid; what looks like chunked was meant to.
- */
+/* RFC 9112 6.3: a body that is not chunked lasts until the close, so nothing after it can be
+ * misread. An unknown token therefore counts as no coding. A known coding does not: it would reach
+ * the client undecoded and undeclared. Nor does a token that looks like a mistyped chunked. */
 static bool is_unknown_coding(const struct h1_special *special)
 {
 	static const char *const known[] = { "gzip", "x-gzip", "compress", "x-compress",
@@ -373,8 +367,7 @@ static bool is_unknown_coding(const struct h1_special *special)
 	return true;
 }
 
-/* RFC 9112 6.3. Anything wrong with the framing is refused before it is known whether it would have
- * been used. */
+/* RFC 9112 6.3. Invalid framing is rejected even if the response has no body. */
 static int response_body(const struct h1_special *special, enum http_method method,
 			 struct http_head *head, struct h1_parsed *parsed)
 {
@@ -390,8 +383,8 @@ static int response_body(const struct h1_special *special, enum http_method meth
 						     : HTTP_FAULT_CODING;
 		return H1_MALFORMED;
 	}
-	/* A body that 1xx and 204 cannot have (RFC 9112 6.1, RFC 9110 8.6): who says so may send
-	 * it, and that would be read as the next response. */
+	/* 1xx and 204 cannot have a body (RFC 9112 6.1, RFC 9110 8.6). An origin that declares one
+	 * may send it, and it would be read as the next response. */
 	if (head->status < 200 && said_body) {
 		parsed->fault = HTTP_FAULT_INTERIM;
 		return H1_MALFORMED;

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_parse: the heads of HTTP/1.1 and 1.0 (RFC 9112), read strictly. What is malformed or ambiguous
- * is refused, never repaired. Any thread.
- *
- * Two steps: h1_find_end() looks for the end of a head in what has come so far and remembers how
- * far it has looked; h1_parse_request() or h1_parse_response() then reads the whole head.
+ * h1_parse: the strict parser for HTTP/1.1 and 1.0 heads (RFC 9112). Malformed or ambiguous input
+ * is rejected, never repaired. Any thread. h1_find_end() searches incrementally for the end of a
+ * head; h1_parse_request() or h1_parse_response() then parses it.
  */
 #pragma once
 
@@ -14,8 +12,8 @@
 
 enum h1_outcome {
 	H1_PARSED = 0,
-	H1_NEED_MORE = 1,      /* the head is not whole yet */
-	H1_MALFORMED = 2,      /* 400; of a response: the origin broke the protocol */
+	H1_NEED_MORE = 1,
+	H1_MALFORMED = 2,      /* 400, or a protocol error by the origin */
 	H1_URI_LONG = 3,       /* 414: the first line is over its limit */
 	H1_HEAD_LARGE = 4,     /* 431 */
 	H1_VERSION = 5,        /* 505 */
@@ -30,40 +28,37 @@ struct h1_limits {
 	uint16_t max_fields;
 };
 
-/* How far the search has come. Zeroed for a new head. */
+/* The search position. Zeroed for a new head. */
 struct h1_scan {
-	size_t at;    /* where to go on looking */
-	size_t line;  /* where the line under way begins */
-	size_t start; /* of the head: behind an empty line that stood before it */
+	size_t at;    /* where the search resumes */
+	size_t line;  /* start of the current line */
+	size_t start; /* of the head, after any leading empty line */
 	bool has_line;
 };
 
-/* `input` begins where it began at the last call, and is as long or longer. H1_PARSED: the head is
- * input[scan->start, *ret_len). Others: H1_NEED_MORE, H1_MALFORMED, H1_URI_LONG, H1_HEAD_LARGE. The
- * outcome does not depend on how the input was cut. */
+/* `input` must extend the input of the previous call. With H1_PARSED, the head is
+ * input[scan->start, *ret_len). Other outcomes: H1_NEED_MORE, H1_MALFORMED, H1_URI_LONG,
+ * H1_HEAD_LARGE. The outcome does not depend on how the input was split. */
 int h1_find_end(struct h1_scan *scan, struct span input, const struct h1_limits *limits,
 		size_t *ret_len);
 
-/* What the version, Connection and the framing say, beside the head. */
 struct h1_parsed {
-	bool keep_alive; /* the other side lets the connection serve on (RFC 9112 9.3) */
+	bool keep_alive; /* the peer allows connection reuse (RFC 9112 9.3) */
 	bool chunked;
 	/* With H1_HEAD_LARGE: the limit. With H1_MALFORMED: what is wrong with a response's
 	 * framing, or HTTP_FAULT_NONE. */
 	enum http_fault_kind fault;
 };
 
-/* `bytes` is a whole head as h1_find_end() found it; the spans of `head` point into it, into the
- * arena or at static text. `scheme` is the connection's. `head` and `parsed` are filled in where
- * they stand, and only `fault` is valid after an outcome other than H1_PARSED. Errors: -ENOBUFS
- * (the arena is full). */
+/* `bytes` is a head that h1_find_end() found; the spans of `head` point into it, into the arena or
+ * at static text. `scheme` is the connection's. After an outcome other than H1_PARSED, only the
+ * error in `parsed` is valid. Errors: -ENOBUFS (the arena is full). */
 int h1_parse_request(struct span bytes, struct span scheme, const struct h1_limits *limits,
 		     struct arena *arena, struct http_head *head, struct h1_parsed *parsed);
-/* `method` is the request's. `bytes` begins where the input did: an empty line before a response is
- * malformed. 1xx is H1_PARSED with HTTP_BODY_NONE, of 101 `upgrade` says to what: whether that was
- * asked for is the caller's to know. */
+/* `method` is the request's. `bytes` starts where the input did: a leading empty line is malformed.
+ * A 1xx is H1_PARSED with HTTP_BODY_NONE. For a 101, the caller must check `upgrade`. */
 int h1_parse_response(struct span bytes, enum http_method method, const struct h1_limits *limits,
 		      struct arena *arena, struct http_head *head, struct h1_parsed *parsed);
 
-/* Why the connection is closed, for an outcome of h1_parse_request() that is not H1_PARSED. */
+/* The close reason for an outcome of h1_parse_request() other than H1_PARSED. */
 enum close_reason h1_outcome_reason(enum h1_outcome outcome);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_repair: one pass over the lines notes faults and, if there is a buffer, writes the repaired
- * head. docs/reference/http.md says which faults are tolerated and why.
+ * h1_repair: one pass over the lines records errors and, if there is a buffer, writes the repaired
+ * head. docs/reference/http.md says which errors are tolerated and why.
  */
 #include "edge/http1/h1_repair.h"
 

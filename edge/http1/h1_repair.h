@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_repair: finds what is wrong with the status line and headers of a response, and rewrites those
- * with tolerable faults (edge/http/protocol_error.def) into valid HTTP/1.1. The result still has to
- * pass h1_parse_response(), which alone decides where the body ends. Any thread.
+ * h1_repair: diagnoses an invalid response head, and rewrites one with tolerable errors
+ * (edge/http/protocol_error.def) into valid HTTP/1.1. The result still has to pass
+ * h1_parse_response(), which alone decides where the body ends. Any thread.
  */
 #pragma once
 
@@ -13,8 +13,8 @@
  */
 int h1_repair_find_end(struct h1_scan *scan, struct span input, const struct h1_limits *limits,
 		       size_t *ret_len);
-/* The fault that cannot be tolerated, or else the first one, or else HTTP_FAULT_NONE. `input` may
- * end before or after the head does. The header's name points into it. */
+/* Returns the intolerable error, or else the first one, if any. `input` may end before or after the
+ * head does. The header's name points into it. */
 struct http_fault h1_diagnose(struct span input);
 /* `head` is as h1_repair_find_end() found it, and h1_diagnose() found nothing intolerable. The
  * result is in the arena; .at is NULL when that is full. */

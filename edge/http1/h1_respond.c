@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_respond: the responder of HTTP/1.1. It composes and remembers; what follows from it (writing,
- * reading, calling back) is done by h1_server_run() at the end of the turn.
+ * h1_respond: the HTTP/1.1 responder. It queues output and sets flags; h1_server_run() writes,
+ * reads and calls back at the end of the loop iteration.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -21,19 +21,19 @@ static int send_interim(struct responder *responder, const struct http_head *hea
 	struct h1_request *request = request_of(responder);
 
 	MUST(!request->head_sent);
-	/* HTTP/1.0 knows no 1xx (RFC 9110 15.2); of 100 the client shall get one, if it asked. */
+	/* HTTP/1.0 has no 1xx (RFC 9110 15.2). A client gets one 100, and only if it expects it. */
 	if (request->head.version_minor == 0 || (head->status == 100 && !request->continue_due))
 		return 0;
 	if (head->status == 100)
 		request->continue_due = false;
 	else if (!h1_out_has_room(&request->out))
-		return 0; /* a client that takes nothing can do without hints */
+		return 0; /* hints are dropped for a client that is not reading */
 	h1_write_interim(&request->out, head);
 	h1_server_run_later(request);
 	return h1_out_check(&request->out);
 }
 
-/* The request had no body; from here on all that comes is one. */
+/* The request had no body; all further input is treated as one. */
 static void tunnel_begin(struct h1_request *request, const struct http_head *head)
 {
 	request->tunnel = true;
@@ -51,8 +51,8 @@ static int send_head(struct responder *responder, const struct http_head *head, 
 
 	MUST(!request->head_sent);
 	request->head_sent = true;
-	/* A client that still waits for its 100 may send the body, or not (RFC 9110 10.1.1): what
-	 * comes next could be either. */
+	/* A client that still waits for its 100 may or may not send the body (RFC 9110 10.1.1), so
+	 * the next bytes would be ambiguous. */
 	bool is_last = server->eof && h1_in_left(&request->in).len == 0;
 	if (request->continue_due || server->servers->draining || is_last)
 		request->keep = false;
@@ -101,8 +101,8 @@ void h1_request_wrote(struct h1_request *request, bool was_empty, uint64_t n)
 		progress_note(&request->write, now, servers->limits.write, n);
 }
 
-/* What can leave does so at once. Mostly that is all: the pipe is free for others, and no side need
- * ask the kernel to be woken. If the client is gone, the end of the turn finds out. */
+/* Writes at once. That usually empties the pipe, which frees it for others and saves changing epoll
+ * interest. A broken connection is detected at the end of the loop iteration. */
 static int send_pipe(struct responder *responder, struct splice_pipe *pipe)
 {
 	struct h1_request *request = request_of(responder);
@@ -144,7 +144,7 @@ static void respond_abort(struct responder *responder, enum close_reason reason)
 	struct h1_request *request = request_of(responder);
 	struct outlet *outlet = &request->out.outlet;
 
-	(void)reason; /* the exchange has it in its log line */
+	(void)reason; /* the exchange logs it */
 	/* A page from the configuration does not outlive its exchange. In a chunked body the only
 	 * borrowed bytes are our own framing. */
 	if (request->out.framing != HTTP_BODY_STREAM &&

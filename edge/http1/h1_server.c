@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_server: the life of one client connection.
+ * h1_server: the state machine and timeouts of one HTTP/1.1 client connection.
  *
  *     IDLE -> HEAD -> EXCHANGE -> (DRAIN ->) IDLE or HEAD again, or CLOSING
  *
- * Reading happens when the socket wakes us, everything else at the end of the turn, in
- * h1_server_run(): bodies are handed on, output leaves in one write, and what follows from that
- * (the end of the exchange, the next request) is done there, where no caller of ours is on the
- * stack. Functions that can end the server say whether it still lives.
+ * Input is read on socket events. h1_server_run() does the rest at the end of the loop iteration,
+ * when no caller is on the stack: it delivers bodies, writes, ends the exchange and starts the next
+ * request. Functions that can free the server return false if they did.
  */
 #include "edge/http1/h1_server.h"
 
@@ -19,27 +18,23 @@
 #include "edge/http1/h1_write.h"
 
 enum {
-	/* Reads of one wake-up, so that one fast client does not starve the others. */
+	/* Reads per event, and rounds of writing per iteration: a fast client must not starve
+	 * others. */
 	MAX_READS = 4,
-	/* Rounds of write and on_writable in one turn, likewise. */
 	MAX_WRITES = 4,
-	/* What is left of a request's body after its response is read if it is not more than this;
-	 * else closing is cheaper than reading. */
-	MAX_DROP_BYTES = 64 * 1024,
-	/* A deadline that is only there to be moved nearer: moving it costs less than setting it.
+	/* Largest request body that is discarded after the response; beyond it, closing is cheaper.
 	 */
+	MAX_DROP_BYTES = 64 * 1024,
+	/* A placeholder deadline: moving a deadline costs less than setting one. */
 	FAR_MS = 3600 * 1000,
-	/* Until a try to get a block that was not to be had. */
+	/* Retry interval when no block was available. */
 	SCARCE_MS = 20,
-	/* Who takes less than this in limits.pressure_ms holds what others need. */
+	/* A client that reads less than this in limits.pressure_ms counts as stalled. */
 	PRESSED_BYTES = 4096,
 };
 
 static const struct span http2_preface = { (const uint8_t *)"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
 					   24 };
-
-/* ---- small things -----------------------------------------------------------------------------
- */
 
 static struct loop *loop_of(const struct h1_server *server)
 {
@@ -90,7 +85,7 @@ static void deadline_set(struct h1_server *server)
 		at = request->read.until;
 		break;
 	case H1_SERVER_EXCHANGE:
-		if (request->wants_body && !request->tunnel) /* how long it idles is no news */
+		if (request->wants_body && !request->tunnel) /* a tunnel may idle */
 			at = mono_min(at, request->read.until);
 		if (!h1_out_empty(&request->out))
 			at = mono_min(at, mono_min(request->write.until, request->look_at));
@@ -108,7 +103,6 @@ static void deadline_set(struct h1_server *server)
 	conn_set_deadline(server->conn, at);
 }
 
-/* Whether bytes that come now are of use. */
 static bool reads_now(const struct h1_server *server)
 {
 	const struct h1_request *request = server->request;
@@ -119,7 +113,7 @@ static bool reads_now(const struct h1_server *server)
 	case H1_SERVER_DRAIN:
 		return !server->eof;
 	case H1_SERVER_EXCHANGE:
-		/* Behind the body: the next request, or news that the client has gone. */
+		/* After the body, reading finds the next request or a disconnect. */
 		if (request->broken ||
 		    (!request->wants_body && !h1_body_ended(&request->in.decoder)))
 			return false;
@@ -130,8 +124,8 @@ static bool reads_now(const struct h1_server *server)
 	UNREACHABLE();
 }
 
-/* Reading that is not wanted for a moment is left on until bytes come: mostly it is wanted again
- * before, and the kernel need not be told twice. */
+/* Callers leave read interest on during a pause until bytes arrive. Reading usually resumes before
+ * that, which saves two system calls. */
 static void interest_update(struct h1_server *server, bool read)
 {
 	bool blocked = server->request && !h1_out_empty(&server->request->out);
@@ -140,10 +134,9 @@ static void interest_update(struct h1_server *server, bool read)
 	conn_want(server->conn, read, blocked);
 }
 
-/* ---- the end ----------------------------------------------------------------------------------
- */
+/* ---- closing ---- */
 
-/* The conn has been closed. */
+/* The connection has been closed or handed over. */
 static void server_free(struct h1_server *server, bool told)
 {
 	struct h1_servers *servers = server->servers;
@@ -157,8 +150,7 @@ static void server_free(struct h1_server *server, bool told)
 		servers->on_closed(servers->on_closed_arg);
 }
 
-/* Where the end of the connection would end the body, a client must see that this one is broken
- * (RFC 9112 8). */
+/* If a close would end the body, a reset tells the client that it is truncated (RFC 9112 8). */
 static void conn_drop(const struct h1_server *server)
 {
 	const struct h1_request *request = server->request;
@@ -194,7 +186,7 @@ static void close_lingering(struct h1_server *server)
 	server_free(server, true);
 }
 
-/* Without an exchange there is no page, and no line in the log. */
+/* Without an exchange there is no error page and no access log entry. */
 static void answer_without_memory(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
@@ -210,8 +202,8 @@ static void answer_without_memory(struct h1_server *server)
 	h1_server_run_later(request);
 }
 
-/* The client broke off or broke the rules while its exchange was under way. If nothing of the
- * response has been said, it gets the reason's status. False: the server has ended. */
+/* The client disconnected or broke the protocol during its exchange. If the response has not
+ * started, the client gets the reason's status. */
 static bool exchange_break(struct h1_server *server, enum close_reason reason)
 {
 	struct h1_request *request = server->request;
@@ -241,7 +233,7 @@ static void idle_enter(struct h1_server *server)
 	deadline_set(server);
 }
 
-/* From here on an exchange has the head, or what is known of one that has a fault. */
+/* Hands the head, or what is known of an invalid one, to a new exchange. */
 static void exchange_begin(struct h1_server *server, enum close_reason fault)
 {
 	const struct exchange_maker *maker = server->servers->maker;
@@ -267,8 +259,8 @@ static void exchange_begin(struct h1_server *server, enum close_reason fault)
 	deadline_set(server);
 }
 
-/* What follows a head that is not understood is not read. Of the head counts what was read of its
- * first line: no field may decide anything. */
+/* Input after an invalid head is not read. Only the request line is kept, so that no header can
+ * influence a decision. */
 static void refuse(struct h1_server *server, enum close_reason reason)
 {
 	struct h1_request *request = server->request;
@@ -289,8 +281,7 @@ static void refuse(struct h1_server *server, enum close_reason reason)
 	exchange_begin(server, reason);
 }
 
-/* A head of so many bytes has come. They are copied, so that a connection that waits long for its
- * response holds no block. */
+/* Copies the head, so that a connection holds no block while it waits for its response. */
 static void head_parse(struct h1_server *server, size_t len, const struct h1_limits *limits)
 {
 	struct h1_request *request = server->request;
@@ -324,14 +315,13 @@ static void head_wait(struct h1_server *server)
 	deadline_set(server);
 }
 
-/* Whether a connection that has just begun speaks, as far as it has said, HTTP/2. */
+/* Whether a new connection's input so far matches the HTTP/2 preface. */
 static bool may_be_http2(const struct h1_server *server, struct span left)
 {
 	return server->servers->on_http2 && !server->used && !conn_has_tls(server->conn) &&
 	       left.len && span_starts(http2_preface, span_first(left, http2_preface.len));
 }
 
-/* False: the server has ended, its conn given away. */
 static bool http2_give(struct h1_server *server)
 {
 	struct h1_servers *servers = server->servers;
@@ -345,7 +335,6 @@ static bool http2_give(struct h1_server *server)
 	return false;
 }
 
-/* Looks for a head in what has come. False: the server has ended. */
 static bool head_take(struct h1_server *server)
 {
 	const struct h1_server_limits *limits = &server->servers->limits;
@@ -379,7 +368,7 @@ static bool head_take(struct h1_server *server)
 	return true;
 }
 
-/* The connection serves on, with the bytes that came already. False: the server has ended. */
+/* Reuses the connection, keeping the input that has already arrived. */
 static bool next_request(struct h1_server *server)
 {
 	struct h1_in in = server->request->in; /* moved */
@@ -387,7 +376,7 @@ static bool next_request(struct h1_server *server)
 	MUST(chain_empty(&in.body) && !server->request->exchange);
 	h1_in_init(&server->request->in, server->servers->maker->slab);
 	h1_request_free(server->request);
-	server->request = h1_request_new(server); /* mostly the same one, made fresh */
+	server->request = h1_request_new(server); /* usually the same struct, reinitialised */
 	if (!server->request) {
 		h1_in_fini(&in);
 		h1_server_end(server, REASON_MEMORY, true);
@@ -402,7 +391,7 @@ static bool next_request(struct h1_server *server)
 /* ---- bodies -----------------------------------------------------------------------------------
  */
 
-/* Before the end of the body. Not H1_PARSED: why the exchange must end. */
+/* Runs before the end of the body is delivered. Returns REASON_DONE, or why the exchange fails. */
 static enum close_reason trailers_tell(struct h1_request *request)
 {
 	const struct http_head *trailers;
@@ -415,7 +404,7 @@ static enum close_reason trailers_tell(struct h1_request *request)
 	return REASON_DONE;
 }
 
-/* Not REASON_DONE: why the exchange must end. */
+/* Returns REASON_DONE, or why the exchange fails. */
 static enum close_reason body_decode(struct h1_server *server, bool *ret_end)
 {
 	struct h1_request *request = server->request;
@@ -433,7 +422,7 @@ static enum close_reason body_decode(struct h1_server *server, bool *ret_end)
 	return must_come && server->eof ? REASON_CLIENT_GONE : REASON_DONE;
 }
 
-/* Whose response has begun may go on in a talk: then any byte is progress. */
+/* Once the response has started, the stream may be interactive, so any byte counts as progress. */
 static void body_came(struct h1_request *request, size_t n)
 {
 	struct h1_servers *servers = request->server->servers;
@@ -445,7 +434,6 @@ static void body_came(struct h1_request *request, size_t n)
 	progress_note(&request->read, request->received_at, span, n);
 }
 
-/* Hands on what has come of a wanted body. False: the server has ended. */
 static bool body_deliver(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
@@ -454,12 +442,12 @@ static bool body_deliver(struct h1_server *server)
 	while (server->state == H1_SERVER_EXCHANGE && request->wants_body) {
 		enum close_reason broken = body_decode(server, &end);
 		if (!request->exchange)
-			return true; /* it has broken off */
+			return true; /* the exchange aborted */
 		if (broken != REASON_DONE)
 			return exchange_break(server, broken);
 		if (chain_empty(&request->in.body) && !end)
-			return true;         /* more must come */
-		request->wants_body = false; /* the exchange may say so again */
+			return true;
+		request->wants_body = false; /* the exchange may set it again */
 		size_t n = request->in.body.bytes;
 		request->events->on_body(request->exchange, &request->in.body, end);
 		body_came(request, n);
@@ -468,12 +456,12 @@ static bool body_deliver(struct h1_server *server)
 		request->body_told = end;
 		request->wants_body = !end && request->exchange;
 		if (end && request->tunnel)
-			h1_server_run_later(request); /* perhaps it was the last */
+			h1_server_run_later(request); /* the tunnel may be finished */
 	}
 	return true;
 }
 
-/* Drops what comes of a body whose response has been sent. False: the server has ended. */
+/* Discards the request body after the response has been sent. */
 static bool body_drop(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
@@ -494,7 +482,6 @@ static bool body_drop(struct h1_server *server)
 	return true;
 }
 
-/* The response is sent. False: the server has ended. */
 static bool exchange_finish(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
@@ -506,7 +493,7 @@ static bool exchange_finish(struct h1_server *server)
 	bool over = h1_body_ended(&request->in.decoder);
 	bool droppable = h1_body_left(&request->in.decoder) <= MAX_DROP_BYTES && !server->eof;
 	if (request->is_final && over && h1_in_left(&request->in).len == 0) {
-		h1_server_end(server, REASON_DONE, true); /* nothing comes that could be lost */
+		h1_server_end(server, REASON_DONE, true); /* no more input, so no need to linger */
 		return false;
 	}
 	if (!request->keep || (!over && !droppable)) {
@@ -523,7 +510,6 @@ static bool exchange_finish(struct h1_server *server)
 /* ---- output ------------------------------------------------------------------------------------
  */
 
-/* All of the response has left. False: the server has ended. */
 static bool response_left(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
@@ -533,11 +519,10 @@ static bool response_left(struct h1_server *server)
 	if (!request->finished)
 		conn_finish(server->conn);
 	request->finished = true;
-	/* The other direction goes on until the client ends it. */
+	/* The other direction continues until the client ends it. */
 	return !request->body_told || exchange_finish(server);
 }
 
-/* What follows when all that could be written is. False: the server has ended. */
 static bool after_flush(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
@@ -557,7 +542,7 @@ static bool after_flush(struct h1_server *server)
 	return true;
 }
 
-/* Once the message under way has left, the conn is closed. */
+/* Whether the connection closes after the current message. */
 static bool is_last(const struct h1_server *server)
 {
 	const struct h1_request *request = server->request;
@@ -568,7 +553,6 @@ static bool is_last(const struct h1_server *server)
 	       request->out.framing != HTTP_BODY_TUNNEL;
 }
 
-/* How much the client takes until then decides, if blocks are scarce. */
 static void look_later(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
@@ -577,7 +561,7 @@ static void look_later(struct h1_server *server)
 	request->look_at = in_ms(server, server->servers->limits.pressure_ms);
 }
 
-/* Blocks ran short, and this client hardly takes what lies in some. */
+/* Blocks ran short, and this client holds some while reading almost nothing. */
 static bool is_in_the_way(const struct h1_server *server)
 {
 	const struct h1_request *request = server->request;
@@ -587,7 +571,7 @@ static bool is_in_the_way(const struct h1_server *server)
 	       request->out.outlet.n_written - request->looked_bytes < PRESSED_BYTES;
 }
 
-/* Writes, and lets the exchange fill up what became free. False: the server has ended. */
+/* Writes, and lets the exchange refill the queue. */
 static bool output_flush(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
@@ -615,12 +599,12 @@ static bool output_flush(struct h1_server *server)
 		request->look_at = request->write.until = MONO_NEVER;
 	else if (request->look_at.ns == MONO_NEVER.ns)
 		look_later(server);
-	/* It has room and was given nothing: there was no block. */
+	/* Nothing was queued although there is space: no block was available. */
 	server->scarce |= request->exchange && request->starved && h1_out_empty(&request->out);
 	return after_flush(server);
 }
 
-/* The client waits, so it is soon; but who asks for much in a row shares with the others. */
+/* A response has priority, unless its request was pipelined: then other clients come first. */
 void h1_server_run_later(struct h1_request *request)
 {
 	if (request->behind)
@@ -645,10 +629,9 @@ void h1_server_run(void *arg)
 		deadline_set(server);
 }
 
-/* ---- the conn calls ---------------------------------------------------------------------------
- */
+/* ---- connection events ---- */
 
-/* There is no block to read into: who waits for one does so under the deadline that he has. */
+/* No block is available to read into. The current timeout keeps running. */
 static void read_later(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
@@ -660,7 +643,6 @@ static void read_later(struct h1_server *server)
 	deadline_set(server);
 }
 
-/* Reading has ended, or failed. */
 static void on_input_end(struct h1_server *server, int r)
 {
 	struct h1_request *request = server->request;
@@ -679,8 +661,8 @@ static void on_input_end(struct h1_server *server, int r)
 	interest_update(server, false);
 	if (r == CONN_EOF && request->exchange && !h1_disconnect_on_fin(request)) {
 		deadline_set(server);
-		/* It may have said all and wait for the response (RFC 9112 9.6): what has come
-		 * before the end counts first. */
+		/* A half-closed client may be waiting for the response (RFC 9112 9.6), so the body
+		 * that has arrived is delivered first. */
 		body_deliver(server);
 		return;
 	}
@@ -690,7 +672,6 @@ static void on_input_end(struct h1_server *server, int r)
 		h1_server_end(server, partial ? REASON_CLIENT_GONE : REASON_DONE, true);
 }
 
-/* New bytes have come. False: the server has ended. */
 static bool on_input(struct h1_server *server)
 {
 	switch ((enum h1_server_state)server->state) {
@@ -818,7 +799,7 @@ static void on_deadline(struct conn *conn, void *arg)
 	UNREACHABLE();
 }
 
-/* A request that was not read whole can be sent again: nobody has acted on it. */
+/* An incomplete request has not been acted on, so the client can safely send it again. */
 static enum conn_ease on_crowded(struct conn *conn, void *arg, bool leave)
 {
 	struct h1_server *server = OBJ_CAST(struct h1_server, arg, H1_SERVER_KIND);
@@ -838,9 +819,6 @@ static const struct conn_events server_events = {
 	.on_deadline = on_deadline,
 	.on_crowded = on_crowded,
 };
-
-/* ---- from outside -----------------------------------------------------------------------------
- */
 
 int h1_server_begin(struct h1_servers *servers, struct conn *conn)
 {

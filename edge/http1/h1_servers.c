@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_servers: what the connections of a listener share: limits, the Date of this second, and the
- * structs that only those need which have a request. These come back warm, with the first chunk of
- * their arena: in steady state a request allocates nothing.
+ * h1_servers: what the connections of a listener share: limits, the cached Date, and a free list of
+ * requests. Each keeps its first arena chunk, so a request allocates nothing in steady state.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_trailers: h1_body has seen that the lines are lines; what they say is read like a head's
- * fields, and framing, routing and authentication that come behind the body are not believed.
+ * h1_trailers: h1_body has checked the lines. Framing, routing and authentication are dropped.
  */
 #include "edge/http1/h1_trailers.h"
 
@@ -22,7 +21,7 @@ static void barred_drop(struct http_head *head)
 	head->n_fields = n;
 }
 
-/* The section with the empty line that h1_fields_read() waits for. */
+/* Appends the empty line that h1_headers_parse() expects. */
 static struct span section_copy(const struct block *block, struct arena *arena)
 {
 	uint8_t *at = arena_take_bytes(arena, block->len + 2u);

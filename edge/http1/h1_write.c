@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_write: framing on the way out (RFC 9112 6.2, 6.3; RFC 9110 8.6). The fields are written as
- * they stand: message.h says what cannot be among them.
+ * h1_write: framing of outgoing messages (RFC 9112 6.2, 6.3; RFC 9110 8.6). Headers are written
+ * unchanged; message.h lists those that cannot be among them.
  */
 #include "edge/http1/h1_write.h"
 
@@ -19,7 +19,6 @@ static void length_write(struct h1_out *out, uint64_t length)
 	text(out, "\r\n");
 }
 
-/* The body that follows, as said by its framing. */
 static void framing_write(struct h1_out *out, enum http_body framing, uint64_t length)
 {
 	out->framing = framing;
@@ -32,14 +31,14 @@ static void framing_write(struct h1_out *out, enum http_body framing, uint64_t l
 	}
 }
 
-/* RFC 9110 8.6: what gives a meaning to content says that it has none. */
+/* RFC 9110 8.6: a method that gives content a meaning declares a length even if it is 0. */
 static bool expects_content(const struct http_head *head)
 {
 	return head->has_length || head->method == HTTP_METHOD_POST ||
 	       head->method == HTTP_METHOD_PUT || head->method == HTTP_METHOD_PATCH;
 }
 
-/* What is said to the next hop alone (RFC 9110 7.6.1). */
+/* Hop-by-hop headers (RFC 9110 7.6.1). */
 static void hop_write(struct h1_out *out, const struct http_head *head)
 {
 	if (head->takes_trailers)
@@ -101,8 +100,7 @@ static enum http_body response_framing(const struct http_head *head, bool end,
 	return answer->version_minor > 0 ? HTTP_BODY_STREAM : HTTP_BODY_UNTIL_CLOSE;
 }
 
-/* Of a response without a body: a length where the client would else wait for one, and for HEAD and
- * 304 what was said. */
+/* Without a body: HEAD and 304 keep the declared length; others get 0 if a client would wait. */
 static void absence_write(struct h1_out *out, const struct http_head *head,
 			  const struct h1_answer *answer)
 {
@@ -170,7 +168,7 @@ void h1_write_refusal(struct h1_out *out, unsigned status, bool to_head, struct 
 	h1_out_text(out, date);
 	text(out, "\r\nContent-Type: text/plain\r\n");
 	length_write(out, 4 + reason.len + 1);
-	if (status == 405) /* RFC 9110 15.5.6 wants them said */
+	if (status == 405) /* required by RFC 9110 15.5.6 */
 		text(out, "Allow: GET, HEAD, POST, PUT, DELETE, OPTIONS, PATCH, TRACE\r\n");
 	text(out, "Connection: close\r\n\r\n");
 	out->framing = HTTP_BODY_NONE;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_client: the client's role, and the requester. The response's head is read into the arena of
- * the fetch, which may cancel at any time: a stream that is closed touches it no more.
+ * h2_client: the client role and the requester. The response head is decoded into the arena of the
+ * fetch, which may cancel at any time; a closed stream no longer touches that arena.
  */
 #include "edge/http2/h2_client.h"
 
@@ -14,17 +14,17 @@ enum { MAX_SPARE = 256 };
 #define H2_CLIENT_KIND OBJ_KIND('h', '2', 'c', 'l')
 
 struct h2_client_stream {
-	struct h2_stream stream; /* first: the session knows this part alone */
+	struct h2_stream stream; /* must be first; the session sees only this part */
 	SLIST_ENTRY(h2_client_stream) spare;
-	TAILQ_ENTRY(h2_client_stream) early; /* of the client, while `waits` */
+	TAILQ_ENTRY(h2_client_stream) early; /* in the client's list, while `waits` */
 	struct requester requester;
 	struct requester_setup setup;
 	enum http_method method;
 	const struct http_head *request; /* borrowed while `waits` */
-	bool tunnel;                     /* an extended CONNECT was asked for */
-	bool waits;    /* a tunnel, for the origin's SETTINGS: it has no number yet */
-	bool asked;    /* the request has left us whole */
-	bool answered; /* the response's head was told */
+	bool tunnel;                     /* the request is an extended CONNECT */
+	bool waits;    /* a tunnel that has no stream ID until the origin's SETTINGS arrive */
+	bool asked;    /* completely */
+	bool answered; /* the final response head was delivered */
 	bool live;     /* the fetch may be called */
 };
 
@@ -57,7 +57,7 @@ static void fail(struct h2_client_stream *s, enum close_reason reason, bool unto
 	s->setup.events->on_failed(s->setup.fetch, reason, untouched);
 }
 
-/* The origin broke the rules of HTTP in what it said on this stream. */
+/* The origin violated HTTP on this stream. */
 static void fault(struct h2_client_stream *s, struct http_fault cause)
 {
 	enum close_reason reason =
@@ -72,7 +72,7 @@ static void fault(struct h2_client_stream *s, struct http_fault cause)
 
 static void response_done(struct h2_client_stream *s)
 {
-	/* RFC 9113 8.1: a whole response before the request's end; the rest is of no use. */
+	/* RFC 9113 8.1: after a complete response, the rest of the request is not needed. */
 	h2_stream_close(&s->stream, H2_CANCEL);
 	s->live = false;
 	s->setup.events->on_done(s->setup.fetch);
@@ -92,7 +92,7 @@ static void body_deliver(struct h2_client_stream *s)
 		response_done(s);
 }
 
-/* What the neutral form says of the body (RFC 9110 6.4.1). */
+/* Sets the head's body kind (RFC 9110 6.4.1). Returns false if END_STREAM contradicts it. */
 static bool body_set(struct h2_client_stream *s)
 {
 	struct http_head *head = &s->stream.head;
@@ -149,8 +149,7 @@ static void on_data(struct h2_stream *stream)
 	body_deliver(own(stream));
 }
 
-/* ---- the rest of the role ----------------------------------------------------------------------
- */
+/* ---- other role callbacks ---- */
 
 static void on_room(struct h2_stream *stream)
 {
@@ -207,8 +206,7 @@ static void release(struct h2_stream *stream)
 	spare_put(client_of(stream->session)->clients, own(stream));
 }
 
-/* The request takes its number and goes out. Errors: -ENOTSUP (no tunnels there), -ENOBUFS,
- * -ENOMEM. */
+/* Opens the stream and sends the head. Errors: -ENOTSUP (no tunnels), -ENOBUFS, -ENOMEM. */
 static int request_put(struct h2_client_stream *s, const struct http_head *head, bool end)
 {
 	struct h2_client *client = client_of(s->stream.session);
@@ -228,11 +226,11 @@ static int request_put(struct h2_client_stream *s, const struct http_head *head,
 	s->stream.head_sent = true;
 	r = h2_stream_send_block(&s->stream, buf_span(block), end);
 	if (r < 0)
-		s->stream.in_ended = s->stream.out_ended = true; /* it was never heard of */
+		s->stream.in_ended = s->stream.out_ended = true; /* the origin never saw it */
 	return err_pass(r);
 }
 
-/* Nothing more is due. Without a number it is no stream of the session and goes at once. */
+/* No callback follows. A stream without an ID is not in the session, and is freed at once. */
 static void drop(struct h2_client_stream *s)
 {
 	s->live = false;
@@ -330,7 +328,7 @@ static int send_head(struct requester *requester, const struct http_head *head, 
 	s->tunnel = head->upgrade.len != 0;
 	if (!s->tunnel || h2_session_is_greeted(client->session))
 		return err_pass(request_put(s, head, end && !s->tunnel));
-	/* Its SETTINGS say whether it takes tunnels; until then nothing may ask (RFC 8441 3). */
+	/* Extended CONNECT must wait until the origin's SETTINGS allow it (RFC 8441 3). */
 	s->request = head;
 	s->waits = true;
 	TAILQ_INSERT_TAIL(&client->early, s, early);
@@ -373,8 +371,7 @@ static const struct requester_ops requester_ops = {
 	.cancel = cancel,
 };
 
-/* ---- from outside ------------------------------------------------------------------------------
- */
+/* ---- public functions ---- */
 
 void h2_clients_init(struct h2_clients *clients, struct loop *loop, struct slab *slab,
 		     struct metric_block *metrics, const struct h2_limits *limits)

@@ -42,7 +42,7 @@ void h2_header_put(uint8_t at[H2_HEADER_BYTES], const struct h2_header *header)
 	h2_u32_put(at + 5, header->stream_id);
 }
 
-/* What each type's length and stream must be. */
+/* The valid lengths and stream IDs of a frame type. */
 struct shape {
 	uint32_t min, max, multiple;
 	enum { ON_STREAM, ON_CONNECTION, ON_EITHER } on;
@@ -69,7 +69,7 @@ enum h2_error h2_header_check(const struct h2_header *header)
 	if (header->length > H2_FRAME_MAX_BYTES)
 		return H2_FRAME_SIZE_ERROR;
 	if (header->type >= ARRAY_LEN(shapes) || shapes[header->type].multiple == 0)
-		return H2_NO_ERROR; /* unknown: passed over (RFC 9113 5.5) */
+		return H2_NO_ERROR; /* unknown types are ignored (RFC 9113 5.5) */
 	const struct shape *shape = &shapes[header->type];
 	if (shape->on == ON_STREAM && header->stream_id == 0)
 		return H2_PROTOCOL_ERROR;
@@ -83,7 +83,7 @@ enum h2_error h2_header_check(const struct h2_header *header)
 	return H2_NO_ERROR;
 }
 
-/* A frame of n bytes of payload; NULL: failed. */
+/* Returns where to write the payload, or NULL on failure. */
 static uint8_t *frame_put(struct outlet *out, struct h2_header header)
 {
 	uint8_t *at = outlet_room(out, H2_HEADER_BYTES + header.length);
@@ -153,7 +153,7 @@ void h2_put_rst_stream(struct outlet *out, uint32_t stream_id, enum h2_error err
 
 void h2_put_headers(struct outlet *out, uint32_t stream_id, struct span block, bool end_stream)
 {
-	/* A frame and its header must fit in a block of ours. */
+	/* A frame and its header must fit in one block. */
 	const size_t max = BLOCK_BYTES - H2_HEADER_BYTES;
 	uint8_t type = H2_HEADERS;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_frame: the nine bytes before each frame, and the numbers of RFC 9113. Pure.
+ * h2_frame: HTTP/2 frame headers, frame writers and the constants of RFC 9113. Pure.
  */
 #pragma once
 
@@ -9,7 +9,7 @@
 enum { H2_HEADER_BYTES = 9, H2_FRAME_MAX_BYTES = 16384, H2_WINDOW_DEFAULT = 65535 };
 #define H2_WINDOW_MAX INT32_MAX
 #define H2_STREAM_MAX UINT32_C(0x7fffffff)
-/* What a client says first (RFC 9113 3.4). */
+/* The client connection preface (RFC 9113 3.4). */
 #define H2_PREFACE SPAN_LIT("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
 
 enum h2_type { /* RFC 9113 6, RFC 9218 7.1 */
@@ -65,24 +65,23 @@ struct h2_header {
 	uint32_t stream_id; /* the reserved bit is off */
 };
 
-/* From at least H2_HEADER_BYTES. */
+/* `bytes` must hold at least H2_HEADER_BYTES. */
 struct h2_header h2_header_read(struct span bytes);
 void h2_header_put(uint8_t at[H2_HEADER_BYTES], const struct h2_header *header);
 uint32_t h2_u32(const uint8_t *at); /* big-endian */
 void h2_u32_put(uint8_t *at, uint32_t value);
 
-/* H2_NO_ERROR, or what a frame of this length, on this stream, is an error of: all that RFC 9113 6
- * says without knowing more. The error is the connection's. */
+/* Applies the stateless checks of RFC 9113 6. Returns H2_NO_ERROR or a connection error. */
 enum h2_error h2_header_check(const struct h2_header *header);
 
-/* Whole frames into the outlet. */
+/* Each queues a complete frame. */
 void h2_put_settings(struct outlet *out, const uint32_t (*settings)[2], size_t n);
 void h2_put_settings_ack(struct outlet *out);
 void h2_put_ping(struct outlet *out, const uint8_t data[8], bool ack);
 void h2_put_goaway(struct outlet *out, uint32_t last_id, enum h2_error error);
 void h2_put_window_update(struct outlet *out, uint32_t stream_id, uint32_t by);
 void h2_put_rst_stream(struct outlet *out, uint32_t stream_id, enum h2_error error);
-/* HEADERS, with as many CONTINUATIONs as it takes. */
+/* HEADERS, with as many CONTINUATION frames as needed. */
 void h2_put_headers(struct outlet *out, uint32_t stream_id, struct span block, bool end_stream);
-/* The head of a DATA frame; its bytes follow. */
+/* The caller queues the payload next. */
 void h2_put_data_header(struct outlet *out, uint32_t stream_id, size_t len, bool end_stream);

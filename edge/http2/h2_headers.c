@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_headers: header blocks in: which stream they are for, and whether they may come now. Whatever
- * the answer, a block is decoded, for the coder's table is the connection's.
+ * h2_headers: matches incoming header blocks to streams, and checks that the stream's state allows
+ * them. Even a rejected block is decoded, because the HPACK table belongs to the connection.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/http2/h2_session_priv.h"
 
 enum {
-	/* CVE-2024-27316 and its kin: frames without end, none of which is large. */
+	/* Limits a CONTINUATION flood of small frames (CVE-2024-27316). */
 	MAX_CONTINUATIONS = 16,
 	MAX_INTERIMS = 16,
 };
@@ -25,14 +25,13 @@ static void block_refuse(struct h2_session *session, enum h2_error error)
 	session->headers.error = error;
 }
 
-/* A request begins. */
 static void stream_begin(struct h2_session *session, uint32_t id)
 {
 	struct h2_stream *stream;
 
 	session->last_peer_id = id;
 	if (session->goaway_sent && id > session->goaway_id)
-		return; /* we said that we would not (RFC 9113 6.8) */
+		return; /* ignored after GOAWAY (RFC 9113 6.8) */
 	if (session->n_streams - session->n_closed >= session->shared->limits.max_streams) {
 		block_refuse(session, H2_REFUSED_STREAM);
 		return;
@@ -63,7 +62,7 @@ static void trailers_begin(struct h2_session *session, struct h2_stream *stream,
 	}
 	trailers = ARENA_NEW(stream->head.arena, struct http_head);
 	if (!trailers || http_head_init(trailers, stream->head.arena) < 0)
-		return; /* no room for them: they are dropped */
+		return; /* no space: the trailers are dropped */
 	stream->trailers = trailers;
 	h2_decode_begin(&session->decoder, H2_BLOCK_TRAILERS, trailers, SPAN_NONE);
 }
@@ -85,7 +84,6 @@ static void again(struct h2_session *session, struct h2_stream *stream, bool end
 	}
 }
 
-/* For a stream that we do not know. */
 static void stranger(struct h2_session *session, uint32_t id)
 {
 	if (!h2_streams_is_idle(session, id)) {
@@ -128,15 +126,13 @@ void h2_headers_priority(struct h2_session *session, uint32_t depends_on)
 
 	if ((depends_on & H2_STREAM_MAX) != session->headers.stream_id)
 		return;
-	/* RFC 7540 5.3.1: nothing depends on itself. */
+	/* RFC 7540 5.3.1: a stream cannot depend on itself. */
 	if (stream)
 		h2_stream_fault(stream, H2_PROTOCOL_ERROR, HTTP_FAULT_H2_FRAME);
 }
 
-/* ---- a block is whole --------------------------------------------------------------------------
- */
+/* ---- the end of a block ---- */
 
-/* The neutral form is there; what of its body? */
 static void body_expect(struct h2_stream *stream, bool end)
 {
 	const struct http_head *head = &stream->head;
@@ -176,7 +172,7 @@ static void trailers_take(struct h2_session *session, struct h2_stream *stream, 
 		return;
 	}
 	if (outcome != H2_DECODED)
-		stream->trailers = NULL; /* more than is kept: the message goes on without */
+		stream->trailers = NULL; /* over the limit: the message continues without them */
 	stream->in_ended = true;
 	session->role->on_data(stream);
 }
@@ -210,7 +206,7 @@ static void block_end(struct h2_session *session)
 	case H2_BLOCK_TRAILERS:
 		trailers_take(session, stream, outcome);
 		return;
-	case H2_BLOCK_DISCARD: /* trailers for which there was no room */
+	case H2_BLOCK_DISCARD: /* trailers for which there was no space */
 		trailers_take(session, stream, H2_DECODED_LARGE);
 		return;
 	}
@@ -221,7 +217,7 @@ void h2_headers_piece(struct h2_session *session, struct span piece, bool last_o
 	bool last = last_of_frame && (session->frame.header.flags & H2_FLAG_END_HEADERS);
 	int r = H2_DECODED;
 
-	/* nghttp2 wants to hear of the end even when nothing comes with it. */
+	/* nghttp2 must be told of the end even if the last piece is empty. */
 	if (piece.len || last)
 		r = h2_decode_feed(&session->decoder, piece, last);
 	if (r == H2_DECODED_BOMB)
@@ -232,6 +228,6 @@ void h2_headers_piece(struct h2_session *session, struct span piece, bool last_o
 		h2_session_fault(session, H2_COMPRESSION_ERROR, HTTP_FAULT_H2_HPACK);
 	else if (last)
 		block_end(session);
-	if (last) /* the name of a faulty header is in the arena of a stream that may end now */
+	if (last) /* an invalid header's name is in the arena of a stream that may end now */
 		session->fault = session->decoder.fault = HTTP_FAULT_NONE;
 }

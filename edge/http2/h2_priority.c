@@ -4,7 +4,6 @@
  */
 #include "edge/http2/h2_priority.h"
 
-/* Parameters of a member mean nothing here. */
 static struct span without_parameters(struct span member)
 {
 	return span_trim(span_first(member, span_find(member, ';')));

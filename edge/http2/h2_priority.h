@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_priority: the Priority field (RFC 9218 4): which response goes first. Pure.
+ * h2_priority: parses the Priority header (RFC 9218 4), which orders responses. Pure.
  */
 #pragma once
 
@@ -9,11 +9,10 @@
 enum { H2_URGENCIES = 8, H2_URGENCY_DEFAULT = 3 };
 
 struct h2_priority {
-	uint8_t urgency;  /* 0: first */
-	bool incremental; /* it is of use in pieces: takes turns with its like */
+	uint8_t urgency;  /* 0 is the highest */
+	bool incremental; /* interleaved with other streams of its urgency */
 };
 #define H2_PRIORITY_DEFAULT ((struct h2_priority){ .urgency = H2_URGENCY_DEFAULT })
 
-/* What the value says changes `priority`; what it does not say, or says wrongly, stays (RFC 9218
- * 4: a dictionary of RFC 8941; unknown members are passed over). */
+/* Updates `priority` from an RFC 8941 dictionary. Unknown and invalid members are ignored. */
 void h2_priority_read(struct span value, struct h2_priority *priority);

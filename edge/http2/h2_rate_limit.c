@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_rate_limit: GCRA: one number, the time at which all that was spent is made good.
+ * h2_rate_limit: the generic cell rate algorithm (GCRA), whose only state is a time.
  */
 #include "edge/http2/h2_rate_limit.h"
 

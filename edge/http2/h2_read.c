@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_read: frames in. DATA and header blocks are taken in pieces, as they come; other frames are
- * short and taken whole. Bodies are handed on by reference to the block that was read into.
+ * h2_read: handles incoming frames. DATA and header blocks are processed in pieces as they arrive,
+ * and control frames when complete. Bodies refer to the block that they were read into.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/http2/h2_session_priv.h"
 
 enum {
-	/* What a frame that is taken whole may hold; more settings than that are no settings. */
+	/* Largest control frame; a longer SETTINGS frame counts as abuse. */
 	WHOLE_BYTES = 1024,
-	/* Of GOAWAY: what follows is text for people. */
+	/* The rest of a GOAWAY is debug data. */
 	GOAWAY_BYTES = 8,
-	/* So many pieces that are so short together are copied, lest each hold a block. */
+	/* This many pieces within this size are copied together, so that each does not pin a block.
+	 */
 	MAX_CRUMBS = 4,
 	CRUMB_BYTES = 4096,
 	MAX_FRAME_SIZE_LIMIT = (1 << 24) - 1,
@@ -43,7 +44,6 @@ static void malformed(struct h2_session *session, enum h2_error error)
 	h2_session_fault(session, error, is_first ? HTTP_FAULT_H2_PREFACE : fault_of(error));
 }
 
-/* The stream's fault. */
 static void stream_fault(struct h2_stream *stream, enum h2_error error)
 {
 	h2_stream_fault(stream, error, fault_of(error));
@@ -52,8 +52,8 @@ static void stream_fault(struct h2_stream *stream, enum h2_error error)
 /* ---- DATA --------------------------------------------------------------------------------------
  */
 
-/* All of the frame counts, padding and all, also when nobody wants it (RFC 9113 6.9). It is
- * credited at once: what one connection may make us hold is bounded by its streams' windows. */
+/* The whole frame counts, even padding and discarded data (RFC 9113 6.9). It is credited at once,
+ * because the stream windows already bound what a connection can buffer. */
 static bool connection_window(struct h2_session *session, uint32_t n)
 {
 	session->receive_window -= n;
@@ -98,7 +98,7 @@ static void data_begin(struct h2_session *session)
 		stream_fault(stream, H2_FLOW_CONTROL_ERROR);
 }
 
-/* Puts the piece behind what waits. False: no memory. */
+/* Returns false if memory ran out. */
 static bool piece_add(struct h2_stream *stream, struct span piece)
 {
 	struct block *block = stream->session->block;
@@ -137,8 +137,7 @@ static void data_piece(struct h2_session *session, struct span piece, bool last)
 		session->role->on_data(stream);
 }
 
-/* ---- short frames ------------------------------------------------------------------------------
- */
+/* ---- control frames ---- */
 
 static void on_priority(struct h2_session *session, struct span payload)
 {
@@ -146,7 +145,7 @@ static void on_priority(struct h2_session *session, struct span payload)
 	struct h2_stream *stream = h2_streams_find(session, id);
 
 	if (!h2_session_spend(session) || (h2_u32(payload.at) & H2_STREAM_MAX) != id)
-		return; /* RFC 9113 5.3.2: read and passed over */
+		return; /* RFC 9113 5.3.2: otherwise ignored */
 	if (stream)
 		stream_fault(stream, H2_PROTOCOL_ERROR);
 	else
@@ -165,7 +164,8 @@ static void on_rst_stream(struct h2_session *session, struct span payload)
 		h2_session_spend(session);
 		return;
 	}
-	/* RFC 9113 8.1: the response is whole, and holds, though it may not have been taken yet. */
+	/* RFC 9113 8.1: the complete response stays valid, even if it has not been delivered yet.
+	 */
 	if (!session->role->is_server && stream->in_ended && h2_u32(payload.at) == H2_NO_ERROR &&
 	    stream->head.body != HTTP_BODY_TUNNEL) {
 		if (h2_session_spend(session))
@@ -180,7 +180,7 @@ static void on_rst_stream(struct h2_session *session, struct span payload)
 	h2_session_spend_reset(session);
 }
 
-/* H2_NO_ERROR, or what is wrong with it (RFC 9113 6.5.2). */
+/* Returns H2_NO_ERROR, or the error for an invalid value (RFC 9113 6.5.2). */
 static enum h2_error setting_take(struct h2_session *session, uint16_t id, uint32_t value)
 {
 	switch (id) {
@@ -307,7 +307,6 @@ static bool in_pieces(uint8_t type)
 	return type == H2_DATA || type == H2_HEADERS || type == H2_CONTINUATION;
 }
 
-/* Whether a frame of this kind may come now. */
 static bool order_check(struct h2_session *session, const struct h2_header *header)
 {
 	bool in_block = session->headers.stream_id != 0;
@@ -319,10 +318,9 @@ static bool order_check(struct h2_session *session, const struct h2_header *head
 		return false;
 	if (in_block ? !continues : header->type == H2_CONTINUATION)
 		return false;
-	return header->type != H2_PUSH_PROMISE; /* we never allowed any */
+	return header->type != H2_PUSH_PROMISE; /* push is never enabled */
 }
 
-/* The nine bytes have come. */
 static void frame_begin(struct h2_session *session)
 {
 	struct h2_incoming *frame = &session->frame;
@@ -351,7 +349,7 @@ static void frame_begin(struct h2_session *session)
 		h2_session_spend(session);
 }
 
-/* How many bytes stand before the payload proper of DATA and HEADERS. */
+/* The size of the Pad Length and priority fields of DATA and HEADERS. */
 static size_t fields_bytes(const struct h2_header *header)
 {
 	size_t n = 0;
@@ -363,7 +361,7 @@ static size_t fields_bytes(const struct h2_header *header)
 	return n;
 }
 
-/* Padding's length and priority. False: not there yet, or wrong. */
+/* Returns false if the prefix is incomplete or invalid. */
 static bool fields_take(struct h2_session *session)
 {
 	struct h2_incoming *frame = &session->frame;
@@ -390,7 +388,7 @@ static bool fields_take(struct h2_session *session)
 	return true;
 }
 
-/* Padding is the stream's window's, too, and nobody takes it. */
+/* Padding counts against the stream's window too, but is never delivered. */
 static void padding_credit(struct h2_session *session, const struct h2_incoming *frame)
 {
 	size_t n = frame->header.type == H2_DATA && (frame->header.flags & H2_FLAG_PADDED)
@@ -402,7 +400,7 @@ static void padding_credit(struct h2_session *session, const struct h2_incoming 
 		h2_stream_credit(stream, n);
 }
 
-/* A piece of a frame that is taken in pieces. False: more must come. */
+/* This and the next three functions return false if more input is needed. */
 static bool piece_take(struct h2_session *session)
 {
 	struct h2_incoming *frame = &session->frame;
@@ -426,7 +424,6 @@ static bool piece_take(struct h2_session *session)
 	return true;
 }
 
-/* What nobody wants. False: more must come. */
 static bool rest_pass(struct h2_session *session)
 {
 	struct h2_incoming *frame = &session->frame;
@@ -440,7 +437,6 @@ static bool rest_pass(struct h2_session *session)
 	return true;
 }
 
-/* A short frame. False: more must come. */
 static bool whole_take(struct h2_session *session)
 {
 	struct h2_incoming *frame = &session->frame;
@@ -460,7 +456,6 @@ static bool whole_take(struct h2_session *session)
 	return true;
 }
 
-/* One step. False: more bytes must come. */
 static bool step(struct h2_session *session)
 {
 	const struct h2_incoming *frame = &session->frame;

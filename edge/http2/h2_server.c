@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_server: the server's role, and the responder. Exchanges begin when all of a read has been
- * handled: who opens streams and resets them in one breath costs us no exchange.
+ * h2_server: the server role and the responder. Exchanges start only after a whole read has been
+ * handled, so a stream that is opened and reset at once (rapid reset) costs no exchange.
  */
 #include "edge/http2/h2_server.h"
 
@@ -12,40 +12,35 @@
 
 enum {
 	MAX_SPARE = 256,
-	/* Order is ours to decide until the kernel has the bytes (RFC 9218 10). */
+	/* Priorities can reorder only the bytes that the kernel does not have yet (RFC 9218 10). */
 	MAX_UNSENT_BYTES = 128 * 1024,
 };
 
 #define H2_SERVER_KIND OBJ_KIND('h', '2', 's', 'v')
 
-/* One request. */
 struct h2_server_stream {
-	struct h2_stream stream; /* first: the session knows this part alone */
+	struct h2_stream stream; /* must be first; the session sees only this part */
 	SLIST_ENTRY(h2_server_stream) spare;
 	struct responder responder;
 	struct arena arena;
 	const struct request_events *events;
-	void *exchange;          /* NULL: none yet, or no more */
+	void *exchange;          /* NULL: not started, or ended */
 	enum close_reason fault; /* REASON_DONE: none */
 	bool begun;
-	bool broken;       /* by the client: of its body nothing more is read */
-	bool sent;         /* our side of the stream has left whole */
+	bool broken;       /* the body timed out and is no longer read */
+	bool sent;         /* the response has been written completely */
 	bool continue_due; /* the client waits for a 100 */
 };
 
-/* One connection. */
 struct h2_server {
 	uint32_t kind;
 	LIST_ENTRY(h2_server) link;
 	struct h2_servers *servers; /* borrowed */
 	struct h2_session *session; /* owned until on_closed */
-	bool untold;                /* on_closed stays quiet: the owner ends it */
+	bool untold;                /* the owner is closing it, so on_closed is not called */
 };
 
 static const struct responder_ops responder_ops;
-
-/* ---- small things ------------------------------------------------------------------------------
- */
 
 static struct h2_server *server_of(const struct h2_session *session)
 {
@@ -67,8 +62,8 @@ static bool is_tunnel(const struct h2_server_stream *s)
 	return s->stream.head.body == HTTP_BODY_TUNNEL;
 }
 
-/* How long a tunnel idles is the exchange's business. What goes on in a talk (gRPC's streams, or
- * any request whose response has begun) comes as there is something to say. */
+/* The exchange applies a tunnel's idle timeout. An interactive stream (gRPC, or any request whose
+ * response has started) has no minimum rate. */
 static struct progress_span body_span(const struct h2_server_stream *s)
 {
 	struct progress_span span = servers_of(s)->shared.limits.body;
@@ -93,7 +88,7 @@ static int block_send(struct h2_server_stream *s, const struct http_head *head, 
 	return err_pass(h2_stream_send_block(&s->stream, buf_span(block), end));
 }
 
-/* Without an exchange there is no page, and no line in the log. */
+/* Without an exchange there is no error page and no access log entry. */
 static void answer_without_memory(struct h2_server_stream *s)
 {
 	struct metric_block *metrics = servers_of(s)->maker->metrics;
@@ -108,7 +103,7 @@ static void answer_without_memory(struct h2_server_stream *s)
 		h2_stream_close(&s->stream, H2_INTERNAL_ERROR);
 }
 
-/* Of its head counts what names it: no field may decide anything. */
+/* Only the pseudo-headers are kept, so that no header can influence a decision. */
 static void refuse(struct h2_server_stream *s, enum close_reason reason)
 {
 	struct http_head *head = &s->stream.head;
@@ -207,7 +202,6 @@ static void exchange_finish(struct h2_server_stream *s)
 	h2_stream_close(&s->stream, H2_NO_ERROR);
 }
 
-/* Hands on what has come of a wanted body. */
 static void body_deliver(struct h2_server_stream *s)
 {
 	if (!s->exchange)
@@ -266,7 +260,7 @@ static void on_sent(struct h2_stream *stream)
 
 	s->sent = true;
 	if (is_tunnel(s) && s->exchange && !stream->body_told)
-		return; /* the other direction goes on until the client ends it */
+		return; /* the other direction continues until the client ends it */
 	exchange_finish(s);
 }
 
@@ -275,12 +269,12 @@ static void on_reset(struct h2_stream *stream, enum close_reason reason, bool re
 	struct h2_server_stream *s = own(stream);
 	void *exchange = TAKE(s->exchange);
 
-	(void)refused; /* a client's word for its own stream */
+	(void)refused; /* meaningless from a client */
 	if (exchange)
 		s->events->on_gone(exchange, reason);
 }
 
-/* The body that is wanted does not come. */
+/* The request body timed out. */
 static void on_wake(struct h2_stream *stream)
 {
 	struct h2_server_stream *s = own(stream);
@@ -299,7 +293,7 @@ static void on_wake(struct h2_stream *stream)
 
 static void on_change(struct h2_session *session)
 {
-	(void)session; /* nobody waits for a client's settings */
+	(void)session; /* nothing waits for a client's settings */
 }
 
 static void on_closed(struct h2_session *session)
@@ -365,7 +359,7 @@ static int send_head(struct responder *responder, const struct http_head *head, 
 	MUST(!s->stream.head_sent);
 	s->stream.head_sent = true;
 	if (head->body == HTTP_BODY_TUNNEL)
-		s->stream.head.body = HTTP_BODY_TUNNEL; /* what the client sends is wanted now */
+		s->stream.head.body = HTTP_BODY_TUNNEL; /* the client's data is now delivered */
 	return err_pass(block_send(s, head, true, end));
 }
 
@@ -388,7 +382,7 @@ static void want_body(struct responder *responder)
 	if (s->stream.head.body == HTTP_BODY_NONE || s->broken)
 		return;
 	if (s->continue_due && !s->stream.head_sent && chain_empty(&s->stream.in))
-		block_send(s, &proceed, false, false); /* without memory the turn's end finds it */
+		block_send(s, &proceed, false, false); /* the flush detects a failure */
 	s->continue_due = false;
 	h2_stream_want_body(&s->stream, body_span(s));
 }
@@ -397,7 +391,7 @@ static void respond_abort(struct responder *responder, enum close_reason reason)
 {
 	struct h2_server_stream *s = of(responder);
 
-	(void)reason; /* the exchange has it in its log line */
+	(void)reason; /* the exchange logs it */
 	s->exchange = NULL;
 	h2_stream_close(&s->stream, H2_INTERNAL_ERROR);
 }
@@ -417,8 +411,7 @@ static const struct responder_ops responder_ops = {
 	.conn = respond_conn,
 };
 
-/* ---- from outside ------------------------------------------------------------------------------
- */
+/* ---- public functions ---- */
 
 void h2_servers_init(struct h2_servers *servers, const struct exchange_maker *maker,
 		     const struct h2_limits *limits)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_session: the life of a connection: its first bytes, its turns, its deadlines, its end.
+ * h2_session: the life cycle of an HTTP/2 connection: start, I/O, timeouts, errors and close.
  */
 #include "edge/http2/h2_session.h"
 
@@ -10,22 +10,22 @@
 #include "edge/http2/h2_session_priv.h"
 
 enum {
-	/* Reads of one wake-up, so that one fast client does not starve the others. */
+	/* Reads per event, and rounds of writing per iteration: a fast client must not starve
+	 * others. */
 	MAX_READS = 4,
-	/* Rounds of pump, write and on_room in one turn, likewise. */
 	MAX_WRITES = 4,
-	/* While so much waits for the conn nothing is read: who does not listen is not heard. */
+	/* Reading pauses while this much output is queued. */
 	MAX_BACKLOG_BYTES = 128 * 1024,
-	/* An encoded head, with what the edge has added. Its frames must fit one outlet. */
+	/* An encoded head, with what the edge has added. Its frames must fit in the send queue. */
 	SCRATCH_MAX_BYTES = 3 * HTTP_MAX_HEAD_BYTES,
 	CONNECTION_WINDOW_BYTES = 1024 * 1024,
-	/* What the other side may be thought to take before it says: RFC 9113 6.5.2 recommends no
-	 * less. */
+	/* The peer's limit until its SETTINGS arrive: the minimum that RFC 9113 6.5.2 recommends.
+	 */
 	UNTOLD_STREAMS = 100,
-	/* Without a block nothing is read, for so long. */
+	/* Retry interval when no block was available. */
 	SCARCE_MS = 50,
-	/* Silence is counted in looks, so that a time in which we stood still is only one. After so
-	 * many: a PING; no new streams; the end. */
+	/* Silence is counted in timer ticks, so that a local stall counts only once. After these
+	 * numbers of ticks, the session sends a PING, stops opening streams, and fails. */
 	LOOKS_PING = 2,
 	LOOKS_DOUBT = 4,
 	LOOKS_GONE = 10,
@@ -65,9 +65,6 @@ void h2_session_state_set(struct h2_session *session, enum h2_session_state next
 	MUST(h2_session_may_follow[session->state] & 1u << next);
 	session->state = next;
 }
-
-/* ---- small things ------------------------------------------------------------------------------
- */
 
 void *h2_session_owner(const struct h2_session *session)
 {
@@ -139,14 +136,13 @@ bool h2_session_spend_reset(struct h2_session *session)
 	return spend(session, &session->resets, &session->shared->limits.resets);
 }
 
-/* ---- the end -----------------------------------------------------------------------------------
- */
+/* ---- closing ---- */
 
 void h2_session_fail(struct h2_session *session, enum h2_error error, enum close_reason reason)
 {
 	if (session->state == H2_SESSION_CLOSING)
 		return;
-	/* RFC 9113 6.8: never a higher number than before. */
+	/* RFC 9113 6.8: the last stream ID must never increase. */
 	h2_put_goaway(&session->out, MIN(session->last_peer_id, session->goaway_id), error);
 	h2_session_state_set(session, H2_SESSION_CLOSING);
 	session->reason = reason;
@@ -192,7 +188,7 @@ void h2_session_set_keeper(struct h2_session *session, struct h2_keeper keeper)
 	session->keeper = keeper;
 }
 
-/* Both take a copy, which outlives the session. */
+/* Both work on a copy, which outlives the session. */
 static void keeper_hold(const struct h2_keeper *keeper)
 {
 	if (keeper->hold)
@@ -214,8 +210,7 @@ static void end_lingering(struct h2_session *session)
 	session_free(session);
 }
 
-/* ---- the end of a turn -------------------------------------------------------------------------
- */
+/* ---- the end of a loop iteration ---- */
 
 static bool reads_now(const struct h2_session *session)
 {
@@ -245,14 +240,13 @@ static void write_note(struct h2_session *session, uint64_t n)
 		progress_note(&session->write, now, session->shared->limits.write, n);
 }
 
-/* Writes what there is, and lets the role fill up what became free. False: the session has ended.
- */
+/* Writes, and lets the role refill the queue. Returns false if the session has ended. */
 static bool output_flush(struct h2_session *session)
 {
 	int r = CONN_OK;
 
 	for (int i = 0; r == CONN_OK; i++) {
-		if (i == MAX_WRITES) { /* it takes all that we have: the next turn goes on */
+		if (i == MAX_WRITES) { /* continue in the next iteration */
 			h2_session_run_later(session);
 			break;
 		}
@@ -276,8 +270,7 @@ static bool output_flush(struct h2_session *session)
 	return true;
 }
 
-/* What waits for the other side has until its deadline: bytes that the conn has not taken, and
- * streams that the window of the connection holds up. */
+/* Arms the deadlines for unsent bytes, and for streams blocked by the connection's window. */
 static void stalls_note(struct h2_session *session)
 {
 	bool shut = session->n_ready && session->send_window <= 0;
@@ -295,7 +288,7 @@ static void stalls_note(struct h2_session *session)
 		h2_session_wait(session, session->window.until);
 }
 
-/* Nothing more will come of it, but for the streams that are open. */
+/* Whether no new streams can start. */
 static bool is_over(const struct h2_session *session)
 {
 	if (session->state == H2_SESSION_CLOSING || session->eof)
@@ -305,7 +298,7 @@ static bool is_over(const struct h2_session *session)
 	return session->goaway_got || session->draining;
 }
 
-/* False: the session has ended. */
+/* Returns false if the session has ended. */
 static bool after_flush(struct h2_session *session)
 {
 	bool empty = outlet_empty(&session->out);
@@ -341,10 +334,9 @@ static void run(void *arg)
 		interest_update(session);
 }
 
-/* ---- the conn calls ----------------------------------------------------------------------------
- */
+/* ---- connection events ---- */
 
-/* Room behind what is left; a partial frame moves to a fresh block. False: there is none now. */
+/* Makes space to read; a partial frame moves to a new block. False: no block is available. */
 static bool room_make(struct h2_session *session)
 {
 	struct block *old = session->block, *fresh;
@@ -352,11 +344,11 @@ static bool room_make(struct h2_session *session)
 	if (old && old->len < BLOCK_BYTES && session->from < old->len)
 		return true;
 	if (old && session->from == old->len && old->owner.n_refs == 1) {
-		old->len = 0; /* nobody else sees it */
+		old->len = 0; /* no slice refers to it */
 		session->from = 0;
 		return true;
 	}
-	/* What comes in waits, so that what is to go out can. */
+	/* Input yields scarce blocks to output. */
 	fresh = !old && slab_is_scarce(session->shared->slab) ? NULL
 							      : slab_take(session->shared->slab);
 	if (!fresh)
@@ -371,7 +363,7 @@ static bool room_make(struct h2_session *session)
 	return true;
 }
 
-/* An idle connection holds no block: what has come of a frame is short, and waits elsewhere. */
+/* An idle connection holds no block: a partial frame is short, and moves to the heap. */
 static void block_give_back(struct h2_session *session)
 {
 	struct block *block = session->block;
@@ -383,7 +375,7 @@ static void block_give_back(struct h2_session *session)
 	if (left) {
 		session->parked = malloc(left);
 		if (!session->parked)
-			return; /* then it stays where it is */
+			return; /* the bytes stay in the block */
 		memcpy(session->parked, block->bytes + session->from, left);
 		session->n_parked = left;
 	}
@@ -421,20 +413,20 @@ static int input_read(struct h2_session *session, bool *ret_more)
 	return CONN_OK;
 }
 
-/* Reading has ended, or failed. False: the session has ended. */
+/* Returns false if the session has ended. */
 static bool on_input_end(struct h2_session *session, int r)
 {
 	bool idle = h2_session_n_streams(session) == 0 && outlet_empty(&session->out);
 
 	if (r == CONN_BLOCKED)
 		return true;
-	if (r < 0) {                  /* under the deadlines that there are */
-		session->n_looks = 0; /* it is we who do not listen */
+	if (r < 0) {                  /* no block; the current timeouts keep running */
+		session->n_looks = 0; /* the silence is not the peer's */
 		session->read_at = h2_in_ms(session, SCARCE_MS);
 		h2_session_wake(session, session->read_at);
 		return true;
 	}
-	session->eof = true; /* HTTP/2 knows no half-closed connection */
+	session->eof = true; /* HTTP/2 has no half-closed connections */
 	h2_session_end(session, idle ? REASON_DONE : session->role->gone);
 	return false;
 }
@@ -476,7 +468,7 @@ static bool is_due(const struct h2_session *session, mono_t at)
 	return !mono_before(loop_now(session->shared->loop), at);
 }
 
-/* The same of a wait for the other side, which is shorter when what it holds up is needed. */
+/* A write timeout shrinks to pressure_ms while blocks are scarce. */
 static bool is_over_due(const struct h2_session *session, mono_t at, bool pressed)
 {
 	const struct h2_limits *limits = &session->shared->limits;
@@ -496,7 +488,7 @@ static void stream_wake(struct h2_session *session, struct h2_stream *stream, bo
 	}
 }
 
-/* All that wait too long go, not just so many as make blocks plentiful for a moment. */
+/* Resets every stalled stream, not only enough to end the shortage for a moment. */
 static void streams_wake(struct h2_session *session, bool pressed)
 {
 	for (size_t i = 0; i < session->n_streams; i++) {
@@ -521,7 +513,7 @@ static void silence_watch(struct h2_session *session)
 	h2_session_wake(session, session->look_at);
 }
 
-/* A silence that has begun is followed to its end, also when nobody waits any more. */
+/* Once a silence has begun, it is tracked even after the last stream has ended. */
 static void silence_look(struct h2_session *session)
 {
 	session->look_at = MONO_NEVER;
@@ -595,7 +587,7 @@ static void on_deadline(struct conn *conn, void *arg)
 	wake_again(session);
 }
 
-/* The GOAWAY tells a request that is on its way that nobody has acted on it. */
+/* The GOAWAY tells the client that a request in transit was not processed. */
 static enum conn_ease on_crowded(struct conn *conn, void *arg, bool leave)
 {
 	struct h2_session *session = OBJ_CAST(struct h2_session, arg, H2_SESSION_KIND);
@@ -633,8 +625,7 @@ static const struct conn_events session_events = {
 	.on_nudge = on_nudge,
 };
 
-/* ---- birth -------------------------------------------------------------------------------------
- */
+/* ---- setup ---- */
 
 void h2_shared_init(struct h2_shared *shared, struct loop *loop, struct slab *slab,
 		    struct metric_block *metrics, const struct h2_limits *limits)
@@ -651,7 +642,7 @@ void h2_shared_fini(struct h2_shared *shared)
 	buf_fini(&shared->scratch);
 }
 
-/* RFC 9113 3.4: what we say first. */
+/* RFC 9113 3.4. */
 static void greet(struct h2_session *session)
 {
 	const struct h2_limits *limits = &session->shared->limits;
@@ -741,7 +732,7 @@ void h2_session_start(struct h2_session *session, struct span first)
 	greet(session);
 	h2_session_run_later(session);
 	if (!first_take(session, first)) {
-		session->out.failed = true; /* the turn's end finds it */
+		session->out.failed = true; /* the flush ends the session */
 		return;
 	}
 	h2_read_frames(session);
@@ -759,10 +750,10 @@ void h2_session_drain(struct h2_session *session)
 	session->draining = true;
 	h2_session_run_later(session);
 	if (!session->role->is_server)
-		return; /* it opens no more: nobody need be told */
+		return; /* a client just stops opening streams */
 	session->goaway_sent = true;
-	/* RFC 9113 6.8: first that no more are wanted, then, when that has been heard, which were
-	 * the last that we took. */
+	/* RFC 9113 6.8: the first GOAWAY stops new streams. The second, after the client has had
+	 * time to receive it, names the last stream that was accepted. */
 	h2_put_goaway(&session->out, H2_STREAM_MAX, H2_NO_ERROR);
 	session->drain_at = h2_in_ms(session, limits->drain_grace_ms);
 	h2_session_wake(session, session->drain_at);

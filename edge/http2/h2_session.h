@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_session: one connection of HTTP/2 (RFC 9113), in either role: frames in and out, streams,
- * windows, settings, budgets. It knows no exchange and no fetch: what happens to a stream it tells
- * a role (h2_server.c, h2_client.c) by a few functions.
+ * h2_session: one HTTP/2 connection (RFC 9113), client or server: frames, streams, flow control,
+ * settings and rate limits. It reports stream events to a role (h2_server.c, h2_client.c).
  *
- * All that one read delivers is handled, then the role does what is due, and all output of a turn
- * leaves in one write at its end. A role's functions may call anything here; streams are taken off
- * only where no caller is on the stack: h2_stream_close() makes a stream deaf at once, and it is
- * given back to its role at the turn's end. The worker's thread alone.
+ * The session handles a whole read, then runs the role's deferred work, and writes once at the end
+ * of the loop iteration. A role's callbacks may call any function here: h2_stream_close() stops a
+ * stream's events at once, but releases it only when no caller is on the stack. Worker thread only.
  */
 #pragma once
 
@@ -25,62 +23,61 @@
 enum { H2_MAX_STREAMS = 256, H2_RESET_RING = 64 };
 
 struct h2_limits {
-	uint32_t max_streams;  /* of the other side, at a time; at most H2_MAX_STREAMS */
-	uint32_t window_bytes; /* what a stream may send us unread */
+	uint32_t max_streams;  /* concurrent streams of the peer; at most H2_MAX_STREAMS */
+	uint32_t window_bytes; /* the receive window of a stream */
 	size_t max_line_bytes; /* method and :path: 414 */
 	struct h2_decode_limits head;
 	int64_t head_timeout_ms;    /* preface, settings, and each header block */
 	int64_t idle_timeout_ms;    /* without a stream */
-	struct progress_span body;  /* progress in a body that is wanted */
-	struct progress_span write; /* in what the other side takes of what is due to it */
-	int64_t pressure_ms;        /* the same while blocks are scarce */
+	struct progress_span body;  /* minimum progress of a body that is being read */
+	struct progress_span write; /* minimum progress of pending output */
+	int64_t pressure_ms;        /* the write timeout while blocks are scarce */
 	int64_t linger_ms;
 	int64_t drain_grace_ms;         /* between the two GOAWAYs of a drain */
-	struct h2_budget_conf resets;   /* streams that end before their time, by its doing */
-	struct h2_budget_conf controls; /* frames that carry nothing */
-	/* The client's side: while streams are open, one who says nothing is sent a PING, and after
-	 * so long he is gone. 0: never. */
+	struct h2_budget_conf resets;   /* streams that the peer resets or causes to be reset */
+	struct h2_budget_conf controls; /* frames that carry no message data */
+	/* Client only: a silent peer with open streams gets a PING, and fails after this. 0: never.
+	 */
 	int64_t silence_ms;
 };
 
-/* 100 streams, 128 KiB, heads of 16 KiB and HTTP_MAX_FIELDS; 10 s, 30 s, 75 s, 30 s (2 s), 2 s, 1
- * s; resets: 200 and 20/s; controls: 2000 and 500/s. */
 extern const struct h2_limits h2_limits_usual;
 
 struct h2_session;
 struct h2_stream;
 
-/* Whose end is the session's. It is held while the session is at work, for what a stream tells may
- * be the end of all others who hold it. */
+/* A reference to the session's owner. The session holds it while it runs, because a stream's
+ * callback may drop all other references. */
 struct h2_keeper {
-	void (*hold)(void *arg); /* NULL: there is none */
+	void (*hold)(void *arg); /* NULL: no reference is needed */
 	void (*let_go)(void *arg);
 	void *arg;
 };
 
 struct h2_role {
 	bool is_server;
-	enum close_reason malformed, gone, abuse, idle, write_timeout; /* what we call it */
-	/* The server's side: a stream for a request that begins. NULL: refused. */
+	enum close_reason malformed, gone, abuse, idle, write_timeout; /* for this role */
+	/* Server only: returns a stream for a new request, or NULL to refuse it. */
 	struct h2_stream *(*open)(struct h2_session *session);
-	/* A head was read into stream->head; `outcome` as h2_decode_end(). Final or interim. */
+	/* A final or interim head is in stream->head; `outcome` is from h2_decode_end(). */
 	void (*on_head)(struct h2_stream *stream, enum h2_decoded outcome);
-	/* stream->in has more, or stream->in_ended became true (stream->trailers stand). */
+	/* stream->in has grown, or stream->in_ended became true (stream->trailers is then final).
+	 */
 	void (*on_data)(struct h2_stream *stream);
-	/* After h2_stream_due(), when all of a read has been handled or a turn ends. */
+	/* Follows h2_stream_defer(), at the end of a read or of the loop iteration. */
 	void (*on_due)(struct h2_stream *stream);
-	/* stream->out has room again. */
+	/* stream->out has space again. */
 	void (*on_room)(struct h2_stream *stream);
-	/* Our side of the stream has left whole. */
+	/* The local side of the stream has been written completely. */
 	void (*on_sent)(struct h2_stream *stream);
-	/* Ended before its time, by the other side or by its fault, or with the session. `refused`:
-	 * it was not and will not be acted on. The stream is closed already. */
+	/* The stream was closed early by the peer, a protocol error or the session's end.
+	 * `refused`: the peer did not and will not process the request. */
 	void (*on_reset)(struct h2_stream *stream, enum close_reason reason, bool refused);
-	/* No timeout of ours: a deadline of the stream (stream->wake_at) has come. */
+	/* The role's deadline (stream->wake_at) has passed. */
 	void (*on_wake)(struct h2_stream *stream);
-	/* The stream was closed and is off its session: memory back. */
+	/* The closed stream has left its session, and may be freed. */
 	void (*release)(struct h2_stream *stream);
-	/* The other side said how much it takes, or that it goes. */
+	/* The peer sent SETTINGS or GOAWAY. */
 	void (*on_change)(struct h2_session *session);
 	/* The session has ended and is freed when this returns; all streams are released. */
 	void (*on_closed)(struct h2_session *session);
@@ -89,33 +86,33 @@ struct h2_role {
 struct h2_stream {
 	uint32_t kind;
 	uint32_t id;
-	uint32_t slot; /* in session->streams */
+	uint32_t slot; /* index in session->slots */
 	struct h2_session *session;
-	/* In. */
-	struct http_head head;      /* the role has initialised it; trailers go to its arena, too */
+	/* Input. */
+	struct http_head head;      /* initialised by the role; trailers also use its arena */
 	struct http_head *trailers; /* NULL: none */
-	struct chain in;            /* came and was not taken */
+	struct chain in;            /* received but not yet delivered */
 	uint64_t length_left;       /* of a Content-Length */
 	int64_t receive_window;
-	uint32_t uncredited; /* taken, and the other side was not told */
-	/* Out. */
+	uint32_t uncredited; /* delivered, but not yet in a WINDOW_UPDATE */
+	/* Output. */
 	struct chain out;
 	const struct http_head *out_trailers; /* borrowed; NULL: none */
 	int64_t send_window;
-	uint64_t sent_at;            /* session->out.n_queued behind its end */
+	uint64_t sent_at;            /* session->out.n_queued after the stream's last frame */
 	TAILQ_ENTRY(h2_stream) link; /* in a queue of the session: held, ready, or sent */
 	TAILQ_ENTRY(h2_stream) due_link;
 	struct h2_priority priority;
-	struct h2_held_block *held; /* in the head's arena: header blocks that wait for room */
-	mono_t wake_at;             /* on_wake is due */
-	struct progress body;       /* of what comes, while it is wanted */
-	struct progress stall;    /* the other side must open the window; MONO_NEVER: it is open */
-	bool head_read, in_ended; /* in: a final head has come; its end has come */
-	bool head_sent, out_closing; /* out: the head was put; the end follows what is in `out` */
-	bool out_ended;              /* the end was put */
-	bool starved;                /* on_room is due */
+	struct h2_held_block *held;  /* header blocks that wait for space; in the head's arena */
+	mono_t wake_at;              /* when on_timeout is due */
+	struct progress body;        /* of the incoming body, while it is wanted */
+	struct progress stall;       /* deadline for the peer to open the window, or MONO_NEVER */
+	bool head_read, in_ended;    /* a final head, and END_STREAM, have arrived */
+	bool head_sent, out_closing; /* the head is queued; END_STREAM follows `out` */
+	bool out_ended;              /* END_STREAM is queued */
+	bool starved;                /* on_writable is due */
 	bool queued_ready, queued_sent, queued_due, queued_held;
-	bool wants_body, body_told; /* who takes `in` has room; it has had all, and the end */
+	bool wants_body, body_told; /* the sink has space; it has received the end */
 	bool closed;
 	uint8_t n_interims;
 };
@@ -127,7 +124,7 @@ struct h2_shared {
 	struct slab *slab;
 	struct metric_block *metrics;
 	struct h2_limits limits;
-	struct buf scratch; /* header blocks are composed here */
+	struct buf scratch; /* header blocks are encoded here */
 };
 void h2_shared_init(struct h2_shared *shared, struct loop *loop, struct slab *slab,
 		    struct metric_block *metrics, const struct h2_limits *limits);
@@ -139,59 +136,57 @@ void h2_session_log_limit(const struct h2_session *session, enum http_fault_kind
 /* conn is moved, also on failure. Nothing happens before h2_session_start(). Errors: -ENOMEM. */
 int h2_session_new(const struct h2_role *role, struct h2_shared *shared, void *owner,
 		   struct conn *conn, struct h2_session **ret_session);
-/* `first` came on the conn already. */
+/* `first` is the input that was already read from the connection. */
 void h2_session_start(struct h2_session *session, struct span first);
 void h2_session_set_keeper(struct h2_session *session, struct h2_keeper keeper);
-/* Ends at once; streams get on_reset(reason), then on_closed follows. */
+/* Closes now. Streams get on_reset(reason), and then on_closed follows. */
 void h2_session_end(struct h2_session *session, enum close_reason reason);
-/* What is due, and output, at the end of this turn. */
+/* Schedules deferred work and output for the end of this loop iteration. */
 void h2_session_run_later(struct h2_session *session);
-/* No new streams: GOAWAY; ends with its last stream. */
+/* Stops new streams (a server sends GOAWAY), and closes after the last one. */
 void h2_session_drain(struct h2_session *session);
 
 void *h2_session_owner(const struct h2_session *session);
 struct conn *h2_session_conn(const struct h2_session *session);
-/* In on_head with an outcome other than H2_DECODED, and in on_reset for role->malformed: why. */
+/* The cause, in on_head with an outcome other than H2_DECODED or on_reset with role->malformed. */
 struct http_fault h2_session_last_fault(const struct h2_session *session);
 struct h2_shared *h2_session_shared(const struct h2_session *session);
 size_t h2_session_n_streams(const struct h2_session *session);
 bool h2_session_is_draining(const struct h2_session *session); /* by either side */
 
-/* ---- the client's side ---- */
+/* ---- client only ---- */
 
-/* May a stream be opened now? */
 bool h2_session_has_room(const struct h2_session *session);
-bool h2_session_is_greeted(const struct h2_session *session);    /* the first SETTINGS have come */
+bool h2_session_is_greeted(const struct h2_session *session);    /* the peer's first SETTINGS */
 bool h2_session_knows_connect(const struct h2_session *session); /* RFC 8441 */
-/* Gives the stream its number. The session has room. Errors: -ENOMEM. */
+/* Assigns the stream ID. Requires h2_session_can_open(). Errors: -ENOMEM. */
 int h2_session_open(struct h2_session *session, struct h2_stream *stream);
 
 /* ---- streams ---- */
 
 void h2_stream_init(struct h2_stream *stream, struct h2_session *session);
-/* Puts a header block (of h2_encode) out, or keeps it (in the arena of the stream's head) until
- * there is room; `end`: nothing follows. Errors: -ENOMEM, -ENOBUFS. */
+/* Queues an encoded header block, or holds it in the arena of the stream's head until there is
+ * space. `end` sets END_STREAM. Errors: -ENOMEM, -ENOBUFS. */
 int h2_stream_send_block(struct h2_stream *stream, struct span block, bool end);
 /* As responder_ops.send_body. */
 void h2_stream_send_body(struct h2_stream *stream, struct chain *body, bool end);
-/* on_due(), once. */
+/* Schedules one on_deferred call. */
 void h2_stream_due(struct h2_stream *stream);
 
-/* Who takes a body that comes: of request_events or response_events. */
+/* The receiver of an incoming body, with callbacks from request_events or response_events. */
 struct h2_taker {
 	void (*on_trailers)(void *arg, const struct http_head *trailers);
 	void (*on_body)(void *arg, struct chain *body, bool end);
 	void *arg;
-	struct progress_span
-		span; /* without progress: on_wake; no timeout: however long it takes */
+	struct progress_span span; /* on_timeout follows a stall; a timeout of 0 disables it */
 };
-/* There is room: hands on what is there (h2_stream_deliver() at the latest when due). */
+/* The sink has space. Buffered data schedules on_deferred, which calls h2_stream_deliver(). */
 void h2_stream_want_body(struct h2_stream *stream, struct progress_span span);
-/* Hands on what has come of a wanted body; the taker may close the stream. */
+/* Delivers the buffered body, if it is wanted. The sink may close the stream. */
 void h2_stream_deliver(struct h2_stream *stream, const struct h2_taker *taker);
-/* on_wake at `at`; MONO_NEVER: not. */
+/* Calls on_timeout at `at`; MONO_NEVER cancels it. */
 void h2_stream_wake(struct h2_stream *stream, mono_t at);
-/* Nothing more of it is wanted or due. What has not ended is reset with `error`. */
+/* Stops all events. Unless both directions have ended, sends RST_STREAM with `error`. */
 void h2_stream_close(struct h2_stream *stream, enum h2_error error);
-/* The same for a fault of the other side: it counts. */
+/* As h2_stream_close(), for an error by the peer: it counts against the reset rate limit. */
 void h2_stream_refuse(struct h2_stream *stream, enum h2_error error);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_streams: the streams of a session, in a dense array that is searched from its young end:
- * frames are mostly of streams that began lately, and there are at most H2_MAX_STREAMS.
+ * h2_streams: a session's stream table, and body delivery. The table is a dense array of at most
+ * H2_MAX_STREAMS, searched backwards because most frames belong to recent streams.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -172,7 +172,7 @@ void h2_streams_reset_all(struct h2_session *session, enum close_reason reason, 
 		struct h2_stream *stream = session->slots[i].stream;
 		if (stream->closed || stream->id <= above)
 			continue;
-		stream->in_ended = true; /* nothing is reset that is over on the other side */
+		stream->in_ended = true; /* suppresses RST_STREAM: the peer is done with it */
 		stream->out_ended = true;
 		h2_stream_close(stream, H2_CANCEL);
 		session->role->on_reset(stream, reason, refused);
@@ -215,8 +215,7 @@ void h2_stream_wake(struct h2_stream *stream, mono_t at)
 	h2_session_wake(stream->session, at);
 }
 
-/* ---- bodies that come --------------------------------------------------------------------------
- */
+/* ---- incoming bodies ---- */
 
 static void body_await(struct h2_stream *stream, struct progress_span span)
 {
@@ -243,7 +242,7 @@ void h2_stream_deliver(struct h2_stream *stream, const struct h2_taker *taker)
 		size_t before = stream->in.bytes;
 		bool end = stream->in_ended;
 		const struct http_head *trailers = end ? TAKE(stream->trailers) : NULL;
-		stream->wants_body = false; /* the taker may say so again */
+		stream->wants_body = false; /* the sink may set it again */
 		if (trailers)
 			taker->on_trailers(taker->arg, trailers);
 		taker->on_body(taker->arg, &stream->in, end);
@@ -252,7 +251,7 @@ void h2_stream_deliver(struct h2_stream *stream, const struct h2_taker *taker)
 		h2_stream_credit(stream, before - stream->in.bytes);
 		n += before - stream->in.bytes;
 		if (!chain_empty(&stream->in))
-			break; /* until it wants more */
+			break; /* until h2_stream_want_body() */
 		stream->body_told = end;
 		stream->wants_body = !end;
 	}

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_write: frames out. Header blocks are put at once while there is room, for what they say is
- * short and the other side waits for it; bodies wait in their streams until the turn's end, when
- * the pump takes them in the order of RFC 9218: by urgency, then whole, or by turns if they say
- * that they are incremental.
+ * h2_write: schedules outgoing frames. Header blocks are short and awaited, so they are queued at
+ * once if there is space. Bodies wait until the end of the loop iteration, and are sent in RFC 9218
+ * order: by urgency, then one after another, or round robin if they are incremental.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -11,12 +10,12 @@
 #include "edge/http2/hpack_encode.h"
 
 enum {
-	/* What waits for the conn is at most this plus a frame. */
+	/* The send queue holds at most this plus one frame. */
 	MAX_OUT_BYTES = 64 * 1024,
-	/* Slices that bodies never take: for heads and control frames. */
+	/* Slices reserved for header blocks and control frames. */
 	SPARE_SLICES = 6,
 	MAX_STREAM_BYTES = 64 * 1024,
-	/* Of a body that leaves: so much pays for one control frame. */
+	/* Sending this much body earns the peer one control frame. */
 	EARNING_BYTES = 512,
 };
 
@@ -35,7 +34,7 @@ static bool has_something(const struct h2_stream *stream)
 	return stream->send_window > 0;
 }
 
-/* It has bytes, and the other side keeps its window shut: not for ever. */
+/* Starts the write timeout of a stream that has data but a closed window. */
 static void stall_note(struct h2_stream *stream)
 {
 	struct h2_session *session = stream->session;
@@ -74,7 +73,7 @@ void h2_ready_remove(struct h2_stream *stream)
 	session->n_ready--;
 }
 
-/* Our side of the stream is in the outlet, whole. */
+/* END_STREAM has been queued. */
 static void out_end(struct h2_stream *stream)
 {
 	struct h2_session *session = stream->session;
@@ -109,7 +108,7 @@ static void block_put(struct h2_stream *stream, struct span block, bool end)
 		out_end(stream);
 }
 
-/* Many heads at once, or a client that does not read them: they wait in their own streams. */
+/* With many heads at once, or a peer that is not reading, blocks wait in their streams. */
 static int block_hold(struct h2_stream *stream, struct span block, bool end)
 {
 	struct arena *arena = stream->head.arena;
@@ -136,7 +135,7 @@ int h2_stream_send_block(struct h2_stream *stream, struct span block, bool end)
 
 	MUST(!stream->out_ended && !stream->closed);
 	h2_session_run_later(session);
-	/* No block overtakes one that waits: streams must open in the order of their numbers. */
+	/* No block overtakes a held one, because streams must open in the order of their IDs. */
 	if (!TAILQ_EMPTY(&session->held) || !block_fits(session, block))
 		return err_pass(block_hold(stream, block, end));
 	block_put(stream, block, end);
@@ -174,7 +173,7 @@ static void held_pump(struct h2_session *session)
 void h2_stream_send_body(struct h2_stream *stream, struct chain *body, bool end)
 {
 	MUST(stream->head_sent && !stream->out_closing && !stream->closed);
-	if (stream->out_ended) /* it was hushed */
+	if (stream->out_ended) /* by h2_stream_discard_output() */
 		chain_clear(body);
 	else if (stream->out.bytes < MAX_STREAM_BYTES)
 		chain_move(&stream->out, body, MAX_STREAM_BYTES - stream->out.bytes);
@@ -196,7 +195,7 @@ void h2_stream_hush(struct h2_stream *stream)
 	stream->session->role->on_room(stream);
 }
 
-/* Header and bytes in a row. */
+/* Copies the frame header and the payload into one slice. */
 static void copy_put(struct h2_stream *stream, size_t n, bool last)
 {
 	struct outlet *out = &stream->session->out;
@@ -207,7 +206,7 @@ static void copy_put(struct h2_stream *stream, size_t n, bool last)
 	outlet_copy(out, &stream->out, n);
 }
 
-/* The bytes of the first slices for which the outlet has room. */
+/* How many leading bytes fit in the send queue's free slices. */
 static size_t piece_bytes(const struct h2_stream *stream)
 {
 	const struct outlet *out = &stream->session->out;
@@ -220,7 +219,7 @@ static size_t piece_bytes(const struct h2_stream *stream)
 	return bytes;
 }
 
-/* A window that opens by crumbs is as good as shut. */
+/* A window that opens only a few bytes at a time still counts as stalled. */
 static void stall_ease(struct progress *stall, size_t n, bool over)
 {
 	if (over || (n && n >= stall->due_bytes))
@@ -244,7 +243,7 @@ static void frame_send(struct h2_stream *stream)
 	bool last = rest && !stream->out_trailers;
 	if (n > OUTLET_COPY_BYTES) {
 		h2_put_data_header(&session->out, stream->id, n, last);
-		/* A reset frees the stream while its frames still wait in the outlet. */
+		/* A reset frees the stream while its frames are still queued. */
 		if (outlet_is_borrowed(&stream->out, n))
 			outlet_copy(&session->out, &stream->out, n);
 		else
@@ -252,8 +251,8 @@ static void frame_send(struct h2_stream *stream)
 	} else if (n || last) {
 		copy_put(stream, n, last);
 	}
-	/* Who reads in small pieces may open both windows after each; but not to be served in
-	 * crumbs (CVE-2019-9511). */
+	/* A peer that reads in small pieces may update both windows after each, but may not force
+	 * tiny frames (CVE-2019-9511). */
 	h2_budget_earn(&session->controls, &session->shared->limits.controls,
 		       (unsigned)n / EARNING_BYTES + (n && chain_empty(&stream->out) ? 2 : 0));
 	stall_ease(&stream->stall, n, chain_empty(&stream->out));
@@ -270,7 +269,7 @@ static void frame_send(struct h2_stream *stream)
 		out_end(stream);
 }
 
-/* Without a window of the connection only ends can be sent. */
+/* With the connection's window closed, only an empty END_STREAM or trailers can be sent. */
 static bool can_send(const struct h2_stream *stream)
 {
 	return stream->session->send_window > 0 || chain_empty(&stream->out);

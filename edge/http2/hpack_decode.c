@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * hpack_decode: each field is looked at once, as it comes out of the coder. After the first fault
- * of a block its fields are passed over, but the coder goes on, for its table is the connection's.
+ * hpack_decode: validates each header as the inflater emits it. After a block's first error, its
+ * headers are skipped but still inflated, because the dynamic table belongs to the connection.
  */
 #include "edge/http2/hpack_decode.h"
 
@@ -11,8 +11,7 @@
 
 enum {
 	FIELD_OVERHEAD_BYTES = 32, /* RFC 7541 4.1 */
-	/* So many times the limit are decoded and dropped, to answer 431 and keep the connection.
-	 */
+	/* Up to this multiple of the limit is decoded, to answer 431 and keep the connection. */
 	BOMB_FACTOR = 8,
 };
 
@@ -81,8 +80,7 @@ static struct span keep(struct h2_decoder *decoder, struct span bytes)
 	return kept;
 }
 
-/* ---- pseudo-header fields (RFC 9113 8.3) -------------------------------------------------------
- */
+/* ---- pseudo-headers (RFC 9113 8.3) ---- */
 
 static enum pseudo pseudo_of(struct span name)
 {
@@ -118,7 +116,7 @@ static bool status_read(struct span value, struct http_head *head)
 	return true;
 }
 
-/* False: malformed. */
+/* Returns false if the value is malformed. */
 static bool pseudo_value(struct h2_decoder *decoder, enum pseudo bit, struct span value)
 {
 	struct http_head *head = decoder->head;
@@ -159,8 +157,7 @@ static void pseudo_take(struct h2_decoder *decoder, struct span name, struct spa
 	decoder->seen |= (uint8_t)bit;
 }
 
-/* ---- fields ------------------------------------------------------------------------------------
- */
+/* ---- headers ---- */
 
 static void length_take(struct h2_decoder *decoder, struct span value)
 {
@@ -188,7 +185,7 @@ static void expect_take(struct h2_decoder *decoder, struct span value)
 }
 
 /* Cookie crumbs usually arrive in a row, so the value can grow in place at the end of the arena.
- * Otherwise it moves and its room doubles, which keeps the copying linear. */
+ * Otherwise it moves and its capacity doubles, which keeps the copying linear. */
 static bool cookie_reserve(struct h2_decoder *decoder, size_t len, size_t needed)
 {
 	struct arena *arena = decoder->head->arena;
@@ -224,7 +221,7 @@ static void cookie_begin(struct h2_decoder *decoder, struct span crumb)
 	decoder->cookie_room = (uint32_t)crumb.len;
 }
 
-/* RFC 9113 8.2.3: the crumbs are one field. Empty ones say nothing. */
+/* RFC 9113 8.2.3: the crumbs are joined into one header. Empty ones are skipped. */
 static void cookie_take(struct h2_decoder *decoder, struct span crumb)
 {
 	if (!decoder->cookie)
@@ -245,7 +242,7 @@ static void cookie_take(struct h2_decoder *decoder, struct span crumb)
 	*value = span_of(decoder->cookie, at + crumb.len);
 }
 
-/* Those that the neutral form has a place of their own for. False: an ordinary field. */
+/* Handles the headers that are not simply appended. Returns false for an ordinary one. */
 static bool special_take(struct h2_decoder *decoder, enum http_name id, struct span value)
 {
 	bool request = decoder->kind == H2_BLOCK_REQUEST;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * hpack_encode: a field is a byte or two for its name, its length, its bytes.
+ * hpack_encode: a header is a name index or literal, then a length and a literal value.
  */
 #include "edge/http2/hpack_encode.h"
 
@@ -48,7 +48,7 @@ static const struct known_name known_names[HTTP_N_NAMES] = {
 };
 /* clang-format on */
 
-/* RFC 7541 5.1: `value` behind the bits of `first`, in a prefix of so many bits. */
+/* RFC 7541 5.1: an integer whose prefix follows the high bits of `first`. */
 static uint8_t *put_int(uint8_t *at, uint8_t first, unsigned prefix_bits, uint64_t value)
 {
 	uint8_t max = (uint8_t)((1u << prefix_bits) - 1);
@@ -87,7 +87,7 @@ static void add_indexed(struct buf *block, uint8_t index)
 	buf_add_byte(block, INDEXED | index);
 }
 
-/* The name by its number in the static table, or, when that is 0, as it stands. */
+/* Writes the name as its static table index or, if that is 0, as a literal. */
 static void add_field(struct buf *block, struct known_name known, struct span name,
 		      struct span value)
 {
@@ -133,7 +133,7 @@ static void add_length(struct buf *block, uint64_t length)
 
 static void add_status(struct buf *block, unsigned status)
 {
-	/* Those that the static table has from STATIC_STATUS on. */
+	/* The static table's entries from STATIC_STATUS on. */
 	static const uint16_t known[] = { 200, 204, 206, 304, 400, 404, 500 };
 
 	for (size_t i = 0; i < ARRAY_LEN(known); i++) {

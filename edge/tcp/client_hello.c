@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * client_hello: records are taken apart first, for a message may be cut anywhere, then the message
- * is read as a whole. What a server could read in another way than we do is refused, not guessed: a
- * client must not be sent to one server by a name that another would have seen.
+ * client_hello: reassembles the message, which records may split anywhere, and then parses it.
+ * Ambiguous input is rejected, so that routing never uses a name that the origin reads differently.
  */
 #include "edge/tcp/client_hello.h"
 
@@ -25,7 +24,6 @@ enum {
 /* ---- records -----------------------------------------------------------------------------------
  */
 
-/* As far as they have come. */
 static enum tls_hello_outcome first_bytes(struct span bytes)
 {
 	if (bytes.len && bytes.at[0] != RECORD_HANDSHAKE)
@@ -35,7 +33,7 @@ static enum tls_hello_outcome first_bytes(struct span bytes)
 	return TLS_HELLO_PARSED;
 }
 
-/* The message's whole length, once its head is there; else 0. */
+/* The message's total length, or 0 until its header has arrived. */
 static size_t message_len(const uint8_t *message, size_t got)
 {
 	if (got < MESSAGE_HEAD_BYTES)
@@ -44,13 +42,13 @@ static size_t message_len(const uint8_t *message, size_t got)
 	       ((size_t)message[1] << 16 | (size_t)message[2] << 8 | (size_t)message[3]);
 }
 
-/* One record's part of the message. */
+/* Appends one record's payload to the message. */
 static enum tls_hello_outcome record_take(struct cursor *c, uint8_t *message, size_t *got)
 {
 	uint8_t type = cursor_u8(c);
 	uint8_t major = cursor_u8(c);
 
-	cursor_skip(c, 1); /* the minor version means nothing here (RFC 8446 5.1) */
+	cursor_skip(c, 1); /* the minor version is ignored (RFC 8446 5.1) */
 	uint16_t len = cursor_u16(c);
 	if (c->failed)
 		return TLS_HELLO_NEED_MORE;
@@ -63,7 +61,7 @@ static enum tls_hello_outcome record_take(struct cursor *c, uint8_t *message, si
 	return part.len < len ? TLS_HELLO_NEED_MORE : TLS_HELLO_PARSED;
 }
 
-/* Is the message whole? Then its length is set; what follows it is of no interest. */
+/* Sets *ret_len if the message is complete. Bytes after it are ignored. */
 static enum tls_hello_outcome message_gather(struct span bytes, uint8_t *message, size_t *ret_len)
 {
 	struct cursor c = cursor_over(bytes);
@@ -87,7 +85,7 @@ static enum tls_hello_outcome message_gather(struct span bytes, uint8_t *message
 /* ---- the message -------------------------------------------------------------------------------
  */
 
-/* RFC 6066 3: a list that can hold but one name of a host. */
+/* RFC 6066 3: the list must hold exactly one host name. */
 static bool server_name_read(struct span body, struct span *ret_name)
 {
 	struct cursor c = cursor_over(body);
@@ -126,7 +124,7 @@ static bool alpn_read(struct span body, struct span *ret_list)
 	return !c.failed && len > 0 && len == ret_list->len;
 }
 
-/* Each may come once (RFC 8446 4.2). */
+/* An extension may appear only once (RFC 8446 4.2). */
 static bool extension_read(struct cursor *c, struct tls_hello *hello)
 {
 	uint16_t type = cursor_u16(c);
@@ -157,7 +155,7 @@ static bool message_read(struct span message, struct tls_hello *hello)
 	    compressions_len == 0)
 		return false;
 	if (c.rest.len == 0)
-		return true; /* as old as TLS 1.0 may be */
+		return true; /* old TLS versions may omit extensions */
 	uint16_t extensions_len = cursor_u16(&c);
 	if (extensions_len != c.rest.len)
 		return false;

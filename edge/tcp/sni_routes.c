@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sni_routes: a walk over the routes. It is made once a connection and costs some nanoseconds a
- * name, so there is nothing to look up in but the configuration itself, and the pools' places.
+ * sni_routes: a linear search, which runs once per connection and takes nanoseconds per name.
  */
 #include "edge/tcp/sni_routes.h"
 
@@ -11,7 +10,7 @@
 
 struct tcp_routes {
 	const struct tcp_conf *conf;
-	uint32_t rest; /* the pool of who fits none */
+	uint32_t rest; /* used if no route matches */
 	uint32_t pools[];
 };
 
@@ -49,8 +48,7 @@ const struct tcp_conf *tcp_routes_conf(const struct tcp_routes *routes)
 	return routes->conf;
 }
 
-/* "*.a.example" fits all that stand below a.example, however far, and not a.example itself.
- * ".a.example" fits both, as in nginx. */
+/* "*.a.example" matches subdomains at any depth. ".a.example" also matches a.example (nginx). */
 static bool name_fits(struct span pattern, struct span name)
 {
 	struct span below = span_from(pattern, span_starts(pattern, SPAN_LIT("*.")));

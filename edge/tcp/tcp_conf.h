@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp_conf: what a configuration says of a listener that passes bytes on as they come. edge/conf/
- * binds it; what is here was checked.
+ * tcp_conf: the configuration of a TCP (layer 4) listener, as edge/conf/ parsed and checked it.
  */
 #pragma once
 
@@ -9,8 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Fits a connection that asks for one of the names, if there are any, and offers one of the
- * protocols, if there are any. */
+/* Matches a connection with one of the names and one of the protocols. An empty list matches all.
+ */
 struct tcp_route_conf {
 	const char **server_names; /* "a.example", "*.a.example" */
 	size_t n_server_names;
@@ -21,10 +20,10 @@ struct tcp_route_conf {
 
 struct tcp_conf {
 	bool set;
-	const char *pool; /* of who fits no route; NULL: he is refused */
+	const char *pool; /* used if no route matches; NULL: the client is rejected */
 	struct tcp_route_conf *routes;
 	size_t n_routes;
-	int64_t idle_timeout_ms;        /* without a byte either way */
-	int64_t half_closed_timeout_ms; /* the same once one side has finished; 0: no other */
+	int64_t idle_timeout_ms;        /* without a byte in either direction */
+	int64_t half_closed_timeout_ms; /* after one side's FIN; 0: idle_timeout_ms */
 	int64_t keep_alive_ms;          /* conn_keep_alive(), for both sides; 0: never */
 };

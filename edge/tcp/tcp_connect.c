@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp_connect: pick, connect, and again elsewhere. Before the connection stands no origin has seen
- * a byte of the client's, so another try does nothing twice. When all are full it waits in the
- * pool's queue, with the requests of HTTP.
+ * tcp_connect: a retry is always safe, because no origin has received client data yet. If all
+ * origins are at their limit, the connection waits in the pool's queue, along with HTTP requests.
  */
 #include "edge/tcp/tcp_connect.h"
 
@@ -28,10 +27,9 @@ static void on_task(void *arg)
 	dial->on_failed(dial->arg, dial->reason);
 }
 
-/* ---- one try -----------------------------------------------------------------------------------
- */
+/* ---- one attempt ---- */
 
-/* The origin that was picked is held. */
+/* Takes a reference to the picked origin. */
 static enum pool_outcome pick(struct tcp_dial *dial)
 {
 	int outcome = pool_pick(dial->pool->pool, &dial->choice, &dial->tried,
@@ -45,7 +43,6 @@ static enum pool_outcome pick(struct tcp_dial *dial)
 	return (enum pool_outcome)outcome;
 }
 
-/* It has one connection less. */
 static void seat_give(struct tcp_dial *dial, enum pool_result result)
 {
 	if (!dial->pick.pool)
@@ -71,7 +68,7 @@ static int connect_begin(struct tcp_dial *dial)
 				       &dial->conn));
 }
 
-/* It has failed: whoever is picked next is another. */
+/* Excludes the origin from the next pick. */
 static void try_end(struct tcp_dial *dial, enum close_reason reason)
 {
 	metric_add(dial->env->metrics, EDGE_METRIC_ORIGIN_CONNECT_FAILURES, 1);
@@ -85,10 +82,8 @@ static void try_end(struct tcp_dial *dial, enum close_reason reason)
 	dial->reason = reason;
 }
 
-/* ---- and again ---------------------------------------------------------------------------------
- */
+/* ---- retries ---- */
 
-/* After this outcome of pick(). */
 static void go_on(struct tcp_dial *dial, enum pool_outcome outcome)
 {
 	while (outcome == POOL_PICKED) {
@@ -136,7 +131,7 @@ static void on_ready(struct conn *conn, void *arg)
 {
 	(void)conn;
 	(void)arg;
-	UNREACHABLE(); /* nothing is wanted before it is open */
+	UNREACHABLE(); /* no I/O interest is set before it is open */
 }
 
 static const struct conn_events connect_events = {
@@ -147,8 +142,7 @@ static const struct conn_events connect_events = {
 	.on_failed = on_failed,
 };
 
-/* ---- waiting for a seat ------------------------------------------------------------------------
- */
+/* ---- waiting for a slot ---- */
 
 static void line_leave(struct tcp_dial *dial)
 {
@@ -196,15 +190,12 @@ static void wait_in_line(struct tcp_dial *dial)
 	metric_move(dial->env->metrics, EDGE_METRIC_QUEUE_WAITING, 1);
 }
 
-/* ---- the door ----------------------------------------------------------------------------------
- */
-
 void tcp_dial_begin(struct tcp_dial *dial)
 {
 	const struct queue *queue = dial->pool->queue;
 
 	dial->task = (struct loop_task){ .fn = on_task, .arg = dial };
-	/* Who comes now is behind those who wait. */
+	/* A new connection must not overtake those in the queue. */
 	go_on(dial, queue && queue_has_line(queue) ? POOL_ALL_BUSY : pick(dial));
 }
 

@@ -1,35 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp_connect: a connection to one of a pool's origins, for bytes that pass as they are; another is
- * tried while none stands. The origin counts as busy until tcp_dial_end(). The worker's thread.
+ * tcp_connect: connects a TCP relay to one of a pool's origins, and tries others on failure. The
+ * origin counts as busy until tcp_dial_end(). Worker thread only.
  */
 #pragma once
 
 #include "edge/fetch/worker_context.h"
 
 struct tcp_dial {
-	struct exchange_env *env;   /* borrowed, as all that follows */
+	struct exchange_env *env;   /* borrowed, like `pool` and `client` */
 	struct exchange_pool *pool; /* NULL: none was chosen */
 	struct pool_request choice;
-	struct conn *client; /* whom a PROXY header names */
-	/* The connection stands: `conn` is the callee's. */
+	struct conn *client; /* its addresses go into the PROXY header */
+	/* The connection is established, and `conn` moves to the callee. */
 	void (*on_open)(void *arg, struct conn *conn);
-	void (*on_failed)(void *arg, enum close_reason reason); /* nobody is left to try */
+	void (*on_failed)(void *arg, enum close_reason reason); /* no origin is left to try */
 	void *arg;
-	/* What follows is tcp_connect.c's. */
+	/* Private. */
 	struct pool_pick pick;
 	struct pool_tried tried;
-	struct origin *origin; /* a reference; tried last; NULL: none was */
-	struct conn *conn;     /* owned: it does not stand yet */
-	mono_t begun_at;       /* this try */
+	struct origin *origin; /* a reference to the last one tried; NULL: none */
+	struct conn *conn;     /* owned while connecting */
+	mono_t begun_at;       /* of this attempt */
 	uint32_t n_tries;
-	enum close_reason reason; /* of the last that failed */
-	struct queue_place place; /* while it waits */
+	enum close_reason reason; /* of the last failure */
+	struct queue_place place; /* while `waits` */
 	bool waits;
 	struct loop_task task;
 };
 
-/* One of both functions follows, never from inside. */
+/* Calls either on_open or on_failed, never from inside this call. */
 void tcp_dial_begin(struct tcp_dial *dial);
-/* Gives up what is under way; the origin has one connection less. No callback. */
+/* Cancels any attempt, and releases the origin's connection slot. No callback follows. */
 void tcp_dial_end(struct tcp_dial *dial);

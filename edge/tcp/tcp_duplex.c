@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp_duplex: two pumps, what each waits for, and one deadline for both, which the client's conn
- * has.
+ * tcp_duplex: two pumps, and one deadline for both, which is set on the client's connection.
  */
 #include "edge/tcp/tcp_duplex.h"
 
 #include "core/base/obj.h"
 #include "edge/http/edge_metrics.h"
 
-enum { LOOK_MS = 20 }; /* until the next look for what nobody tells us of */
+enum { LOOK_MS = 20 }; /* for conditions that raise no event */
 
-/* ---- how long ----------------------------------------------------------------------------------
- */
+/* ---- deadlines ---- */
 
 static mono_t idle_at(const struct tcp_ways *ways)
 {
@@ -26,7 +24,6 @@ static mono_t given_up_at(const struct tcp_way *way)
 	return mono_add_ms(way->moved_at, way->patience_ms);
 }
 
-/* When this way has to be looked at, whatever happens. */
 static mono_t look_at(const struct tcp_ways *ways, const struct tcp_way *way)
 {
 	switch (way->outcome) {
@@ -43,10 +40,8 @@ static mono_t look_at(const struct tcp_ways *ways, const struct tcp_way *way)
 	UNREACHABLE();
 }
 
-/* ---- going on ----------------------------------------------------------------------------------
- */
+/* ---- pumping ---- */
 
-/* Says what we wait for. */
 static void settle(struct tcp_ways *ways)
 {
 	const struct tcp_way *up = &ways->up, *down = &ways->down;
@@ -57,7 +52,7 @@ static void settle(struct tcp_ways *ways)
 						 mono_min(look_at(ways, up), look_at(ways, down))));
 }
 
-/* A reset would take back what was said before one side broke off and the other has not got yet. */
+/* After one side fails, a reset would discard data that the other has not acknowledged yet. */
 static bool is_on_its_way(const struct tcp_ways *ways, const struct tcp_way *way)
 {
 	return way->outcome == TCP_PUMP_FROM_BROKEN &&
@@ -65,7 +60,6 @@ static bool is_on_its_way(const struct tcp_ways *ways, const struct tcp_way *way
 	       conn_unconfirmed(way->pump.to) > 0;
 }
 
-/* After something has moved, or might have. */
 static void go_on(struct tcp_ways *ways)
 {
 	const struct tcp_way *up = &ways->up, *down = &ways->down;
@@ -99,7 +93,6 @@ static void pump_run(struct tcp_ways *ways, struct tcp_way *way)
 	way->moved_at = loop_now(ways->loop);
 }
 
-/* Moves what can be moved on one way. */
 static void way_run(struct tcp_ways *ways, struct tcp_way *way, struct tcp_way *back)
 {
 	bool is_up = way == &ways->up;
@@ -111,7 +104,7 @@ static void way_run(struct tcp_ways *ways, struct tcp_way *way, struct tcp_way *
 		give_up(back);
 		return;
 	case TCP_PUMP_TO_BROKEN:
-		/* An origin that has said all need not hear a client's farewell. */
+		/* An origin that has finished sending need not receive the client's last bytes. */
 		if (!is_up || !back->pump.ended)
 			ways->reason = is_up ? REASON_ORIGIN_CLOSED : REASON_CLIENT_GONE;
 		give_up(way);
@@ -135,8 +128,7 @@ static void ways_run(struct tcp_ways *ways, struct tcp_way *way)
 	go_on(ways);
 }
 
-/* ---- the conns call ----------------------------------------------------------------------------
- */
+/* ---- connection events ---- */
 
 static void on_readable(struct conn *conn, void *arg)
 {
@@ -192,9 +184,6 @@ static const struct conn_events events = {
 	.on_failed = on_unasked,
 };
 
-/* ---- the door ----------------------------------------------------------------------------------
- */
-
 static void way_begin(const struct tcp_ways *ways, struct tcp_way *way, struct conn *from,
 		      struct conn *to)
 {
@@ -215,7 +204,7 @@ void tcp_ways_begin(struct tcp_ways *ways, struct block *first)
 		tcp_pump_begin_with(&ways->up.pump, first);
 	conn_set_events(ways->client, &events, ways);
 	conn_set_events(ways->origin, &events, ways);
-	/* A client that speaks first has mostly spoken by now. */
+	/* A client that sends first has usually done so by now. */
 	ways_run(ways, &ways->up);
 }
 

@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp_pump: write what is held, then read more, in turns.
- *
- * A pipe of the kernel's costs less than copying once much comes without a pause
- * (docs/internals/proxy.md); how much will come nobody says, so what has come is the sign.
- * Who sends little at a time is copied.
+ * tcp_pump: alternates writes and reads. Splicing is cheaper than copying only for bulk transfers
+ * (docs/internals/proxy.md). The size is unknown, so a run of full reads switches to a pipe.
  */
 #include "edge/tcp/tcp_pump.h"
 
 #include "core/base/obj.h"
 
 enum {
-	TURN_BYTES = 256 * 1024,  /* of one call: then others have theirs */
+	TURN_BYTES = 256 * 1024,  /* per call, for fairness */
 	FULL_READS_FOR_PIPE = 16, /* 256 KiB without a pause */
 };
 
@@ -41,8 +38,7 @@ void tcp_pump_fini(struct tcp_pump *pump)
 	let_go(pump);
 }
 
-/* ---- out ---------------------------------------------------------------------------------------
- */
+/* ---- writing ---- */
 
 static int block_write(struct tcp_pump *pump, size_t *ret_n)
 {
@@ -55,7 +51,7 @@ static int block_write(struct tcp_pump *pump, size_t *ret_n)
 	return r;
 }
 
-/* CONN_OK: nothing is held. */
+/* CONN_OK: the buffer is empty. */
 static int write_out(struct tcp_pump *pump)
 {
 	while (pump->n_left || (pump->pipe && pump->pipe->bytes)) {
@@ -69,10 +65,9 @@ static int write_out(struct tcp_pump *pump)
 	return CONN_OK;
 }
 
-/* ---- in ----------------------------------------------------------------------------------------
- */
+/* ---- reading ---- */
 
-/* Blocks that are left when they are scarce are for heads, and for what is to go out. */
+/* Scarce blocks are reserved for HTTP heads and for output. */
 static bool block_find(struct tcp_pump *pump)
 {
 	if (!pump->block && !slab_is_scarce(pump->slab))
@@ -99,7 +94,7 @@ static int pipe_read(struct tcp_pump *pump, bool *ret_full)
 	return r;
 }
 
-/* Where the next bytes go. False: nowhere. */
+/* Selects a pipe or a block for the next read. Returns false if neither is available. */
 static bool room_find(struct tcp_pump *pump)
 {
 	if (!pump->pipes || pump->n_full < FULL_READS_FOR_PIPE) {
@@ -123,9 +118,6 @@ static int read_in(struct tcp_pump *pump, bool *ret_full)
 	return r;
 }
 
-/* ---- in turns ----------------------------------------------------------------------------------
- */
-
 static int ended(struct tcp_pump *pump)
 {
 	let_go(pump);
@@ -133,7 +125,7 @@ static int ended(struct tcp_pump *pump)
 	return TCP_PUMP_ENDED;
 }
 
-/* Nothing is held, and a read has brought nothing. */
+/* The buffer is empty, and a read returned no data. */
 static int dry(struct tcp_pump *pump, int r)
 {
 	let_go(pump);

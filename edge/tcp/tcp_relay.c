@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp_relay: HELLO, CONNECT, OPEN, in this order; the first only where names decide. What has been
- * read of a hello is the first that the origin gets.
- *
- * An end that is no good one must not look like one: once bytes may have gone, whoever is left gets
- * a reset.
+ * tcp_relay: the states are HELLO (only with routes), CONNECT and OPEN. The ClientHello is the
+ * first data that the origin gets. Once data may have flowed, a failure resets the remaining side,
+ * so that it cannot be mistaken for a clean close.
  */
 #include "edge/tcp/tcp_relay.h"
 
@@ -36,23 +34,22 @@ struct tcp_relay {
 	uint32_t kind;
 	enum relay_state state;
 	enum close_reason reason;
-	bool alerted; /* the client was told by TLS why it is refused */
+	bool alerted; /* the client was sent a TLS alert */
 	LIST_ENTRY(tcp_relay) link;
 	struct tcp_relays *relays;
 	struct exchange_world *world; /* a reference */
 	const struct tcp_routes *routes;
-	struct conn *client, *origin; /* owned; origin NULL: it does not stand yet */
-	struct block *hello;          /* owned; what has come before the origin stands */
-	char *server_name;            /* owned; NULL: none was asked for */
+	struct conn *client, *origin; /* owned; origin is NULL until connected */
+	struct block *hello;          /* owned; input read before the origin is connected */
+	char *server_name;            /* owned; NULL: no SNI */
 	struct tcp_dial dial;
-	struct tcp_ways ways; /* once the origin's conn stands */
+	struct tcp_ways ways; /* valid in RELAY_OPEN */
 	mono_t begun_at;
 };
 
-/* ---- the end -----------------------------------------------------------------------------------
- */
+/* ---- closing ---- */
 
-/* What variables tell of a request, told of a connection. */
+/* Describes the connection as a request, for log and hash key variables. */
 struct story {
 	struct http_head head;
 	char local[ADDR_TEXT_MAX];
@@ -117,8 +114,8 @@ static void relay_free(struct tcp_relay *relay)
 	OBJ_FREE(relay);
 }
 
-/* When both ways have ended and one of them broke, its side had closed before it had read all; what
- * it said before has gone to the other, who is to read that before he learns that we are deaf. */
+/* If both directions ended but one failed, that side closed before reading everything. The other
+ * side gets a lingering close, so that it can read the forwarded data before any reset. */
 static void leave(const struct tcp_relay *relay, struct conn *conn)
 {
 	bool open = relay->state == RELAY_OPEN;
@@ -142,7 +139,6 @@ static void relay_drop(struct tcp_relay *relay, enum close_reason reason)
 	relay_free(relay);
 }
 
-/* The last that we do. */
 static void relay_end(struct tcp_relay *relay, enum close_reason reason)
 {
 	struct tcp_relays *relays = relay->relays;
@@ -199,7 +195,7 @@ static void on_origin_open(void *arg, struct conn *origin)
 	tcp_ways_begin(&relay->ways, TAKE(relay->hello));
 }
 
-/* What the choice of an origin hangs on. */
+/* The load balancing hash. */
 static uint64_t hash_of(const struct tcp_relay *relay)
 {
 	const struct exchange_pool *pool = relay->dial.pool;
@@ -234,10 +230,9 @@ static void connect_to(struct tcp_relay *relay, uint32_t pool)
 	tcp_dial_begin(dial);
 }
 
-/* ---- whom the client wants ---------------------------------------------------------------------
- */
+/* ---- routing ---- */
 
-/* A client of TLS that waits for a ServerHello is told why there is none. */
+/* A TLS client that waits for a ServerHello gets an alert. */
 static void refuse(struct tcp_relay *relay, enum close_reason reason, uint8_t description)
 {
 	uint8_t alert[] = { TLS_ALERT, 3, 1, 0, 2, TLS_FATAL, description };
@@ -249,7 +244,7 @@ static void refuse(struct tcp_relay *relay, enum close_reason reason, uint8_t de
 	relay_end(relay, reason);
 }
 
-/* `alpn` as in struct tls_hello. */
+/* `alpn` is as in struct tls_hello. */
 static void choose(struct tcp_relay *relay, struct span server_name, struct span alpn)
 {
 	uint32_t pool = tcp_routes_find(relay->routes, server_name, alpn);
@@ -262,7 +257,7 @@ static void choose(struct tcp_relay *relay, struct span server_name, struct span
 		connect_to(relay, pool);
 }
 
-/* We have shaken hands ourselves. */
+/* The edge terminated TLS itself. */
 static void choose_by_tls(struct tcp_relay *relay)
 {
 	struct span agreed = conn_alpn(relay->client);
@@ -341,9 +336,6 @@ static const struct conn_events hello_events = {
 	.on_deadline = on_hello_deadline,
 	.on_failed = on_unasked,
 };
-
-/* ---- the door ----------------------------------------------------------------------------------
- */
 
 int tcp_relay_begin(struct tcp_relays *relays, struct exchange_world *world,
 		    const struct tcp_routes *routes, struct conn *conn)

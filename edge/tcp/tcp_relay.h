@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp_relay: a client's connection that is passed on to an origin as it is, byte by byte: one
- * struct tcp_relay for each, all those of a listener (in one worker) in a struct tcp_relays.
- *
- * Where routes look at names, the beginning of TLS is read first; then an origin is connected to,
- * and both ways move by themselves until both have ended. Either side may finish before the other.
- * The worker's thread alone.
+ * tcp_relay: the TCP (layer 4) proxy, which forwards a client's connection to an origin unchanged.
+ * If the listener has routes, the TLS ClientHello is read first. Bytes then flow until both
+ * directions have ended; either side may half-close. Worker thread only.
  */
 #pragma once
 
@@ -18,25 +15,25 @@ struct tcp_relay;
 LIST_HEAD(tcp_relay_list, tcp_relay);
 
 struct tcp_limits {
-	int64_t hello_timeout_ms; /* for the beginning of TLS, where it is waited for */
-	int64_t write_timeout_ms; /* the client takes nothing; an origin: the pool's send timeout */
+	int64_t hello_timeout_ms; /* for the ClientHello, if routes need it */
+	int64_t write_timeout_ms; /* to the client; an origin has its pool's send timeout */
 	int64_t linger_ms;
 };
 
 struct tcp_relays {
 	struct exchange_env *env; /* borrowed */
 	struct tcp_limits limits; /* may be changed at any time */
-	/* After a connection has ended. Never from inside a call of the owner's. */
+	/* Called after a connection has ended, never from inside a call by the owner. */
 	void (*on_closed)(void *arg);
 	void *on_closed_arg;
-	/* What follows is tcp_relay.c's. */
+	/* Private. */
 	struct tcp_relay_list list;
 	size_t n;
 };
 
-/* `conn` is open, and moved, also on failure. The routes are of the world's configuration, which
- * the relay holds. Errors: -ENOMEM. */
+/* The open `conn` is moved, also on failure. `routes` belongs to `config`, to which the relay holds
+ * a reference. Errors: -ENOMEM. */
 int tcp_relay_begin(struct tcp_relays *relays, struct exchange_world *world,
 		    const struct tcp_routes *routes, struct conn *conn);
-/* Ends all at once. on_closed is not called. */
+/* Closes all connections now. on_closed is not called. */
 void tcp_relays_close(struct tcp_relays *relays, enum close_reason reason);
