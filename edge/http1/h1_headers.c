@@ -21,23 +21,6 @@ static bool names_trailers(struct span value)
 	return false;
 }
 
-static int connection_note(struct h1_special *special, struct span value)
-{
-	if (special->n_connections == H1_MAX_CONNECTION_LINES)
-		return H1_HEAD_LARGE;
-	special->connections[special->n_connections++] = value;
-	return H1_PARSED;
-}
-
-static int expect_note(struct h1_special *special, struct span value)
-{
-	if (span_ieq(value, SPAN_LIT("100-continue")))
-		special->expects_continue = true;
-	else
-		special->expects_else = true;
-	return H1_PARSED;
-}
-
 /* "timeout=5, max=100". The lowest timeout counts. */
 static void keep_alive_note(struct http_head *head, struct span value)
 {
@@ -85,9 +68,16 @@ static int special_note(struct h1_special *special, struct http_head *head, stru
 		special->coding = field.value;
 		return H1_PARSED;
 	case HTTP_NAME_CONNECTION:
-		return connection_note(special, field.value);
+		if (special->n_connections == H1_MAX_CONNECTION_LINES)
+			return H1_HEAD_LARGE;
+		special->connections[special->n_connections++] = field.value;
+		return H1_PARSED;
 	case HTTP_NAME_EXPECT:
-		return expect_note(special, field.value);
+		if (span_ieq(field.value, SPAN_LIT("100-continue")))
+			special->expects_continue = true;
+		else
+			special->expects_else = true;
+		return H1_PARSED;
 	case HTTP_NAME_UPGRADE:
 		special->upgrade = field.value;
 		return H1_PARSED;

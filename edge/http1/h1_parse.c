@@ -282,13 +282,19 @@ static int expect_read(const struct h1_special *special, struct http_head *head)
 	return H1_PARSED;
 }
 
-static int request_read(struct span bytes, const struct h1_limits *limits, struct arena *arena,
-			struct http_head *head, struct h1_parsed *parsed)
+int h1_parse_request(struct span bytes, struct span scheme, const struct h1_limits *limits,
+		     struct arena *arena, struct http_head *head, struct h1_parsed *parsed)
 {
 	struct h1_special special;
 	struct http_host host;
 
-	int r = request_line_read(&bytes, head);
+	int r = http_head_init(head, arena);
+
+	if (r < 0)
+		return err_pass(r);
+	head->scheme = scheme;
+	parsed->fault = HTTP_FAULT_NONE;
+	r = request_line_read(&bytes, head);
 	if (r == H1_PARSED)
 		r = fields_read(bytes, limits, head, &special, parsed);
 	if (r == H1_PARSED)
@@ -306,19 +312,6 @@ static int request_read(struct span bytes, const struct h1_limits *limits, struc
 	if (special.names_upgrade && head->version_minor > 0)
 		head->upgrade = special.upgrade;
 	return H1_PARSED;
-}
-
-int h1_parse_request(struct span bytes, struct span scheme, const struct h1_limits *limits,
-		     struct arena *arena, struct http_head *head, struct h1_parsed *parsed)
-{
-	int r = http_head_init(head, arena);
-
-	if (r < 0)
-		return err_pass(r);
-	head->scheme = scheme;
-	parsed->fault = HTTP_FAULT_NONE;
-	r = request_read(bytes, limits, arena, head, parsed);
-	return r < 0 ? err_pass(r) : r;
 }
 
 /* ---- responses ---- */
@@ -401,12 +394,16 @@ static int response_body(const struct h1_special *special, enum http_method meth
 	return H1_PARSED;
 }
 
-static int response_read(struct span bytes, enum http_method method, const struct h1_limits *limits,
-			 struct http_head *head, struct h1_parsed *parsed)
+int h1_parse_response(struct span bytes, enum http_method method, const struct h1_limits *limits,
+		      struct arena *arena, struct http_head *head, struct h1_parsed *parsed)
 {
 	struct h1_special special;
+	int r = http_head_init(head, arena);
 
-	int r = status_line_read(&bytes, head);
+	if (r < 0)
+		return err_pass(r);
+	parsed->fault = HTTP_FAULT_NONE;
+	r = status_line_read(&bytes, head);
 	if (r == H1_PARSED)
 		r = fields_read(bytes, limits, head, &special, parsed);
 	if (r != H1_PARSED)
@@ -418,18 +415,6 @@ static int response_read(struct span bytes, enum http_method method, const struc
 	if (head->status == 101 && special.names_upgrade)
 		head->upgrade = special.upgrade;
 	return H1_PARSED;
-}
-
-int h1_parse_response(struct span bytes, enum http_method method, const struct h1_limits *limits,
-		      struct arena *arena, struct http_head *head, struct h1_parsed *parsed)
-{
-	int r = http_head_init(head, arena);
-
-	if (r < 0)
-		return err_pass(r);
-	parsed->fault = HTTP_FAULT_NONE;
-	r = response_read(bytes, method, limits, head, parsed);
-	return r < 0 ? err_pass(r) : r;
 }
 
 enum close_reason h1_outcome_reason(enum h1_outcome outcome)

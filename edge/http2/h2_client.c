@@ -78,8 +78,9 @@ static void response_done(struct h2_client_stream *s)
 	s->setup.events->on_done(s->setup.fetch);
 }
 
-static void body_deliver(struct h2_client_stream *s)
+static void body_deliver(struct h2_stream *stream)
 {
+	struct h2_client_stream *s = own(stream);
 	const struct h2_taker taker = { s->setup.events->on_trailers,
 					s->setup.events->on_body,
 					s->setup.fetch,
@@ -109,9 +110,7 @@ static bool body_set(struct h2_client_stream *s)
 		head->body = HTTP_BODY_NONE;
 		return true;
 	}
-	if (s->stream.in_ended && head->has_length && head->body_length)
-		return false;
-	return true;
+	return !(s->stream.in_ended && head->has_length && head->body_length);
 }
 
 static void on_head(struct h2_stream *stream, enum h2_decoded outcome)
@@ -142,11 +141,6 @@ static void on_head(struct h2_stream *stream, enum h2_decoded outcome)
 	events->on_head(s->setup.fetch, &stream->head, end);
 	if (s->live && end)
 		response_done(s);
-}
-
-static void on_data(struct h2_stream *stream)
-{
-	body_deliver(own(stream));
 }
 
 /* ---- other role callbacks ---- */
@@ -296,8 +290,8 @@ static const struct h2_role client_role = {
 	.idle = REASON_DONE,
 	.write_timeout = REASON_ORIGIN_SEND_TIMEOUT,
 	.on_head = on_head,
-	.on_data = on_data,
-	.on_due = on_data,
+	.on_data = body_deliver,
+	.on_due = body_deliver,
 	.on_room = on_room,
 	.on_sent = on_sent,
 	.on_reset = on_reset,

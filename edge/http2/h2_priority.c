@@ -4,11 +4,6 @@
  */
 #include "edge/http2/h2_priority.h"
 
-static struct span without_parameters(struct span member)
-{
-	return span_trim(span_first(member, span_find(member, ';')));
-}
-
 static void member_read(struct span member, struct h2_priority *priority)
 {
 	if (member.len == 3 && span_starts(member, SPAN_LIT("u=")) && member.at[2] >= '0' &&
@@ -25,5 +20,5 @@ void h2_priority_read(struct span value, struct h2_priority *priority)
 	struct span member;
 
 	while (span_cut(&value, ',', &member))
-		member_read(without_parameters(member), priority);
+		member_read(span_trim(span_first(member, span_find(member, ';'))), priority);
 }

@@ -207,9 +207,7 @@ static enum h2_error setting_take(struct h2_session *session, uint16_t id, uint3
 
 static void on_settings(struct h2_session *session, struct span payload)
 {
-	if (session->frame.header.flags & H2_FLAG_ACK)
-		return;
-	if (!h2_session_spend(session))
+	if ((session->frame.header.flags & H2_FLAG_ACK) || !h2_session_spend(session))
 		return;
 	for (; payload.len; payload = span_from(payload, 6)) {
 		uint16_t id = (uint16_t)(payload.at[0] << 8 | payload.at[1]);
@@ -227,9 +225,7 @@ static void on_settings(struct h2_session *session, struct span payload)
 
 static void on_ping(struct h2_session *session, struct span payload)
 {
-	if (session->frame.header.flags & H2_FLAG_ACK)
-		return;
-	if (!h2_session_spend(session))
+	if ((session->frame.header.flags & H2_FLAG_ACK) || !h2_session_spend(session))
 		return;
 	h2_put_ping(&session->out, payload.at, true);
 	h2_session_run_later(session);

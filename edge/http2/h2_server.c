@@ -202,8 +202,10 @@ static void exchange_finish(struct h2_server_stream *s)
 	h2_stream_close(&s->stream, H2_NO_ERROR);
 }
 
-static void body_deliver(struct h2_server_stream *s)
+static void body_deliver(struct h2_stream *stream)
 {
+	struct h2_server_stream *s = own(stream);
+
 	if (!s->exchange)
 		return;
 	const struct h2_taker taker = { s->events->on_trailers, s->events->on_body, s->exchange,
@@ -236,14 +238,9 @@ static void on_due(struct h2_stream *stream)
 	struct h2_server_stream *s = own(stream);
 
 	if (s->begun)
-		body_deliver(s);
+		body_deliver(stream);
 	else
 		exchange_start(s);
-}
-
-static void on_data(struct h2_stream *stream)
-{
-	body_deliver(own(stream));
 }
 
 static void on_room(struct h2_stream *stream)
@@ -318,7 +315,7 @@ static const struct h2_role server_role = {
 	.write_timeout = REASON_CLIENT_WRITE_TIMEOUT,
 	.open = on_open,
 	.on_head = on_head,
-	.on_data = on_data,
+	.on_data = body_deliver,
 	.on_due = on_due,
 	.on_room = on_room,
 	.on_sent = on_sent,

@@ -76,19 +76,9 @@ struct conn *h2_session_conn(const struct h2_session *session)
 	return session->conn;
 }
 
-struct h2_shared *h2_session_shared(const struct h2_session *session)
-{
-	return session->shared;
-}
-
-size_t h2_session_n_streams(const struct h2_session *session)
+static size_t h2_session_n_streams(const struct h2_session *session)
 {
 	return session->n_streams - session->n_closed;
-}
-
-bool h2_session_is_draining(const struct h2_session *session)
-{
-	return session->draining || session->goaway_got || session->state == H2_SESSION_CLOSING;
 }
 
 mono_t h2_in_ms(const struct h2_session *session, int64_t ms)
@@ -801,8 +791,8 @@ void h2_session_drain(struct h2_session *session)
 
 bool h2_session_has_room(const struct h2_session *session)
 {
-	return !h2_session_is_draining(session) && session->next_id < H2_STREAM_MAX &&
-	       session->n_looks < LOOKS_DOUBT &&
+	return !session->draining && !session->goaway_got && session->state != H2_SESSION_CLOSING &&
+	       session->next_id < H2_STREAM_MAX && session->n_looks < LOOKS_DOUBT &&
 	       h2_session_n_streams(session) <
 		       MIN(session->peer_max_streams, (uint32_t)H2_MAX_STREAMS);
 }

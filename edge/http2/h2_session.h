@@ -150,9 +150,6 @@ void *h2_session_owner(const struct h2_session *session);
 struct conn *h2_session_conn(const struct h2_session *session);
 /* The cause, in on_head with an outcome other than H2_DECODED or on_reset with role->malformed. */
 struct http_fault h2_session_last_fault(const struct h2_session *session);
-struct h2_shared *h2_session_shared(const struct h2_session *session);
-size_t h2_session_n_streams(const struct h2_session *session);
-bool h2_session_is_draining(const struct h2_session *session); /* by either side */
 
 /* ---- client only ---- */
 

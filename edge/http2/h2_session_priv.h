@@ -77,7 +77,7 @@ struct h2_session {
 	struct h2_stream_queue due;
 	uint32_t n_ready;
 	/* The peer's settings. */
-	uint32_t peer_window, peer_max_frame, peer_max_streams;
+	uint32_t peer_window, peer_max_streams;
 	bool greeted;
 	bool peer_knows_connect;
 	/* Streams. */

@@ -122,12 +122,14 @@ void h2_streams_run_due(struct h2_session *session)
 	}
 }
 
-static void stream_close(struct h2_stream *stream, enum h2_error error)
+void h2_stream_close(struct h2_stream *stream, enum h2_error error)
 {
 	struct h2_session *session = stream->session;
 	bool whole = stream->in_ended && stream->out_ended;
 
-	MUST(!stream->closed);
+	MUST(stream->kind == H2_STREAM_KIND);
+	if (stream->closed)
+		return;
 	stream->closed = true;
 	session->n_closed++;
 	h2_held_remove(stream);
@@ -148,13 +150,6 @@ static void stream_close(struct h2_stream *stream, enum h2_error error)
 		h2_streams_note_reset(session, stream->id);
 	}
 	h2_session_run_later(session);
-}
-
-void h2_stream_close(struct h2_stream *stream, enum h2_error error)
-{
-	MUST(stream->kind == H2_STREAM_KIND);
-	if (!stream->closed)
-		stream_close(stream, error);
 }
 
 void h2_stream_refuse(struct h2_stream *stream, enum h2_error error)

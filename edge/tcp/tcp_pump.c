@@ -19,7 +19,7 @@ void tcp_pump_begin_with(struct tcp_pump *pump, struct block *block)
 	pump->n_left = block->len;
 }
 
-static void let_go(struct tcp_pump *pump)
+void tcp_pump_fini(struct tcp_pump *pump)
 {
 	if (pump->block)
 		block_unref(TAKE(pump->block));
@@ -29,13 +29,8 @@ static void let_go(struct tcp_pump *pump)
 
 void tcp_pump_give_up(struct tcp_pump *pump)
 {
-	let_go(pump);
+	tcp_pump_fini(pump);
 	pump->ended = true;
-}
-
-void tcp_pump_fini(struct tcp_pump *pump)
-{
-	let_go(pump);
 }
 
 /* ---- writing ---- */
@@ -118,20 +113,14 @@ static int read_in(struct tcp_pump *pump, bool *ret_full)
 	return r;
 }
 
-static int ended(struct tcp_pump *pump)
-{
-	let_go(pump);
-	conn_finish(pump->to);
-	return TCP_PUMP_ENDED;
-}
-
 /* The buffer is empty, and a read returned no data. */
 static int dry(struct tcp_pump *pump, int r)
 {
-	let_go(pump);
+	tcp_pump_fini(pump);
 	if (r == CONN_EOF) {
 		pump->ended = true;
-		return ended(pump);
+		conn_finish(pump->to);
+		return TCP_PUMP_ENDED;
 	}
 	return r == CONN_BLOCKED ? TCP_PUMP_WAITS : TCP_PUMP_FROM_BROKEN;
 }
@@ -148,7 +137,7 @@ int tcp_pump_run(struct tcp_pump *pump)
 		if (r != CONN_OK)
 			return r == CONN_BLOCKED ? TCP_PUMP_HOLDS : TCP_PUMP_TO_BROKEN;
 		if (!more || pump->n_bytes - before >= TURN_BYTES) {
-			let_go(pump);
+			tcp_pump_fini(pump);
 			return TCP_PUMP_WAITS;
 		}
 		if (!room_find(pump))

@@ -103,17 +103,6 @@ static void tell(const struct tcp_relay *relay)
 	access_logs_add(relay->world->logs, &story.facts);
 }
 
-static void relay_free(struct tcp_relay *relay)
-{
-	if (relay->hello)
-		block_unref(relay->hello);
-	tcp_ways_end(&relay->ways);
-	tcp_dial_end(&relay->dial);
-	exchange_world_unref(relay->world);
-	free(relay->server_name);
-	OBJ_FREE(relay);
-}
-
 /* If both directions ended but one failed, that side closed before reading everything. The other
  * side gets a lingering close, so that it can read the forwarded data before any reset. */
 static void leave(const struct tcp_relay *relay, struct conn *conn)
@@ -136,7 +125,13 @@ static void relay_drop(struct tcp_relay *relay, enum close_reason reason)
 	leave(relay, relay->origin);
 	LIST_REMOVE(relay, link);
 	relay->relays->n--;
-	relay_free(relay);
+	if (relay->hello)
+		block_unref(relay->hello);
+	tcp_ways_end(&relay->ways);
+	tcp_dial_end(&relay->dial);
+	exchange_world_unref(relay->world);
+	free(relay->server_name);
+	OBJ_FREE(relay);
 }
 
 static void relay_end(struct tcp_relay *relay, enum close_reason reason)
