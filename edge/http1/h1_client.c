@@ -228,13 +228,6 @@ static bool trailers_tell(struct h1_client *client)
 	return !trailers || CALL_BACK(client, on_trailers, trailers);
 }
 
-static bool pipe_deliver(struct h1_client *client)
-{
-	client->wants_body = false;
-	client->read_at = in_ms(client, client->setup.limits.read_timeout_ms);
-	return CALL_BACK(client, on_pipe, TAKE(client->pipe));
-}
-
 /* As h1_in_decode(), but returns -1 if the response failed and the client has ended. */
 static int body_decode(struct h1_client *client)
 {
@@ -257,8 +250,12 @@ static int body_decode(struct h1_client *client)
 
 static bool body_deliver(struct h1_client *client)
 {
-	if (client->pipe && !pipe_deliver(client))
-		return false;
+	if (client->pipe) {
+		client->wants_body = false;
+		client->read_at = in_ms(client, client->setup.limits.read_timeout_ms);
+		if (!CALL_BACK(client, on_pipe, TAKE(client->pipe)))
+			return false;
+	}
 	while (client->state == STATE_BODY && client->wants_body) {
 		int r = body_decode(client);
 		if (r < 0)

@@ -194,8 +194,7 @@ int h1_framing_read(const struct h1_special *special, struct http_head *head, bo
 {
 	*ret_chunked = false;
 	if (special->n_codings) {
-		/* With a length, or in HTTP/1.0, another hop may frame it differently (RFC 9112
-		 * 6.1). */
+		/* With a length or in HTTP/1.0, hops may disagree (RFC 9112 6.1). */
 		if (special->n_lengths || special->n_codings > 1 || head->version_minor == 0)
 			return H1_MALFORMED;
 		head->body = HTTP_BODY_STREAM;

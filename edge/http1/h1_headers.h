@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_headers: parses header lines, and interprets the connection and framing headers. Internal to
- * http1/.
+ * h1_headers: parses header lines, Connection and the framing headers. Internal to http1/.
  */
 #pragma once
 

@@ -209,8 +209,7 @@ static size_t scheme_len(struct span target)
 	return span_ieq(span_first(target, 8), SPAN_LIT("https://")) ? 8 : 0;
 }
 
-/* RFC 9112 3.2.2. An authority that differs from Host is rejected, because two hops could choose
- * different servers. */
+/* RFC 9112 3.2.2. The authority must match Host, or two hops could choose different servers. */
 static int absolute_form(struct http_head *head, const struct http_host *host, struct arena *arena)
 {
 	struct http_host target_host;

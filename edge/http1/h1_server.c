@@ -18,8 +18,7 @@
 #include "edge/http1/h1_write.h"
 
 enum {
-	/* Reads per event, and rounds of writing per iteration: a fast client must not starve
-	 * others. */
+	/* Per event and per loop iteration, so that a fast client does not starve others. */
 	MAX_READS = 4,
 	MAX_WRITES = 4,
 	/* Largest request body that is discarded after the response; beyond it, closing is cheaper.
@@ -688,25 +687,20 @@ static bool on_input(struct h1_server *server)
 	UNREACHABLE();
 }
 
-static bool request_start(struct h1_server *server)
-{
-	server->request = h1_request_new(server);
-	if (!server->request) {
-		h1_server_end(server, REASON_MEMORY, true);
-		return false;
-	}
-	state_set(server, H1_SERVER_HEAD);
-	return true;
-}
-
 static void on_readable(struct conn *conn, void *arg)
 {
 	struct h1_server *server = OBJ_CAST(struct h1_server, arg, H1_SERVER_KIND);
 	bool more = true;
 
 	MUST(server->conn == conn);
-	if (server->state == H1_SERVER_IDLE && !request_start(server))
-		return;
+	if (server->state == H1_SERVER_IDLE) {
+		server->request = h1_request_new(server);
+		if (!server->request) {
+			h1_server_end(server, REASON_MEMORY, true);
+			return;
+		}
+		state_set(server, H1_SERVER_HEAD);
+	}
 	if (server->request)
 		server->request->behind = false;
 	for (int i = 0; i < MAX_READS && more && server->request; i++) {

@@ -37,9 +37,8 @@ SLIST_HEAD(h1_request_list, h1_request);
 struct h1_servers {
 	const struct exchange_maker *maker; /* borrowed */
 	struct h1_server_limits limits;     /* may be changed at any time */
-	/* A plaintext connection sent the HTTP/2 preface (RFC 9113 3.3). `first` is the input so
-	 * far, borrowed. True: conn was moved, and on_closed does not follow. NULL: HTTP/2 is
-	 * rejected. */
+	/* A plaintext connection sent the HTTP/2 preface (RFC 9113 3.3). `first` is its input,
+	 * borrowed. True: conn was moved, and on_closed does not follow. NULL: reject HTTP/2. */
 	bool (*on_http2)(void *arg, struct conn *conn, struct span first);
 	void *on_http2_arg;
 	/* Called after a connection has ended, never from inside a call by the owner; may be NULL.

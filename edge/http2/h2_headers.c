@@ -131,8 +131,6 @@ void h2_headers_priority(struct h2_session *session, uint32_t depends_on)
 		h2_stream_fault(stream, H2_PROTOCOL_ERROR, HTTP_FAULT_H2_FRAME);
 }
 
-/* ---- the end of a block ---- */
-
 static void body_expect(struct h2_stream *stream, bool end)
 {
 	const struct http_head *head = &stream->head;

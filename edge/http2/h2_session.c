@@ -10,8 +10,7 @@
 #include "edge/http2/h2_session_priv.h"
 
 enum {
-	/* Reads per event, and rounds of writing per iteration: a fast client must not starve
-	 * others. */
+	/* Per event and per loop iteration, so that a fast client does not starve others. */
 	MAX_READS = 4,
 	MAX_WRITES = 4,
 	/* Reading pauses while this much output is queued. */

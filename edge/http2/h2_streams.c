@@ -34,21 +34,15 @@ int h2_streams_add(struct h2_session *session, struct h2_stream *stream)
 	return 0;
 }
 
-static void streams_remove(struct h2_session *session, struct h2_stream *stream)
-{
-	struct h2_slot *last = &session->slots[--session->n_streams];
-
-	session->slots[stream->slot] = *last;
-	last->stream->slot = stream->slot;
-}
-
 void h2_streams_reap(struct h2_session *session)
 {
 	for (size_t i = session->n_streams; session->n_closed && i-- > 0;) {
 		struct h2_stream *stream = session->slots[i].stream;
 		if (!stream->closed)
 			continue;
-		streams_remove(session, stream);
+		struct h2_slot *last = &session->slots[--session->n_streams];
+		session->slots[stream->slot] = *last;
+		last->stream->slot = stream->slot;
 		session->n_closed--;
 		session->role->release(stream);
 	}
@@ -209,8 +203,6 @@ void h2_stream_wake(struct h2_stream *stream, mono_t at)
 	stream->wake_at = at;
 	h2_session_wake(stream->session, at);
 }
-
-/* ---- incoming bodies ---- */
 
 static void body_await(struct h2_stream *stream, struct progress_span span)
 {

@@ -100,11 +100,6 @@ static enum pseudo pseudo_of(struct span name)
 	return 0;
 }
 
-static bool scheme_is_known(struct span value)
-{
-	return span_ieq(value, SPAN_LIT("https")) || span_ieq(value, SPAN_LIT("http"));
-}
-
 static bool status_read(struct span value, struct http_head *head)
 {
 	uint64_t status;
@@ -128,7 +123,7 @@ static bool pseudo_value(struct h2_decoder *decoder, enum pseudo bit, struct spa
 			head->method ? http_method_text(head->method) : keep(decoder, value);
 		return value.len <= HTTP_MAX_METHOD && http_token_is_valid(value);
 	case PSEUDO_SCHEME:
-		return scheme_is_known(value);
+		return span_ieq(value, SPAN_LIT("https")) || span_ieq(value, SPAN_LIT("http"));
 	case PSEUDO_AUTHORITY:
 		head->authority = keep(decoder, value);
 		return value.len != 0;

@@ -9,8 +9,7 @@
 #include "core/base/buf.h"
 #include "edge/http/message.h"
 
-/* Each appends to `block`, which fails (sticky) past its limit. A non-empty `date` is added if the
- * head has no Date. */
+/* Each appends to `block`, which fails (sticky) past its limit. Any `date` fills a missing Date. */
 void h2_encode_response(struct buf *block, const struct http_head *head, struct span date);
 /* For an origin. A head with `upgrade` becomes an extended CONNECT (RFC 8441 4). */
 void h2_encode_request(struct buf *block, const struct http_head *head);

@@ -27,8 +27,6 @@ static void on_task(void *arg)
 	dial->on_failed(dial->arg, dial->reason);
 }
 
-/* ---- one attempt ---- */
-
 /* Takes a reference to the picked origin. */
 static enum pool_outcome pick(struct tcp_dial *dial)
 {
@@ -81,8 +79,6 @@ static void try_end(struct tcp_dial *dial, enum close_reason reason)
 	pool_tried_add(&dial->tried, origin_own_id(dial->origin));
 	dial->reason = reason;
 }
-
-/* ---- retries ---- */
 
 static void go_on(struct tcp_dial *dial, enum pool_outcome outcome)
 {
@@ -141,8 +137,6 @@ static const struct conn_events connect_events = {
 	.on_deadline = on_deadline,
 	.on_failed = on_failed,
 };
-
-/* ---- waiting for a slot ---- */
 
 static void line_leave(struct tcp_dial *dial)
 {

@@ -9,8 +9,6 @@
 
 enum { LOOK_MS = 20 }; /* for conditions that raise no event */
 
-/* ---- deadlines ---- */
-
 static mono_t idle_at(const struct tcp_ways *ways)
 {
 	bool half = ways->up.pump.ended || ways->down.pump.ended;
@@ -39,8 +37,6 @@ static mono_t look_at(const struct tcp_ways *ways, const struct tcp_way *way)
 	}
 	UNREACHABLE();
 }
-
-/* ---- pumping ---- */
 
 static void settle(struct tcp_ways *ways)
 {
@@ -127,8 +123,6 @@ static void ways_run(struct tcp_ways *ways, struct tcp_way *way)
 		way_run(ways, back, way);
 	go_on(ways);
 }
-
-/* ---- connection events ---- */
 
 static void on_readable(struct conn *conn, void *arg)
 {

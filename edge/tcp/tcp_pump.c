@@ -33,8 +33,6 @@ void tcp_pump_give_up(struct tcp_pump *pump)
 	pump->ended = true;
 }
 
-/* ---- writing ---- */
-
 static int block_write(struct tcp_pump *pump, size_t *ret_n)
 {
 	struct block *block = pump->block;
@@ -59,8 +57,6 @@ static int write_out(struct tcp_pump *pump)
 	}
 	return CONN_OK;
 }
-
-/* ---- reading ---- */
 
 /* Scarce blocks are reserved for HTTP heads and for output. */
 static bool block_find(struct tcp_pump *pump)
