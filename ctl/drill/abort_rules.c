@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * abort_rules: a sample is the visits that were heard of since the last, so that one which took
- * long to fail is not missed.
+ * abort_rules: a sample holds the results received since the last one, so slow failures count.
  */
 #include "ctl/drill/abort_rules.h"
 
@@ -69,7 +68,7 @@ static bool region_is_full(const struct sample *sample, char *ret_reason)
 	return false;
 }
 
-/* For any name, at any GTM. */
+/* Checks every steered name on every GTM. */
 static bool region_is_down(const struct sample *sample, char *ret_reason)
 {
 	const struct record *record = sample->record;
@@ -122,7 +121,7 @@ struct aborts aborts_begin(const struct record *record)
 bool aborts_sample(struct aborts *aborts, const struct record *record, int64_t now_ms,
 		   char *ret_reason)
 {
-	/* Causes before their symptoms. */
+	/* Causes are checked before their symptoms. */
 	static bool (*const conditions[ABORTS_N_CONDITIONS])(const struct sample *, char *) = {
 		region_is_down,
 		region_is_full,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * abort_rules: when a drill has to be broken off. Pure.
+ * abort_rules: the conditions that abort a drill automatically. Pure.
  */
 #pragma once
 
@@ -11,10 +11,10 @@ enum { ABORTS_SAMPLE_MS = 1000, ABORTS_N_CONDITIONS = 4 };
 struct aborts {
 	size_t first_entry; /* of the next sample */
 	double max_p99_ms;
-	unsigned held[ABORTS_N_CONDITIONS]; /* a bit for each sample, the last one lowest */
+	unsigned held[ABORTS_N_CONDITIONS]; /* a bit per sample, the newest lowest */
 };
 
-struct aborts aborts_begin(const struct record *record); /* at the end of the baseline */
-/* Every ABORTS_SAMPLE_MS. True: it is time, and `ret_reason` (RECORD_REASON_MAX) says why. */
+struct aborts aborts_begin(const struct record *record); /* call when the baseline ends */
+/* Call every ABORT_SAMPLE_MS. Returns true to abort, with `ret_reason` (RECORD_REASON_MAX). */
 bool aborts_sample(struct aborts *aborts, const struct record *record, int64_t now_ms,
 		   char *ret_reason);

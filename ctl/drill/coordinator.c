@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * coordinator: a request that cannot even be made is answered like one that has failed.
+ * coordinator: a request that cannot be started gets the same callback as one that failed.
  */
 #include "ctl/drill/coordinator.h"
 
@@ -9,7 +9,7 @@
 enum {
 	MAX_OUT = 24,
 	QUEUE_MS = 20,
-	OWN_TIMEOUT_MS = 3000, /* of our GTM: two tries fit into a lease */
+	OWN_TIMEOUT_MS = 3000, /* for the coordinating GTM: a lease allows two attempts */
 };
 
 int64_t conductor_now_ms(const struct conductor *conductor)

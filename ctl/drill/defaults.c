@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * defaults: a value in the file or on the command line always wins over a discovered one.
+ * defaults: a value in the file or on the command line always overrides a discovered one.
  */
 #include "ctl/drill/defaults.h"
 
@@ -40,7 +40,7 @@ static char *keep(struct search *search, const char *text)
 	return kept ? memcpy(kept, text, strlen(text) + 1) : NULL;
 }
 
-/* NULL if the member does not answer. */
+/* Returns NULL if the member does not answer. */
 static json_t *ask_settings(struct ctl *ctl, const char *member, const char *key, const char *value,
 			    struct ask_answer *ret_answer)
 {
@@ -70,8 +70,6 @@ static bool is_target_region(const struct drill *drill, const json_t *region)
 {
 	return span_eq(span_str(drill->target.region), span_str(string_at(region, "region")));
 }
-
-/* ---- the target ---- */
 
 static void set_target(struct search *search, const char *name, bool is_member)
 {
@@ -160,8 +158,6 @@ static int fill_target(struct search *search)
 	return status;
 }
 
-/* ---- the clients ---- */
-
 /* Prefers an edge of the target region. */
 static json_t *ask_an_edge(const struct search *search)
 {
@@ -211,7 +207,7 @@ static bool is_target_member(const struct drill *drill, const char *name)
 	return false;
 }
 
-/* Adds the GTMs that are targets, or those that are not. One place stays free for the latter. */
+/* Adds the GTMs that are targets, or the others. One slot is reserved for the others. */
 static void add_resolvers(struct search *search, bool are_targets)
 {
 	json_t *gtms = json_object_get(search->settings, "gtms");
@@ -232,7 +228,7 @@ static void add_resolvers(struct search *search, bool are_targets)
 	}
 }
 
-/* A target comes first, or no client would notice its loss. */
+/* A targeted GTM comes first, because otherwise no client would notice its failure. */
 static int fill_resolvers(struct search *search)
 {
 	struct drill_clients *clients = &search->drill->clients;

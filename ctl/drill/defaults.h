@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * defaults: fills in what a drill file leaves to the cluster: the target, the URL, the resolvers
- * and the observers. It changes nothing in the cluster, and blocks.
+ * defaults: discovers the target, URL, resolvers and observers that a drill file omits. It blocks,
+ * and changes nothing in the cluster.
  */
 #pragma once
 
@@ -9,13 +9,13 @@
 #include "ctl/drill/json_read.h"
 
 struct discovery {
-	struct conf *conf;   /* holds the drill and what is added to it */
+	struct conf *conf;   /* owns the drill and the discovered values */
 	struct drill *drill; /* has passed drill_check() */
-	const char *gtm;     /* the conductor's */
-	const char *target;  /* from --target; NULL: not given */
+	const char *gtm;     /* the coordinating GTM */
+	const char *target;  /* from --target, or NULL */
 };
 
-/* *ret_settings is the GTM's /drill/settings, with that of one edge as "edge". It is owned by the
- * caller, and NULL if the GTM is too old for that page and the drill does not need it. Returns enum
- * command_exit; errors are printed. */
+/* The caller owns *ret_settings: the GTM's /drill/settings, with one edge's as "edge". It is NULL
+ * if the GTM lacks that route and the drill needs none. Returns enum command_exit; prints errors.
+ */
 int discover(struct ctl *ctl, const struct discovery *discovery, json_t **ret_settings);

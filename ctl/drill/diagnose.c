@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * diagnose: a text has two halves: how far the measure is from its limit, and what held it up.
+ * diagnose: an explanation states how far the measure is from its limit, and then the cause.
  */
 #include "ctl/drill/diagnose.h"
 
@@ -92,7 +92,7 @@ static void explain_latency(struct buf *out, const struct record *record)
 		   words_ms(record_tally(record, record_baseline(record)).p99_ms).text);
 }
 
-/* The first GTM that still gives this region fewer clients than before the fault. */
+/* Names the first GTM that still gives this region fewer clients than before the fault. */
 static void explain_admitted(struct buf *out, const struct record *record, const char *region)
 {
 	const char *gtm;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drill_file: keys that belong to another fault are errors: their owner expects what would not
- * happen.
+ * drill_file: a key for another fault kind is an error, because it would have no effect.
  */
 #include "ctl/drill/drill_file.h"
 
@@ -237,7 +236,7 @@ static const char *join_resolvers(struct conf *conf, const struct addr *resolver
 	return list.len ? keep(conf, resolvers, buf_span(&list)) : NULL;
 }
 
-/* What the scripts of all observers have in common. */
+/* Returns the script settings that all observers share. */
 static struct script check_clients(struct conf *conf, struct drill_clients *clients)
 {
 	struct script_place place;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drill_file: a drill as its owner has written it. docs/reference/drill.md is printed from its
- * tables.
+ * drill_file: parses and validates a drill file. Its tables generate docs/reference/drill.md.
  */
 #pragma once
 
@@ -24,8 +23,8 @@ enum drill_kind {
 };
 enum drill_pick { DRILL_PICK_NONE, DRILL_PICK_REGION, DRILL_PICK_GTM };
 
-/* Shares are in percent. What each field means stands in drill_file_keys.c. A key that may be
- * `auto` is kept as text, beside the number that is parsed or derived from it. */
+/* Shares are in percent; drill_file_keys.c describes each field. A key that may be `auto` is stored
+ * as text, beside the parsed or derived number. */
 struct drill {
 	const char *name, *owner, *hypothesis;
 	struct drill_target {
@@ -91,21 +90,22 @@ struct drill {
 	} * observers;
 	size_t n_observers;
 	uint32_t other_clients_pct; /* derived: the share that is known to use other regions */
-	char target_text[DRILL_TEXT_MAX]; /* derived: for people */
+	char target_text[DRILL_TEXT_MAX]; /* derived: for display */
 };
 extern const struct conf_section drill_section;
 const char *drill_kind_word(const struct drill *drill);
 const char *drill_direction_word(const struct drill *drill);
 
-/* What no table can check, as errors of `conf`; and all that is derived. What is left to the
- * cluster stays empty; call it again when that has been filled in (defaults.h). */
+/* Adds cross-key errors to `conf`, and sets the derived fields. Values to be discovered from the
+ * cluster stay empty; call it again once they are filled in (defaults.h). */
 void drill_check(struct conf *conf, struct drill *drill);
 
-/* As the members' pages want them (docs/internals/drills.md): "fault=…&…", and "&region=…". */
+/* Append "fault=…&…" and "&region=…" to an admin query (docs/internals/drills.md). */
 void drill_add_fault_query(const struct drill *drill, struct buf *out);
 void drill_add_target_query(const struct drill *drill, struct buf *out);
 bool drill_hits_origins(const struct drill *drill);
-bool drill_is_gradual(const struct drill *drill); /* else it is all or nothing at one member */
+/* false: the fault is either on or off at a member */
+bool drill_is_gradual(const struct drill *drill);
 
 static inline bool drill_is_auto(const char *text)
 {
@@ -118,7 +118,7 @@ static inline int64_t drill_fault_ms(const struct drill *drill)
 	return drill->ramp_ms + drill->duration_ms;
 }
 
-/* The latest of the objectives that count from the start of the fault. */
+/* Returns the latest objective that is measured from the start of the fault. */
 static inline int64_t drill_failover_ms(const struct drill *drill)
 {
 	const int64_t steering_ms = MAX(drill->objectives.decided_ms, drill->objectives.moved_ms);

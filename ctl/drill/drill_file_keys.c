@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drill_file_keys: the keys of a drill's file.
+ * drill_file_keys: the keys, defaults and help texts of a drill file.
  */
 #include "ctl/drill/drill_file.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * evaluate: traffic is followed client by client, since each keeps its own answer. So its stamps
- * need no window to average over; they are late by a second at most, the time between two visits.
+ * evaluate: traffic is tracked per client, because each caches its own DNS answer. Stamps thus need
+ * no averaging window, and are late by at most the 1 s between two requests.
  */
 #include "ctl/drill/evaluate.h"
 
@@ -16,7 +16,7 @@ enum {
 	MAX_CLIENTS = DRILL_MAX_OBSERVERS * SCRIPT_MAX_CLIENTS,
 	BASELINE_MAX_FAILED_PCT = 10,
 	STEADY_PCT = 5,
-	IN_THE_POST_MS = 2000, /* from the end of one visit until the next is heard of */
+	IN_THE_POST_MS = 2000, /* from the end of one request until the next is reported */
 };
 
 bool judge_baseline(struct record *record)
@@ -49,7 +49,7 @@ bool judge_baseline(struct record *record)
 	return false;
 }
 
-/* NULL: it has had all of it. Who has really died remembers nothing. */
+/* Returns NULL if the fault ran in full. A process that was really killed has no history. */
 static const char *why_spared(const struct drill *drill, const char *id, const json_t *last)
 {
 	if (strcmp(string_at(last, "id"), id) != 0)
@@ -76,7 +76,7 @@ static size_t client_of(const struct entry *entry)
 	return (size_t)entry->observer * SCRIPT_MAX_CLIENTS + entry->client;
 }
 
-/* Of each client's last visit then, or of the last one that was served. */
+/* Counts each client's last request in the window, or its last successful one. */
 static struct tally last_visits(const struct record *record, struct window window, bool only_served)
 {
 	bool is_counted[MAX_CLIENTS] = { false };
@@ -116,13 +116,12 @@ bool judge_is_steady(const struct record *record, int64_t now_ms)
 	       sights_are_as_before(record);
 }
 
-/* One client during the fault. */
 struct way {
 	bool was_at_target;
 	int64_t last_at_target_ms, moved_ms;
 };
 
-/* A client has moved with its first visit elsewhere after which it does not come back. */
+/* A client has moved at its first request elsewhere after which it does not return. */
 static void follow_clients(const struct record *record, struct way *ways)
 {
 	const struct window fault = record_fault(record);
@@ -197,9 +196,7 @@ double judge_outage_ms(const struct record *record)
 	return record_tally(record, since).n_failed / visits_per_ms;
 }
 
-/* ---- objectives ----------------------------------------------------------------------------- */
-
-/* NAN, which meets no objective, if either has not come. */
+/* Returns NAN, which meets no objective, if either stamp is unset. */
 static double between_ms(const struct record *record, enum stamp from, enum stamp to)
 {
 	const int64_t *at_ms = record->stamps_ms;
@@ -208,7 +205,7 @@ static double between_ms(const struct record *record, enum stamp from, enum stam
 								: (double)(at_ms[to] - at_ms[from]);
 }
 
-/* json_real() makes nothing of NAN. */
+/* json_real() returns NULL for NAN. */
 static json_t *measures_json(const struct record *record)
 {
 	const struct tally tally = record_tally(record, record_fault(record));

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gtm_status: a GTM swaps its table of answers in the turn in which it decides, so a sight tells of
- * both.
+ * gtm_status: a GTM decides and swaps its answers in one loop iteration, so a status shows both.
  */
 #include "ctl/drill/gtm_status.h"
 
 enum { MAX_EVENTS = 1000, TOLERANCE_PCT = 5 };
 
-/* From one sight of a GTM to the next. */
+/* The transition between two statuses of one GTM. */
 struct step {
 	struct record *record;
 	const char *gtm;
@@ -20,7 +19,7 @@ const json_t *sights_region(const json_t *sights, const char *gtm, const char *r
 	return json_object_get(json_object_get(json_object_get(sights, gtm), "regions"), region);
 }
 
-/* Takes `text`. */
+/* Takes ownership of `text`. */
 static void add_event(const struct step *step, const char *subject, json_t *text, const char *why)
 {
 	CLEANUP(json_drop)
@@ -31,7 +30,7 @@ static void add_event(const struct step *step, const char *subject, json_t *text
 		json_array_append(step->record->events, event);
 }
 
-/* What is decided is confirmed, and what is confirmed was noticed, be it between two sights. */
+/* Also sets the earlier stamps, because several stages may pass between two polls. */
 static void reach(const struct step *step, enum stamp last)
 {
 	for (enum stamp stamp = STAMP_EVIDENCE; step->is_in_fault && stamp <= last; stamp++)
@@ -106,7 +105,7 @@ static void stamp_target(const struct step *step, const json_t *old, const json_
 		reach(step, number_at(now, "eyes_failing") > number_at(now, "eyes") / 2
 				    ? STAMP_QUORUM
 				    : STAMP_EVIDENCE);
-	/* Where a whole region is the target, to lose one edge of it decides nothing yet. */
+	/* If the target is a whole region, the loss of one edge is not yet a decision. */
 	if (has_fallen(old, now, "admits_pct") ||
 	    (!step->record->drill->target.region && has_fallen(old, now, "edges")))
 		decide(step);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * json_read: as many digits as a drill can vouch for.
+ * json_read: numbers show only as many digits as a drill can measure.
  */
 #include "ctl/drill/json_read.h"
 

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * json_read: reading the JSON of plans and reports, of whatever shape it is, and its numbers for
- * people.
+ * json_read: reads plan and report JSON of any shape, and formats its numbers for display.
  */
 #pragma once
 
 #include "ctl/lib/command.h"
 
-/* Declares `item`. What is no array has none. */
+/* Declares `item`. A value that is not an array has no items. */
 /* NOLINTBEGIN(bugprone-macro-parentheses): a name that is declared */
 #define JSON_EACH(item, array)                                                                     \
 	for (size_t item##_i = 0, item##_on = 1; item##_on; item##_on = 0)                         \
@@ -26,19 +25,19 @@ static inline double real_at(const json_t *object, const char *key)
 	return json_number_value(json_object_get(object, key));
 }
 
-/* In the member's own words, without the door that it was asked through. */
+/* Returns the member's own error text, without the admin address. */
 static inline const char *refusal_of(const struct ask_answer *answer)
 {
 	return json_object_get(answer->json, "error") ? string_at(answer->json, "error")
 						      : answer->error;
 }
 
-/* By value, to stand among printf's arguments: words_ms(1200).text. */
+/* Returned by value, for use as a printf argument: human_ms(1200).text. */
 struct words {
 	char text[48];
 };
 struct words words_ms(double ms);           /* "4.2 ms", "310 ms", "1.2 s", "43.2 min" */
-struct words words_pct(double pct);         /* "97.33%", "0.0041%"; "100%" only if it is */
+struct words words_pct(double pct);         /* "97.33%", "0.0041%"; "100%" only if exact */
 struct words words_date(long long wall_ms); /* "2026-12-25 10:22:12 UTC" */
-/* The number at a key, in the unit that the key ends with (_ms, _pct); "-" when there is none. */
+/* Formats the number at `key` in the unit of its suffix (_ms, _pct), or "-" if it is missing. */
 struct words words_at(const json_t *object, const char *key);

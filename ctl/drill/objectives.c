@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * objectives: each derived time is a sum of named parts, and each part is an upper bound. A healthy
- * cluster therefore meets a derived objective with time to spare.
+ * objectives: a derived time is a sum of upper bounds, so a healthy cluster meets it easily.
  */
 #include "ctl/drill/objectives.h"
 
@@ -47,7 +46,7 @@ static int64_t derive_sum(json_t *derived, const char *measure, json_t *parts)
 	return sum_ms;
 }
 
-/* Until the GTMs know that the fault has begun, or that it has ended. */
+/* Adds the time until the GTMs detect the start or the end of the fault. */
 static void add_detection(json_t *parts, const struct drill *drill, const json_t *settings,
 			  bool has_ended)
 {
@@ -99,7 +98,7 @@ static bool goes_down(const json_t *plan, const char *name)
 	return false;
 }
 
-/* Of the regions that the fault takes down, the one that returns last. NULL: there is none. */
+/* Returns the last to recover of the regions that the fault takes down, or NULL. */
 static const json_t *slowest_region(const json_t *plan)
 {
 	const json_t *slowest = NULL;
@@ -113,7 +112,7 @@ static const json_t *slowest_region(const json_t *plan)
 	return slowest;
 }
 
-/* Until the GTMs give the target all of its clients again. */
+/* Adds the time until the GTMs give the target all of its clients again. */
 static void add_return(json_t *parts, const struct drill *drill, const json_t *plan)
 {
 	const json_t *errors = json_object_get(json_object_get(plan, "settings"), "error_return");
@@ -121,7 +120,7 @@ static void add_return(json_t *parts, const struct drill *drill, const json_t *p
 	const int kind = drill->fault.kind;
 
 	if (kind == DRILL_ORIGIN_ERRORS || kind == DRILL_ORIGIN_HANG) {
-		/* A return that is tried during the fault fails, and makes the next wait longer. */
+		/* A failback attempt during the fault fails, and lengthens the next hold. */
 		const bool is_retried = drill_fault_ms(drill) > number_at(errors, "hold_ms");
 
 		add_setting(parts, "errors.hold", errors,
@@ -129,8 +128,7 @@ static void add_return(json_t *parts, const struct drill *drill, const json_t *p
 		add_setting(parts, "return steps", errors, "steps_ms");
 		return;
 	}
-	if (kind ==
-	    DRILL_PORT_BLACKHOLE) /* addresses have a penalty of their own, of the same size */
+	if (kind == DRILL_PORT_BLACKHOLE) /* addresses have a separate, equal penalty */
 		add_setting(parts, "flap penalty of the addresses", region, "flap_penalty_ms");
 	add_setting(parts, "failback_delay", region, "return_after_ms");
 	add_setting(parts, "flap penalty", region, "flap_penalty_ms");

@@ -14,7 +14,6 @@
  */
 void objectives_derive(struct drill *drill, json_t *plan);
 
-/* [{"measure", "text", "wanted", "derived"}], where "derived" is false for a stated limit. If the
- * settings give a value, a row also has "derived_value", "parts" and, as text, "derivation". Owned
- * by the caller. */
+/* The caller owns the result: [{"measure", "text", "wanted", "derived"}]. If the settings give a
+ * value, a row also has "derived_value", "parts" and the text "derivation". */
 json_t *objectives_list(const struct drill *drill, const json_t *plan);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * observers: who does not answer is asked again; that we are blind then is for abort_rules.c to
- * find.
+ * observers: a failed poll is retried; abort_rules.c detects a lasting lack of data.
  */
 #include "ctl/drill/observers.h"
 
@@ -31,7 +30,7 @@ static void eye_ask(struct eye *eye, talk_fn fn, const char *method)
 		 observer_of(eye)->name);
 }
 
-/* The answer that was quickest on its way says best how the two clocks stand. */
+/* The response with the shortest transit time gives the best estimate of the clock offset. */
 static void take_visits(struct eye *eye, const json_t *answer)
 {
 	const int64_t clock_ms = (uint32_t)number_at(answer, "clock_ms");

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * plan: each check says what it has found, also when that is fine.
+ * plan: a check reports its finding even when it passes.
  */
 #include "ctl/drill/plan.h"
 
@@ -88,7 +88,7 @@ static void check_schedule(json_t *plan, const struct drill_schedule *schedule, 
 	    is_ok ? "within" : "outside");
 }
 
-/* Of {member: why}. */
+/* Passes if the {member: reason} object at `key` is empty. */
 static void check_nobody(json_t *plan, const char *check, const char *key, const char *all_well)
 {
 	json_t *members = json_object_get(plan, key), *why;
@@ -123,7 +123,7 @@ static void check_fresh(json_t *plan)
 	say(plan, "fresh", true, "all regions that are up have current health data");
 }
 
-/* The dry run has each region as it is now, and would count on one that is on its way out. */
+/* The dry run uses each region's current state, so it would rely on one that is draining. */
 static void check_drains(json_t *plan)
 {
 	JSON_EACH (order, json_object_get(plan, "overrides")) {
@@ -139,7 +139,7 @@ static void check_drains(json_t *plan)
 	say(plan, "drains", true, "no region is being drained");
 }
 
-/* A region that is still coming back would spoil the baseline, and could not take the load. */
+/* A region that is still recovering would distort the baseline, and could not take the load. */
 static void check_recovering(json_t *plan)
 {
 	const json_t *recovering = json_object_get(plan, "recovering");
@@ -153,7 +153,7 @@ static void check_recovering(json_t *plan)
 		say(plan, "recovered", true, "no region is in slow start or waiting to return");
 }
 
-/* The end of the fault would meet an objective that lies beyond it. */
+/* The end of the fault would trivially meet an objective that is due later. */
 static void check_duration(json_t *plan, const struct drill *drill)
 {
 	const int64_t longest_ms = drill_failover_ms(drill);

@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * precheck: what the conductor's GTM does not answer is an error; what another member does not, a
- * finding.
+ * precheck: no response from the coordinating GTM is an error; from another member, a finding.
  */
 #include "ctl/drill/precheck.h"
 
 #include "ctl/drill/defaults.h"
 #include "ctl/drill/objectives.h"
 
-enum { MAX_REFUSALS = 8 }; /* each may take a timeout, and more tell nothing new */
+enum { MAX_REFUSALS = 8 }; /* each may cost a timeout, and more add no information */
 
-/* NULL: why not stands in `findings`, by the member's name. */
+/* On failure, returns NULL and stores the reason in `findings` under the member's name. */
 static json_t *ask_member(struct ctl *ctl, const struct ask *ask, json_t *findings)
 {
 	struct ask_answer answer;

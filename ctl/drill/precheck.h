@@ -1,20 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * precheck: asks the cluster all that a plan is made of (plan.h). It changes nothing, and blocks.
+ * precheck: queries the cluster for a drill's plan (plan.h). It blocks, and changes nothing.
  */
 #pragma once
 
 #include "ctl/drill/plan.h"
 
 struct survey {
-	json_t *plan;      /* with its checks */
-	json_t *addresses; /* as a record wants them */
-	bool is_clear;     /* the drill may begin */
+	json_t *plan;
+	json_t *addresses; /* as in struct record */
+	bool is_clear;     /* the drill may start */
 };
 
-/* Completes the drill, which lives in `conf`, with what it leaves to the cluster. `target` replaces
- * the file's; it may be NULL. Returns enum command_exit; what fails is said. To be ended either
- * way. */
+/* Completes the drill, which `conf` owns, with discovered values. A non-NULL `target` overrides the
+ * file's. Returns enum command_exit; prints errors. Call precheck_fini() in either case. */
 int survey_take(struct ctl *ctl, struct conf *conf, struct drill *drill, const char *target,
 		struct survey *survey);
 void survey_fini(struct survey *survey);

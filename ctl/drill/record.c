@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * record: every visit is kept, so that all percentiles are exact: 20 bytes each, 58 MB an hour at
- * most.
+ * record: every request is stored, for exact percentiles: 20 bytes each, at most 58 MB per hour.
  */
 #include "ctl/drill/record.h"
 
@@ -118,7 +117,7 @@ void record_visit(struct record *record, size_t observer, const struct visit *vi
 		entry.fate = FATE_WRONG_REGION;
 	if (entry.fate != FATE_SERVED)
 		count_error(record, &entry, visit);
-	/* What was under way when the fault came, and has failed, is not the baseline's. */
+	/* A failed request that was in flight at injection counts toward the fault. */
 	const int64_t injected_ms = record->stamps_ms[STAMP_INJECTED];
 	if (entry.fate != FATE_SERVED && entry.at_ms + (int64_t)entry.took_us / 1000 >= injected_ms)
 		entry.at_ms = (int32_t)MAX(entry.at_ms, injected_ms);

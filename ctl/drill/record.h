@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * record: all that is seen during one drill. Times are milliseconds since its clients were started,
- * by the conductor's clock. Pure.
+ * record: all measurements of one drill. Times are in milliseconds since the synthetic clients
+ * started, on the coordinator's clock. Pure.
  */
 #pragma once
 
@@ -16,10 +16,10 @@ enum stamp {
 };
 #define NEVER_MS INT64_MAX
 
-/* Regions are numbered as in the plan. An address that no region has is elsewhere. */
+/* Regions are numbered as in the plan. An address in no region counts as REGION_ELSEWHERE. */
 enum { REGION_ELSEWHERE = UINT8_MAX, RECORD_REASON_MAX = 640 };
 
-/* A visit, in few bytes. */
+/* A synthetic request in compact form. */
 struct entry {
 	int32_t at_ms;
 	uint32_t took_us;
@@ -31,40 +31,40 @@ struct record {
 	const struct drill *drill;
 	json_t *plan;
 	const json_t *addresses; /* {ip: {"region", "member"}} */
-	struct entry *entries;   /* as they were heard of */
-	uint32_t *scratch;       /* as long, to sort in */
+	struct entry *entries;   /* in order of receipt */
+	uint32_t *scratch;       /* sort buffer of the same length */
 	size_t n_entries, max_entries;
 	int64_t heard_ms[DRILL_MAX_OBSERVERS];
-	json_t *errors; /* {text: how often}, the first few kinds */
+	json_t *errors; /* {text: count} for the first 16 texts */
 
 	/* Written by gtm_status.c. */
-	json_t *sights, *sights_before; /* {GTM: its last sight}; … before the fault */
-	json_t *decided;                /* {GTM: when} */
+	json_t *sights, *sights_before; /* {GTM: its last status}, now and before the fault */
+	json_t *decided;                /* {GTM: time} */
 	json_t *events;                 /* [{"at_ms", "gtm", "subject", "text", "why"}] */
-	json_t *loads;                  /* for each second: [requests a second, by region] */
-	int64_t sight_ms;               /* when the conductor's GTM was last heard */
+	json_t *loads;                  /* per second: [requests per second, by region] */
+	int64_t sight_ms;               /* time of the coordinating GTM's last status */
 
 	int64_t stamps_ms[N_STAMPS]; /* or NEVER_MS */
 	int64_t end_ms;
-	char aborted[RECORD_REASON_MAX];      /* why; "": it was not */
-	char inconclusive[RECORD_REASON_MAX]; /* likewise */
+	char aborted[RECORD_REASON_MAX];      /* the reason, or "" */
+	char inconclusive[RECORD_REASON_MAX]; /* the reason, or "" */
 };
 
-/* All three are borrowed for as long. */
+/* The arguments are borrowed until record_fini(). */
 void record_init(struct record *record, const struct drill *drill, json_t *plan,
 		 const json_t *addresses);
 void record_fini(struct record *record);
 size_t record_n_regions(const struct record *record);
 const char *record_region_name(const struct record *record, size_t region);
 
-/* `visit->at` counts from the drill's beginning. Without memory the observer is not heard. */
+/* `req->at` is relative to the drill's start. Without memory, the request is dropped. */
 void record_visit(struct record *record, size_t observer, const struct visit *visit,
 		  int64_t now_ms);
-void record_stamp(struct record *record, enum stamp stamp, int64_t at_ms); /* the earliest stays */
+void record_stamp(struct record *record, enum stamp stamp, int64_t at_ms); /* keeps the earliest */
 
 struct window {
-	int64_t from_ms, until_ms;             /* visits that were due then */
-	size_t first_entry;                    /* and were not heard of before this one */
+	int64_t from_ms, until_ms;             /* selects requests by their due time */
+	size_t first_entry;                    /* skips entries before this index */
 	const struct drill_observer *observer; /* NULL: all */
 };
 struct window record_baseline(const struct record *record);
@@ -73,13 +73,13 @@ struct window record_fault(const struct record *record);
 struct tally {
 	uint32_t n_visits, n_failed, n_at_target;
 	uint32_t by_fate[N_FATES];
-	uint32_t by_region[REGION_ELSEWHERE + 1]; /* of those served, as are the times */
+	uint32_t by_region[REGION_ELSEWHERE + 1]; /* served requests only, like the percentiles */
 	double p50_ms, p99_ms;
 };
 struct tally record_tally(const struct record *record, struct window window);
-double tally_pct(const struct tally *tally, uint32_t n); /* of its visits; 0 without any */
+double tally_pct(const struct tally *tally, uint32_t n); /* of all requests; 0 if none */
 
-/* By nearest rank, among n > 0 that are sorted. */
+/* Uses the nearest-rank method on n > 0 sorted values. */
 static inline size_t percentile_index(size_t n, size_t pct)
 {
 	return (n * pct - 1) / 100;

@@ -10,7 +10,7 @@ enum {
 	WIDTH = 960,
 	LEFT = 44,
 	RIGHT = 948,
-	MARGIN = 24, /* for the phases above, and the times below */
+	MARGIN = 24, /* for the phase labels and the time axis */
 	PLOT_HEIGHT = 150,
 	STRIP_HEIGHT = 26,
 	ROW_HEIGHT = 23,
@@ -66,7 +66,7 @@ static double y_of(const struct frame *frame, double value)
 	return frame->bottom - (frame->bottom - frame->top) * value / frame->max;
 }
 
-/* The next of 1, 2, 5, 10, 20, … */
+/* Rounds up to the next of 1, 2, 5, 10, 20, … */
 static double round_up(double value)
 {
 	const double power = pow(10, floor(log10(MAX(value, 1)))), digit = value / power;
@@ -149,7 +149,7 @@ static const json_t *values_of(const json_t *list, size_t series)
 	return json_object_get(json_array_get(list, series), "values");
 }
 
-/* The sum of the series from `first` to before `end`, at one step. */
+/* Sums the series in [first, end) at one step. */
 static double sum_of(const json_t *list, size_t first, size_t end, size_t step)
 {
 	double sum = 0;
@@ -168,7 +168,7 @@ static double peak_of(const json_t *list, size_t first, size_t end)
 	return peak;
 }
 
-/* "<TAG class='COLOUR", to be continued. */
+/* Writes the unterminated "<TAG class='COLOUR". */
 static void open_coloured(struct buf *out, const char *tag, const json_t *list, size_t series)
 {
 	if (strcmp(string_at(json_array_get(list, series), "name"), "failed") == 0)
@@ -248,7 +248,7 @@ void chart_series(struct buf *out, const json_t *report, const json_t *list, enu
 	buf_add_str(out, "</svg></div>\n");
 }
 
-/* A stem from the fault's beginning, or from its end; the words on the side that has room. */
+/* Draws a line from the fault's start or end, with the label on the side that has space. */
 static void draw_stamp(const struct frame *frame, const json_t *stamp, double y)
 {
 	const double at_ms = real_at(stamp, "at_ms"), x = x_of(frame, at_ms);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * report_html: the verdict first, then what users saw, then why. All that a report says goes
- * through markup().
+ * report_html: all report text is escaped by markup_printf(). A report may come from a file, so
+ * none of its numbers bounds a loop. Charts are SVG, coloured by classes of report_html.css.
  */
 #include "ctl/drill/report_html.h"
 
@@ -64,7 +64,7 @@ static void write_measures(struct buf *out, const json_t *report)
 	buf_add_str(out, "</ul>\n");
 }
 
-/* Of an objective or a pre-check; the row stays open. */
+/* Starts the table row of an objective or a pre-check, and leaves it open. */
 static void write_tick(struct buf *out, const json_t *row)
 {
 	buf_add_str(out, flag_at(row, "ok") ? "<tr><td class='tick pass' title=met>&check;"
@@ -109,7 +109,7 @@ static void write_budget(struct buf *out, const json_t *budget)
 	       words_at(budget, "allowed_ms").text, words_at(budget, "period_ms").text);
 }
 
-/* The section stays open. */
+/* Leaves the section open. */
 static void write_chart(struct buf *out, const json_t *report, const char *key,
 			enum chart_form form, const char *title, const char *note)
 {
@@ -176,7 +176,7 @@ static bool says_alike(const json_t *a, const json_t *b, const char *key)
 	return strcmp(string_at(a, key), string_at(b, key)) == 0;
 }
 
-/* Another GTM has come to the same, at about the same time. */
+/* Returns true if another GTM reported the same event within 2 s. */
 static bool is_echo(const json_t *event, const json_t *later)
 {
 	return real_at(later, "at_ms") - real_at(event, "at_ms") < 2e3 &&

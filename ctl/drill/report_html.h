@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * report_html: a report as one HTML file, without a script and without a request to anybody. Pure.
+ * report_html: renders a report as one HTML file, without scripts or external requests. Pure.
  */
 #pragma once
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * report_json: a series is {"name", "values"}, with a value for each step; the fault begins between
- * two.
+ * report_json: a series is {"name", "values"}, one value per step. The fault starts on a step.
  */
 #include "ctl/drill/report_json.h"
 
@@ -13,7 +12,7 @@ struct steps {
 	const struct record *record;
 	int64_t zero_ms, from_ms, step_ms;
 	size_t n;
-	struct tally *tallies; /* one for each, of the observer last asked for */
+	struct tally *tallies; /* one per step, for the last selected observer */
 };
 
 static void steps_tally(const struct steps *steps, const struct drill_observer *observer)
@@ -27,7 +26,7 @@ static void steps_tally(const struct steps *steps, const struct drill_observer *
 	}
 }
 
-/* Returns its values, to be filled. */
+/* Returns the new series' empty array of values. */
 static json_t *add_series(json_t *list, const char *name)
 {
 	json_t *series = json_pack("{s:s, s:[]}", "name", name, "values");
@@ -172,7 +171,7 @@ static json_t *observers_json(const struct steps *steps)
 	return list;
 }
 
-/* In the order of time. */
+/* Sorted by time. */
 static json_t *timeline_json(const struct record *record, int64_t zero_ms)
 {
 	static const struct {
@@ -256,7 +255,7 @@ json_t *report_of(const struct record *record, const char *id, int64_t began_wal
 	if (!tallies || json_object_update_new(report, drill_json(record->drill)) < 0 ||
 	    json_object_update_new(report, judge_verdict(record)) < 0)
 		return NULL;
-	/* Whole steps alone, and not the last second, of which not all visits are heard. */
+	/* Omits partial steps, and the last second, whose results are incomplete. */
 	steps.from_ms = steps.zero_ms % steps.step_ms;
 	steps.n = MAX(record->end_ms - MS_PER_S - steps.from_ms, 0) / steps.step_ms;
 	json_t *seen = json_pack(

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * report_json: a record as JSON (docs/internals/drills.md has its keys). Page and terminal are
- * made of that alone. Its times count from the fault. Pure.
+ * report_json: builds the JSON report (docs/internals/drills.md), the only input of the HTML and
+ * text reports. Its times are relative to the start of the fault. Pure.
  */
 #pragma once
 
@@ -9,9 +9,9 @@
 
 enum { REPORT_VERSION = 1, REPORT_MAX_BYTES = 16 * 1024 * 1024 };
 
-/* Of a record that has ended and has all its stamps. NULL: no memory. */
+/* The record must be finished and have all its stamps. Returns NULL without memory. */
 json_t *report_of(const struct record *record, const char *id, int64_t began_wall_ms);
-/* What later runs are compared with. */
+/* Returns the fields that later runs are compared with. */
 json_t *report_summary(const json_t *report);
-/* As json_into(), without the digits that only binary fractions have, and with a line's end. */
+/* Like json_into(), but rounds reals to 9 digits and appends a newline. */
 void report_add_json(struct buf *out, const json_t *report);

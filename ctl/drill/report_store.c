@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * report_store: what else lies in the folder is passed over.
+ * report_store: other files in the directory are ignored.
  */
 #include "ctl/drill/report_store.h"
 

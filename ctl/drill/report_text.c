@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * report_text: what is not well stands in capitals.
+ * report_text: bad states are printed in capitals.
  */
 #include "ctl/drill/report_text.h"
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * report_text: plans, reports and leases for a terminal. Any JSON is safe. Pure.
+ * report_text: prints plans, reports and leases for a terminal. Any JSON is safe. Pure.
  */
 #pragma once
 
 #include "core/base/json.h"
 
-/* One line, with what is not printable as '?'. */
+/* Appends one line, with '?' for unprintable characters. */
 __attribute__((format(printf, 2, 3))) void drill_line(struct buf *out, const char *fmt, ...);
 
 /* Errors: -ENOMEM. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * run: the phases are plain functions, one after the other; each turns the loop while it waits.
+ * run: the phases are sequential functions; each runs the event loop while it waits.
  */
 #include "ctl/drill/run.h"
 
@@ -15,16 +15,16 @@
 enum {
 	TURN_MS = 20,
 	RENEW_MS = 1000,
-	LAPSED_MS = 10000, /* without a renewal for so long, no member has a fault any more */
+	LAPSED_MS = 10000, /* after this long without a renewal, all faults have expired */
 	BACK_PAUSE_MS = 250,
-	BACK_WAIT_MS = 15000, /* for the targets' word, at least */
+	BACK_WAIT_MS = 15000, /* minimum wait for the targets' confirmation */
 	FAREWELL_MS = 3000,
 	SPARE_MS = 60000,
 };
 
 struct run {
 	struct conductor conductor;
-	struct record *record; /* the conductor's */
+	struct record *record; /* the coordinator's */
 	struct ctl *ctl;
 	struct eyes eyes;
 	struct talk lease;
@@ -32,8 +32,7 @@ struct run {
 	struct talk *targets;
 	size_t n_targets;
 	size_t n_events_told;
-	bool is_cut_short; /* somebody wants it over, or the lease is gone: recovery is not watched
-			    */
+	bool is_cut_short; /* interrupted, or the lease is lost: recovery is not verified */
 };
 
 static volatile sig_atomic_t caught_signal;
@@ -43,7 +42,7 @@ static void on_signal(int number)
 	caught_signal = number;
 }
 
-/* A second Ctrl-C ends the process. A terminal that has gone does not. */
+/* A second Ctrl-C ends the process. A second SIGHUP does not. */
 static void catch_signals(void)
 {
 	const struct sigaction once = { .sa_handler = on_signal,
@@ -104,15 +103,13 @@ static void turn(struct run *run)
 	}
 }
 
-/* False: the drill is aborted. */
+/* Returns false if the drill is aborted. */
 static bool wait_until(struct run *run, int64_t until_ms)
 {
 	while (!run->record->aborted[0] && now_ms(run) < until_ms)
 		turn(run);
 	return !run->record->aborted[0];
 }
-
-/* ---- the lease ------------------------------------------------------------------------------ */
 
 static int64_t longest_ms(const struct record *record)
 {
@@ -151,7 +148,7 @@ static void on_renewed(struct talk *talk, const struct ask_answer *answer)
 	talk_later(talk, RENEW_MS);
 }
 
-/* Members read the phase from the lease: from `restore` on they have no fault. */
+/* Publishes the phase in the lease. From `restore` on, members remove their faults. */
 static void enter(struct run *run, const char *phase, const char *subject, const char *text)
 {
 	talk_ask(&run->lease, on_renewed, "POST", "/drill?do=renew&id=%s&phase=%s",
@@ -173,8 +170,6 @@ static void release(struct run *run)
 		loop_turn(run->conductor.loop, TURN_MS);
 }
 
-/* ---- the phases ----------------------------------------------------------------------------- */
-
 static bool all_are_heard(const struct record *record)
 {
 	for (size_t i = 0; i < record->drill->n_observers; i++) {
@@ -184,7 +179,7 @@ static bool all_are_heard(const struct record *record)
 	return record->sight_ms > 0;
 }
 
-/* It counts from when all observers have begun. True: the fault may come. */
+/* The baseline starts when all observers report. Returns true if the fault may be injected. */
 static bool baseline(struct run *run)
 {
 	struct record *record = run->record;
@@ -211,7 +206,7 @@ static void on_planned_anew(struct talk *talk, const struct ask_answer *answer)
 	talk_later(talk, MS_PER_S);
 }
 
-/* A baseline may be long enough for a region to fail. A passing doubt is waited out. */
+/* A region may fail during a long baseline. A transient check failure is retried. */
 static bool is_still_clear(struct run *run)
 {
 	struct record *record = run->record;
@@ -246,7 +241,7 @@ static void inject(struct run *run)
 		struct talk *talk = &run->targets[i];
 		long long ramp_ms = drill->ramp_ms;
 
-		if (!drill_is_gradual(drill)) /* the first at once, the last at the ramp's end */
+		if (!drill_is_gradual(drill)) /* staggers the targets over the ramp */
 			ramp_ms = ramp_ms * (long long)i / (long long)MAX(run->n_targets - 1, 1);
 		talk_init(talk, &run->conductor, string_at(json_array_get(members, i), "name"));
 		talk->can_wait = true;
@@ -256,7 +251,7 @@ static void inject(struct run *run)
 	}
 }
 
-/* One whom we still wait for; NULL: none. */
+/* Returns a target with a pending request, or NULL. */
 static const char *busy_target(const struct run *run)
 {
 	for (size_t i = 0; i < run->n_targets; i++) {
@@ -299,7 +294,7 @@ static void on_asked_back(struct talk *talk, const struct ask_answer *answer)
 		judge_target(&talk->conductor->record, talk->conductor->id, answer->json);
 }
 
-/* True: all targets have said that their fault has ended. */
+/* Returns true if all targets confirmed that their fault has ended. */
 static bool restore(struct run *run)
 {
 	struct record *record = run->record;

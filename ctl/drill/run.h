@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * run: a drill from its lease to its report. It blocks, and tells on standard error how it goes.
- * SIGINT, SIGTERM and SIGHUP take the fault back; if we die instead, the lease does.
+ * run: runs a drill from its lease to its report. It blocks, and prints progress to stderr. SIGINT,
+ * SIGTERM and SIGHUP remove the fault; if the process dies, the lease's expiry does.
  */
 #pragma once
 
 #include "ctl/drill/precheck.h"
 
-/* Returns enum command_exit: COMMAND_OK if there is a report, whatever that says. */
+/* Returns enum command_exit: COMMAND_OK if a report exists, whatever its outcome. */
 int drill_run(struct ctl *ctl, const struct drill *drill, const struct survey *survey,
 	      json_t **ret_report);

@@ -10,7 +10,7 @@ extern const struct span page_index_html, page_style_css, page_main_js, page_dom
 	page_origins_js, page_panels_js, page_stream_js, page_words_js, page_land_svg,
 	page_icon_svg;
 
-/* Never written; a page's argument cannot be const. */
+/* Read-only, but a handler's argument cannot be const. CMakeLists.txt generates the symbols. */
 static struct page_file {
 	const char *path, *content_type;
 	const struct span *bytes;

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * dashboard: overviews are made in rounds, one for all who wait or watch, with a rest between that
- * grows with what the last one cost: no number of readers keeps the control thread from its work.
- * In a round an edge asks a GTM, who knows steering and all regions; without an answer it shows
- * what it knows itself, and says so.
+ * dashboard: one round builds one overview for all readers. The pause between rounds grows with the
+ * last round's CPU time, so readers cannot starve the control thread. An edge fetches the overview
+ * from a GTM; without a response it shows its own view, with a warning.
  */
 #include "daemon/dashboard/dashboard.h"
 
@@ -22,7 +21,7 @@ enum {
 	REST_PER_WORK = 20,
 	MAX_WAITING = 256,
 	MAX_BYTES = 1 << 20,
-	N_EVENTS = 50, /* of each timeline */
+	N_EVENTS = 50, /* from each timeline */
 };
 
 struct dashboard {
@@ -31,15 +30,13 @@ struct dashboard {
 	struct admin_later *waiting[MAX_WAITING];
 	size_t n_waiting;
 	struct admin_stream stream;
-	uint64_t streamed;       /* the hash of what all its readers have */
-	struct call *call;       /* to a GTM; NULL: no round is under way */
-	struct loop_timer timer; /* the next round, or the end of our patience with this one */
+	uint64_t streamed;       /* hash of the overview that all stream readers have */
+	struct call *call;       /* to a GTM; NULL: no round is in progress */
+	struct loop_timer timer; /* the next round, or this round's timeout */
 	mono_t rested_at;
 };
 
-/* ---- events ---- */
-
-/* Who has made a change, and its query, are for those who may read the audit log. */
+/* A change's author and query need permission to read the audit log. */
 static void hide_author(json_t *event)
 {
 	json_t *fields = json_object_get(event, "fields");
@@ -82,9 +79,7 @@ static void serve_events(struct admin_request *request, void *arg)
 		  json_pack("{s:s, s:o}", "member", dashboard->setup.name, "events", events));
 }
 
-/* ---- a round ---- */
-
-/* Time in which we were kept from running is no work. */
+/* Uses CPU time, so that preemption does not count as work. */
 static int64_t thread_time_us(void)
 {
 	struct timespec ts = { 0 };
@@ -102,7 +97,7 @@ static void say_text(struct admin_request *request, void *arg)
 	request->out->failed |= text->failed;
 }
 
-/* A view without a cluster is one that a successor keeps up now: readers come again, and to him. */
+/* A view without a cluster means an upgrade: readers must reconnect to the new process. */
 static void stream_text(struct dashboard *dashboard, const struct buf *text)
 {
 	uint64_t hash = hash_fixed(buf_span(text), 0);
@@ -114,7 +109,7 @@ static void stream_text(struct dashboard *dashboard, const struct buf *text)
 	dashboard->streamed = hash;
 }
 
-/* `overview` NULL: there was no memory. */
+/* `overview` is NULL if memory ran out. */
 static void round_end(struct dashboard *dashboard, json_t *overview, int64_t began_us)
 {
 	CLEANUP(json_drop) json_t *events = own_events(dashboard, 0, N_EVENTS, false);
@@ -188,8 +183,6 @@ static void round_want(struct dashboard *dashboard)
 		loop_timer_set(&dashboard->timer, dashboard->rested_at);
 }
 
-/* ---- pages ---- */
-
 static void serve_overview(struct admin_request *request, void *arg)
 {
 	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
@@ -248,7 +241,7 @@ int dashboard_new(const struct dashboard_setup *setup, struct dashboard **ret_da
 	return err_pass(r);
 }
 
-/* Who waits is answered by admin_close(). */
+/* admin_close() answers the waiting requests. */
 void dashboard_free(struct dashboard *dashboard)
 {
 	if (!dashboard)

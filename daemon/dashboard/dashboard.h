@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * dashboard: the pages that show the whole cluster at any member: /dashboard for a browser,
- * /overview, /overview/stream and /events (docs/guides/operations/dashboard.md). While nobody
- * looks, it does nothing. The control thread's.
+ * dashboard: serves /dashboard, /overview, /overview/stream and /events on any member
+ * (docs/guides/operations/dashboard.md). It is idle without readers. Control thread only.
  */
 #pragma once
 
@@ -10,20 +9,20 @@
 
 struct dashboard;
 
-/* All is borrowed until the end. */
+/* Everything is borrowed until dashboard_free(). */
 struct dashboard_setup {
 	struct loop *loop;
 	struct admin *admin;
 	struct calls *calls;
 	const char *name; /* of this member */
-	/* As in struct calls_setup. */
+	/* As in struct rpc_conf. */
 	struct cluster *const *cluster;
 	struct view *const *view;
-	/* A GTM's part of an overview, owned by the caller. NULL: we are an edge, and ask one. */
+	/* Returns a GTM's part of an overview, owned by the caller. NULL on an edge. */
 	json_t *(*decide)(void *arg);
 	void *arg;
 };
 
-/* Errors: -ENOMEM; the admin port is then to be closed. */
+/* Errors: -ENOMEM, after which the caller must close the admin port. */
 int dashboard_new(const struct dashboard_setup *setup, struct dashboard **ret_dashboard);
-void dashboard_free(struct dashboard *dashboard); /* just before admin_close(); NULL is fine */
+void dashboard_free(struct dashboard *dashboard); /* just before admin_close(); accepts NULL */

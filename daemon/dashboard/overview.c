@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * overview: edges are summed by region, a GTM's word is laid over that, and then each region is
- * judged by its sites. Regions and services are keyed by name, so that laying over is a merge.
+ * overview: sums the edges by region, overlays the GTM's part, and derives each region's state from
+ * its sites. Regions and services are keyed by name, so the overlay is a JSON merge.
  */
 #include "daemon/dashboard/overview.h"
 
@@ -27,7 +27,7 @@ static enum condition condition_of(const json_t *site)
 	return condition;
 }
 
-/* Made, if it is not there. */
+/* Creates the object if it is missing. */
 static json_t *object_at(json_t *parent, const char *key)
 {
 	if (!json_object_get(parent, key))
@@ -35,14 +35,12 @@ static json_t *object_at(json_t *parent, const char *key)
 	return json_object_get(parent, key);
 }
 
-/* ---- what the edges say ---- */
-
 struct edges_sum {
 	json_int_t n, n_live, n_draining, load_rps, capacity_rps, n_connections;
 	struct traffic traffic;
 };
 
-/* Who has said goodbye is not missed. */
+/* An edge that left gracefully does not count as missing. */
 static void edges_add(struct edges_sum *sum, const struct view_member *edge)
 {
 	sum->n += edge->state != MEMBER_LEFT;
@@ -92,13 +90,13 @@ static json_t *edges_json(const struct edges_sum *sum)
 
 struct region_sum {
 	struct edges_sum edges;
-	const struct view_member *located; /* one of its edges that has a location; NULL: none */
+	const struct view_member *located; /* any edge with a location, or NULL */
 	struct site_sum {
 		const char *service;
 		json_int_t n_live, n_serving, n_working, n_well, load_rps;
 		UT_hash_handle hh;
 	} * sites;
-	struct arena *arena; /* of the sites */
+	struct arena *arena; /* holds the sites */
 };
 
 static struct site_sum *site_find(const struct region_sum *sum, const char *service)
@@ -109,7 +107,7 @@ static struct site_sum *site_find(const struct region_sum *sum, const char *serv
 	return site;
 }
 
-/* NULL: out of memory. */
+/* Returns NULL without memory. */
 static struct site_sum *site_of(struct region_sum *sum, const char *service)
 {
 	struct site_sum *site = site_find(sum, service);
@@ -176,9 +174,7 @@ static void region_tell(json_t *overview, const char *name, const struct region_
 	}
 }
 
-/* ---- the list of a region's edges ---- */
-
-/* The worst first. */
+/* Ordered from worst to best. */
 enum edge_state {
 	EDGE_DEAD,
 	EDGE_STALE,
@@ -228,7 +224,7 @@ static int compare_rows(const void *a, const void *b)
 	return order != 0 ? order : strcmp(x->member->name, y->member->name);
 }
 
-/* How many of the sorted rows are in the region of the first. */
+/* Counts the sorted rows that are in the first row's region. */
 static size_t region_length(const struct edge_row *rows, size_t n_rows)
 {
 	size_t n = 1;
@@ -247,7 +243,7 @@ static size_t max_listed(const struct edge_row *rows, size_t n_rows)
 	return MIN((size_t)OVERVIEW_MAX_REGION_EDGES, OVERVIEW_MAX_EDGES / MAX(n_regions, 1));
 }
 
-/* The last place goes to a reachable edge if no other has one: the page asks it for the origins. */
+/* The last slot goes to a reachable edge if none is listed: the page queries it for origins. */
 static void list_edges(json_t *region, const struct edge_row *rows, size_t n_rows, size_t max)
 {
 	size_t n = MIN(n_rows, max), reachable = 0;
@@ -270,7 +266,7 @@ static void list_edges(json_t *region, const struct edge_row *rows, size_t n_row
 	json_object_set_new(region, "edges_left_out", json_integer((json_int_t)(n_rows - n)));
 }
 
-/* False: out of memory. */
+/* Returns false without memory. */
 static bool tell_members(json_t *overview, const struct view_member *members, size_t n_members)
 {
 	CLEANUP(free_drop) struct edge_row *rows = calloc(n_members + 1, sizeof(*rows));
@@ -306,8 +302,6 @@ static bool tell_members(json_t *overview, const struct view_member *members, si
 	}
 	return json_object_set_new(overview, "total", edges_json(&total)) == 0;
 }
-
-/* ---- what comes of it ---- */
 
 static json_t *region_condition(json_t *services, const char *name, const json_t *region)
 {

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * overview: the cluster at a glance, by region and by service: what the dashboard and meridianctl
- * show. Its size is bounded, whatever the number of edges. docs/reference/admin-api.md has
- * its keys. Pure.
+ * overview: the cluster's status by region and service, for the dashboard and meridianctl. Its size
+ * is bounded for any number of edges. docs/reference/admin-api.md has its keys. Pure.
  */
 #pragma once
 
 #include "cluster/model/view.h"
 #include "core/base/json.h"
 
-/* Of a region, or of a *site*: one service in one region. */
+/* The state of a region, or of a site (one service in one region). */
 enum condition {
 	CONDITION_UP,
 	CONDITION_DEGRADED,
@@ -20,13 +19,12 @@ enum condition {
 /* {"state": …, "why": …}; `why` may be NULL. Owned by the caller. */
 json_t *condition_to_json(enum condition condition, const char *why);
 
-/* Beyond so many, services are left out: those that are up everywhere first. */
+/* Beyond this limit, services are omitted, starting with those that are up everywhere. */
 enum { OVERVIEW_MAX_SITES = 1024 };
-/* Edges that are listed by name, in one region and in all. The least healthy come first. */
+/* Limits on the edges listed by name, per region and in total. The least healthy come first. */
 enum { OVERVIEW_MAX_REGION_EDGES = 12, OVERVIEW_MAX_EDGES = 256 };
 
-/* `decided`: a GTM's part of an overview, which is laid over what the edges say; its parts may be
- * changed. Either may be NULL. Owned by the caller; NULL: out of memory. */
+/* `decided` is a GTM's part, which overrides the edges' reports and may be modified. Either
+ * argument may be NULL. The caller owns the result, which is NULL without memory. */
 json_t *overview_new(const struct view *view, json_t *decided);
-/* A sentence for whoever looks at it. */
 void overview_warn(json_t *overview, const char *text);

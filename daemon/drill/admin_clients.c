@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_clients: visits are numbered and kept in a ring, so that an answer that is lost loses none.
+ * admin_clients: results are numbered and stored in a ring, so a lost response loses none.
  */
 #include "daemon/drill/admin_clients.h"
 
@@ -29,7 +29,7 @@ struct observer {
 	uint32_t n_clients;
 	struct clients *clients;
 	struct loop_timer lease;
-	mono_t began, until; /* renewed or not */
+	mono_t began, until; /* renewals do not extend `until` */
 	uint64_t n_visits;
 	struct visit visits[N_KEPT];
 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_clients: /drill/clients, where a member runs probing clients for a drill, for as long as
- * somebody comes for their visits (docs/internals/drills.md). The control thread.
+ * admin_clients: /drill/clients, which runs a drill's synthetic clients on a member for as long as
+ * their results are polled (docs/internals/drills.md). Control thread only.
  */
 #pragma once
 
@@ -9,7 +9,7 @@
 
 struct clients_page;
 
-/* `is_allowed` is asked at each request. Errors: -ENOMEM. */
+/* `is_allowed` is called for each request. Errors: -ENOMEM. */
 int clients_page_new(struct loop *loop, struct admin *admin, bool (*is_allowed)(void *arg),
 		     void *arg, struct clients_page **ret_page);
-void clients_page_free(struct clients_page *page); /* when admin serves no more; NULL is fine */
+void clients_page_free(struct clients_page *page); /* after admin stops; accepts NULL */

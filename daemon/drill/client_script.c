@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * client_script: one JSON object, with the names of the struct.
+ * client_script: the JSON form is one object whose keys follow the struct's fields.
  */
 #include "daemon/drill/client_script.h"
 

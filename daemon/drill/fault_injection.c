@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fault_injection: nobody can reach a member that plays dead, so it is the member that asks whether
- * its fault still holds. Each tick makes things as the fault has them at that time; ticks end only
- * when all is well again.
+ * fault_injection: a member that simulates a crash is unreachable, so the member itself polls the
+ * lease. Each tick applies the fault's current effect; ticks stop only once all is restored.
  */
 #include "daemon/drill/fault_injection.h"
 
@@ -30,26 +29,23 @@ struct fault_point {
 	struct fault_host host;
 	const struct calls_setup *home;
 	struct metric_block *metrics;
-	struct clients_page *clients; /* who may take a fault may also observe one */
+	struct clients_page *clients; /* fault targets may also be observers */
 	struct loop_timer tick;
 	bool is_closed;
 
 	bool has_fault;
 	struct fault fault;
-	char id[DRILL_ID_BYTES]; /* stays when it has ended */
+	char id[DRILL_ID_BYTES]; /* kept after the fault ends */
 	struct call_peer gtm;
-	int64_t began_at_ms; /* 0: not yet */
-	const char
-		*cut_short; /* why it has ended before its time and its drill; NULL: it has not */
-	struct call *call;  /* NULL: none is under way */
+	int64_t began_at_ms;   /* 0: not started */
+	const char *cut_short; /* why the fault ended early while its drill ran, or NULL */
+	struct call *call;     /* NULL: none in flight */
 	mono_t asked_at;
 
-	enum sock_parking parking; /* as things are … */
+	enum sock_parking parking; /* with `cut`, the state that is in effect */
 	struct cluster_cut cut;
-	bool is_unsure; /* … unless the last try has failed */
+	bool is_unsure; /* the last attempt to apply that state failed */
 };
-
-/* ---- doing it ---- */
 
 static struct fault_effect effect_now(const struct fault_point *point)
 {
@@ -57,7 +53,7 @@ static struct fault_effect effect_now(const struct fault_point *point)
 				: (struct fault_effect){ 0 };
 }
 
-/* Sockets come first: who finds his line closed and dials again is to be refused. */
+/* Sockets change first, so that a peer that reconnects after the cut is refused. */
 static int bring_about(struct fault_point *point, const struct fault_effect *effect)
 {
 	const struct fault_host *host = &point->host;
@@ -81,9 +77,9 @@ static void act(struct fault_point *point)
 {
 	const struct fault_effect effect = effect_now(point);
 
-	if (effect.dies && point->began_at_ms) { /* a tick later, so that the log has it */
+	if (effect.dies && point->began_at_ms) { /* a tick later, so that the log is written */
 		raise(SIGKILL);
-		_exit(EXIT_FAILURE); /* the first process of a container cannot kill itself */
+		_exit(EXIT_FAILURE); /* PID 1 of a container cannot kill itself */
 	}
 	if (effect.strength_pct && !point->began_at_ms) {
 		point->began_at_ms = wall_read_us() / 1000;
@@ -125,8 +121,6 @@ void fault_point_end(struct fault_point *point, const char *id, const char *why)
 		end(point, why);
 }
 
-/* ---- the lease ---- */
-
 static void on_lease(const struct call_answer *answer, void *arg)
 {
 	struct fault_point *point = OBJ_CAST(struct fault_point, arg, POINT_KIND);
@@ -143,7 +137,7 @@ static void on_lease(const struct call_answer *answer, void *arg)
 	act(point);
 }
 
-/* What cannot be asked is not renewed. */
+/* If the request cannot be started, the lease is not renewed. */
 static void ask(struct fault_point *point)
 {
 	char target[64];
@@ -172,8 +166,6 @@ static void on_tick(void *arg)
 		ask(point);
 	act(point);
 }
-
-/* ---- the page ---- */
 
 static bool refuse(struct admin_request *request, int status, const char *why)
 {
@@ -206,7 +198,7 @@ static bool may_take(const struct fault_point *point, struct admin_request *requ
 		return refuse(request, 403,
 			      "a real kill needs drills.supervised, which confirms that a "
 			      "supervisor restarts this member");
-	if (!request->caller.peer) /* the page is shared with GTMs alone */
+	if (!request->caller.peer) /* only GTMs may forward requests to this route */
 		return refuse(request, 403,
 			      "send the request to the coordinating GTM with at=MEMBER; the "
 			      "coordinating GTM cannot be a target");
@@ -247,7 +239,7 @@ static bool take(struct fault_point *point, struct admin_request *request)
 	point->began_at_ms = 0;
 	point->cut_short = NULL;
 	point->asked_at = mono_add_ms(now, -ASK_MS);
-	loop_timer_set(&point->tick, now); /* behind our answer, which no fault is to swallow */
+	loop_timer_set(&point->tick, now); /* after the response, which the fault would block */
 	return true;
 }
 
@@ -289,8 +281,6 @@ static void on_page(struct admin_request *request, void *arg)
 			    "allowed", conf->allow, "supervised", conf->supervised, "fault",
 			    fault_point_to_json(point), "last", last_to_json(point)));
 }
-
-/* ---- life ---- */
 
 static bool allows_drills(void *arg)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fault_injection: where a member takes a drill's fault: the page /drill/fault, the asking for the
- * lease, and what is done to sockets and gossip. The rest is the program's. The control thread.
+ * fault_injection: injects a drill's fault on this member. It serves /drill/fault, polls the lease,
+ * and disrupts sockets and gossip; hooks do the rest. Control thread only.
  */
 #pragma once
 
@@ -12,31 +12,30 @@
 
 struct fault_point;
 
-/* The program. All is borrowed for the point's life. */
+/* Supplied by the edge or the GTM, and borrowed until fault_injector_free(). */
 struct fault_host {
-	struct calls *calls; /* with its loop, admin port and cluster */
+	struct calls *calls; /* also gives the loop, admin port and cluster */
 	struct sock_registry *socks;
-	/* As the configuration is now. */
+	/* Returns the current configuration. */
 	const struct drills_conf *(*conf)(void *arg);
-	/* Why that order makes no sense here, or NULL. It may set the notice of a stop. */
+	/* Returns why the fault does not apply to this member, or NULL. It may set `notice_ms`. */
 	const char *(*judge)(struct fault_order *order, void *arg);
-	/* Makes `drains` and `dose` true: ten times a second, and with zeros at the end. After an
-	 * error it is called again. */
+	/* Applies `drains` and `level` every 100 ms, and zeros at the end. Errors are retried. */
 	int (*suffer)(const struct fault_effect *effect, void *arg);
 	void *arg;
 };
 
 /* Errors: -ENOMEM. */
 int fault_point_new(const struct fault_host *host, struct fault_point **ret_point);
-/* The process stops, or has a successor: its fault ends, and it takes no other. Before anything of
- * the host goes. NULL is fine for both. */
+/* On a stop or an upgrade, closing ends the fault and refuses new ones. Call it before freeing
+ * anything that the hooks use. Both functions accept NULL. */
 void fault_point_close(struct fault_point *point);
 void fault_point_free(struct fault_point *point);
 
-/* Ends the fault, if it is of that drill. */
+/* Ends the fault if it belongs to the drill `id`. */
 void fault_point_end(struct fault_point *point, const char *id, const char *why);
-/* The fault, or null. Owned by the caller. */
+/* Returns the fault, or JSON null. Owned by the caller. */
 json_t *fault_point_to_json(const struct fault_point *point);
 
-/* From a request's query. False: it was answered with what is wrong. */
+/* Parses the request's query. Returns false after answering with the error. */
 bool fault_order_of_request(struct admin_request *request, struct fault_order *ret_order);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fault_lease: see the header. The effect is a function of the time, not a sum of steps: so there
- * is nothing to undo, and nothing can be forgotten.
+ * fault_lease: the effect is a function of time, not a sum of steps, so nothing must be undone.
  */
 #include "daemon/drill/fault_lease.h"
 
@@ -33,9 +32,7 @@ uint32_t fault_dose_capacity_rps(const struct fault_dose *dose, uint32_t rps)
 	return rps && !left_rps ? 1 : left_rps;
 }
 
-/* ---- the order ---- */
-
-/* One that is not there is 0. */
+/* A missing number is 0. */
 static bool read_number(const char *text, uint32_t max, uint32_t *ret_number)
 {
 	uint64_t number = 0;
@@ -118,8 +115,6 @@ const char *fault_order_read(fault_word_fn word, const void *arg, struct fault_o
 	return order->kind == FAULT_PARTITION ? read_partition(word, arg, &order->cut) : NULL;
 }
 
-/* ---- its time ---- */
-
 struct fault fault_of(const struct fault_order *order, mono_t now)
 {
 	return (struct fault){ .order = *order,
@@ -127,7 +122,7 @@ struct fault fault_of(const struct fault_order *order, mono_t now)
 			       .leased_until = mono_add_ms(now, DRILL_LEASE_MS) };
 }
 
-/* From when it was asked: an answer that was long on its way gives no more time for that. */
+/* The lease counts from the poll, so a delayed response does not lengthen it. */
 void fault_renew(struct fault *fault, mono_t asked_at, int64_t lease_ms, mono_t now)
 {
 	if (fault_why_over(fault, now))
@@ -142,8 +137,6 @@ const char *fault_why_over(const struct fault *fault, mono_t now)
 		return "its duration has ended";
 	return mono_before(now, fault->leased_until) ? NULL : "its lease was not renewed";
 }
-
-/* ---- what it does ---- */
 
 static struct fault_effect dosed(struct fault_dose dose, uint32_t pct)
 {

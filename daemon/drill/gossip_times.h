@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gossip_times: upper bounds for gossip on a network without packet loss, from which drills derive
- * their objectives. Pure.
+ * gossip_times: upper bounds for gossip without packet loss, for a drill's objectives. Pure.
  */
 #pragma once
 

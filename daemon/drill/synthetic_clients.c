@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * synthetic_clients: one timer gives them their turns; a trip is a visit under way.
+ * synthetic_clients: one timer starts the clients round robin; an attempt is a request in flight.
  */
 #include "daemon/drill/synthetic_clients.h"
 
@@ -42,7 +42,7 @@ struct trip {
 	LIST_ENTRY(trip) link;
 	struct clients *clients;
 	struct loop_timer deadline;
-	struct http_fetch *fetch; /* NULL: none under way */
+	struct http_fetch *fetch; /* NULL: none in flight */
 	struct visit visit;
 };
 
@@ -85,7 +85,7 @@ static void on_response(const struct fetch_response *response, void *arg)
 	if (response->is_our_fault)
 		trip_free(trip);
 	else if (response->r ==
-		 -ECONNREFUSED) /* libcurl's words differ each time: they have times */
+		 -ECONNREFUSED) /* libcurl's text has timings, so it would never repeat */
 		trip_end(trip, FATE_CONNECT, "connection refused, or no route to the host");
 	else
 		trip_end(trip, fate_of(&trip->clients->script, response),
@@ -140,7 +140,7 @@ static void on_resolved(const struct resolved *resolved, void *arg)
 						: "no resolver answered");
 		return;
 	}
-	/* Real users have not all come in the same second: first answers end spread over a TTL. */
+	/* Real users do not arrive in the same second, so first answers expire across a TTL. */
 	if (answer->addr.len == 0)
 		holds_ms = holds_ms * (trip->visit.client + 1) / clients->script.n_clients;
 	*answer = (struct answer){ resolved->addrs[0], mono_add_ms(trip->visit.at, holds_ms) };
@@ -174,7 +174,7 @@ static void on_turn(void *arg)
 	struct clients *clients = OBJ_CAST(struct clients, arg, CLIENTS_KIND);
 	const uint32_t n_clients = clients->script.n_clients;
 
-	/* A process that has stood still makes up for nothing: that would measure itself. */
+	/* A stalled process skips the missed requests, which would measure only the stall. */
 	if (mono_diff_us(loop_now(clients->loop), clients->due) > ROUND_US)
 		clients->due = loop_now(clients->loop);
 	trip_start(clients);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * synthetic_clients: users, played. Each visits once a second: it asks a resolver unless its last
- * answer still holds, and fetches the URL from the first address of the answer, over a new
- * connection, once. The loop is open: a visit is due whatever has become of those before it, and
- * its time counts from then. The loop's thread.
+ * synthetic_clients: simulated users. Once a second, each resolves the name unless its cached
+ * answer is valid, and fetches the URL from the first address on a new connection, without retry.
+ * The load is open-loop: latency counts from when a request was due. Loop thread only.
  */
 #pragma once
 
@@ -12,9 +11,8 @@
 struct clients;
 typedef void (*clients_fn)(const struct visit *visit, void *arg);
 
-/* The script's strings are borrowed for as long. fn runs for each visit that has ended, unless the
- * fault was this host's; it must not free the clients. Errors: -ENOMEM, -EINVAL (URL, resolvers).
- */
+/* Borrows the script's strings until freed. fn runs for each finished request, unless the error was
+ * local; it must not free the clients. Errors: -ENOMEM, -EINVAL (URL, resolvers). */
 int clients_new(struct loop *loop, const struct script *script, clients_fn fn, void *arg,
 		struct clients **ret_clients);
-void clients_free(struct clients *clients); /* NULL is fine */
+void clients_free(struct clients *clients); /* accepts NULL */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * synthetic_request: on its way it is [age_ms, took_us, client, fate, ip, error].
+ * synthetic_request: the JSON form is [age_ms, took_us, client, outcome, ip, error].
  */
 #include "daemon/drill/synthetic_request.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * synthetic_request: what one probing client saw once. Its time travels as an age, so that no two
- * clocks have to agree. Pure.
+ * synthetic_request: the result of one synthetic request. Its time is sent as an age, so that
+ * clocks need not agree. Pure.
  */
 #pragma once
 
@@ -16,7 +16,7 @@ enum fate {
 };
 const char *fate_word(enum fate fate);
 const char *fate_text(enum fate fate);
-/* The response's first field is its Age. */
+/* The response's first captured header must be Age. */
 enum fate fate_of(const struct script *script, const struct fetch_response *response);
 
 struct visit {
@@ -24,10 +24,10 @@ struct visit {
 	uint32_t took_us;
 	uint8_t client;
 	enum fate fate;
-	char ip[IP_TEXT_MAX]; /* where it went; "": nowhere */
-	char error[128];      /* printable; "": the fate says all */
+	char ip[IP_TEXT_MAX]; /* the server's address, or "" */
+	char error[128];      /* printable; "" if the outcome suffices */
 };
 void visit_set_error(struct visit *visit, const char *error);
 
 json_t *visit_to_json(const struct visit *visit, mono_t now);
-bool visit_from_json(json_t *json, mono_t now, struct visit *ret_visit); /* false: it is none */
+bool visit_from_json(json_t *json, mono_t now, struct visit *ret_visit); /* false: malformed */

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * address_assignment: a region's addresses are hashed into shards, and vantage points are chosen
- * for each shard, so the cost of the choice does not grow with the number of edges. Only members
- * that have published a NOTE_REACH are chosen, which leaves out those of release 0.1.0. IPv6
- * addresses go only to members that have IPv6.
+ * per shard, so the cost does not grow with the number of edges. Only members that publish a
+ * RECORD_REACH are chosen, which excludes release 0.1.0. IPv6 targets need a member with IPv6.
  */
 #include "daemon/probe/address_assignment.h"
 
@@ -16,7 +15,7 @@
 
 enum { N_SHARDS = 32, N_FAMILIES = 2, MAX_REQUESTS = 8 };
 
-/* When a member has more targets than it may probe, the later classes give way. */
+/* When a member has more targets than it may probe, the later classes are dropped first. */
 enum class { CLASS_FIRST_PORT, CLASS_EXPLICIT, CLASS_OTHER_PORT, N_CLASSES };
 
 struct chooser {
@@ -26,14 +25,12 @@ struct chooser {
 	struct vantage *vantages[N_FAMILIES];
 	struct buf classes[N_CLASSES]; /* of struct assigned */
 	size_t n_found, n_http;
-	/* Of the request at hand: */
+	/* For the current request: */
 	const struct reach_request *request;
 	const struct ask *asks[REACH_MAX_CHECKS];
 	uint8_t ranks[REACH_MAX_REGIONS][N_FAMILIES][N_SHARDS]; /* plus 1; 0: not computed yet */
 	uint64_t sampled_regions;
 };
-
-/* ---- who may probe -------------------------------------------------------------------------- */
 
 static bool read_note(const struct view *view, const struct view_member *member,
 		      struct arena *arena, struct reach_note *ret_note)
@@ -55,8 +52,6 @@ static bool probes_ipv6(const struct view_member *member)
 	arena_init(&arena, REACH_ARENA_BYTES);
 	return reach_note_read(member->notes[NOTE_REACH], &arena, &note) && note.has_ipv6;
 }
-
-/* ---- one request ---------------------------------------------------------------------------- */
 
 static bool is_ours(struct chooser *chooser, const struct reach_target *target, bool is_v6)
 {
@@ -135,8 +130,6 @@ static void take_request(struct chooser *chooser, const struct view_member *gtm,
 	size_t first = hash_fixed(span_of(view->self.bytes, MEMBER_ID_BYTES), 0) % view->n_members;
 	(void)reach_targets_each(chooser->request, view, first, on_target, chooser);
 }
-
-/* ---- all requests --------------------------------------------------------------------------- */
 
 /* GTMs with the same configuration publish the same request. */
 static void take_requests(struct chooser *chooser)

@@ -27,7 +27,7 @@ struct assignment {
 	size_t n_ipv6_samples;
 };
 
-/* All that the result points to is in `arena`. Errors: -ENOMEM. */
+/* Allocates the result in `arena`. Errors: -ENOMEM. */
 int assignment_make(const struct view *view, struct arena *arena, struct assignment *assignment);
 /* Changes whenever the assignment may have changed. */
 uint64_t assignment_stamp(const struct view *view);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * address_prober: each target has at most one probe in flight. It fails after REACH_FALL failures
- * in a row and passes again after REACH_RISE successes. The note changes only when a result does.
- * TCP and HTTP probes have separate queues, each with a limit on its rate and on its open
- * connections.
+ * in a row and passes again after REACH_RISE successes. The record changes only when a result does.
+ * TCP and HTTP probes have separate queues, each limited in rate and in open connections.
  */
 #include "daemon/probe/address_prober.h"
 
@@ -45,7 +44,7 @@ struct queue {
 	struct address_prober *prober;
 	TAILQ_HEAD(, target) waiting;
 	size_t n_open, max_open, max_per_s;
-	mono_t next_at; /* the rate limit allows the next probe from here */
+	mono_t next_at; /* the earliest time that the rate limit allows */
 	struct loop_timer timer;
 };
 
@@ -91,9 +90,7 @@ struct address_prober {
 	struct loop_timer publish, route_check;
 };
 
-/* ---- publishing ----------------------------------------------------------------------------- */
-
-/* A large note is published less often: at most 6 bytes per millisecond on average. */
+/* A large record is published less often: at most 6 bytes per millisecond on average. */
 static void publish_soon(struct address_prober *prober)
 {
 	mono_t at = mono_add_ms(loop_now(prober->loop),
@@ -135,7 +132,7 @@ static void set_result(struct target *target, enum reach_outcome outcome, bool i
 {
 	struct reach_result *result = &target->result;
 
-	/* A change from one kind of failure to another is not worth a new note. */
+	/* A change from one kind of failure to another is not published. */
 	if (target->has_result && (result->outcome == REACH_OK) == (outcome == REACH_OK) &&
 	    result->is_confirmed == is_confirmed)
 		return;
@@ -152,8 +149,6 @@ static void withdraw_result(struct target *target)
 		publish_soon(target->queue->prober);
 	target->has_result = false;
 }
-
-/* ---- probing -------------------------------------------------------------------------------- */
 
 static void count_pass(struct target *target)
 {
@@ -200,7 +195,7 @@ static void wake(struct queue *queue)
 		loop_timer_set(&queue->timer, queue->next_at);
 }
 
-/* `result` is an enum reach_outcome, or negative for a fault of this host. */
+/* `result` is an enum reach_outcome, or negative for a local error. */
 static void on_result(int result, void *arg)
 {
 	struct target *target = OBJ_CAST(struct target, arg, TARGET_KIND);
@@ -271,19 +266,17 @@ static void on_due(void *arg)
 	on_queue(target->queue);
 }
 
-/* ---- the assignment ------------------------------------------------------------------------- */
-
 static void target_free(struct address_prober *prober, struct target *target)
 {
 	cancel(target);
 	withdraw_result(target);
 	loop_timer_stop(&target->due);
-	/* The analyzer believes that a table which is not empty may have no first item. */
+	/* The analyzer assumes that a non-empty table may have no first item. */
 	TABLE_DELETE(prober->targets, target); /* NOLINT(clang-analyzer-core.NullDereference) */
 	OBJ_FREE(target);
 }
 
-/* NULL: out of memory. */
+/* Returns NULL without memory. */
 static struct target *target_new(struct address_prober *prober, const struct reach_target *from,
 				 struct queue *queue)
 {
@@ -336,7 +329,7 @@ static void assign(struct address_prober *prober, const struct assigned *assigne
 			       mono_add_ms(now, (int64_t)rng_below(&prober->rng, BURST_MS)));
 }
 
-/* A member that has had IPv6 once keeps its IPv6 targets, and reports them when its route goes. */
+/* Once a member has had IPv6, it keeps its IPv6 targets and reports the loss of its route. */
 static void on_route_check(void *arg)
 {
 	struct address_prober *prober = OBJ_CAST(struct address_prober, arg, PROBER_KIND);
@@ -394,8 +387,6 @@ int address_prober_set_request(struct address_prober *prober, struct span reques
 	publish_soon(prober);
 	return prober->request.failed ? err_new(-ENOMEM) : 0;
 }
-
-/* ---- life ----------------------------------------------------------------------------------- */
 
 static void queue_init(struct queue *queue, struct address_prober *prober, size_t max_open,
 		       size_t max_per_s)

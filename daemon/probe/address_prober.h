@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * address_prober: runs this member's share of the per-address probes, and publishes the results as
- * NOTE_REACH (docs/guides/dns/probes.md). It is part of a prober, and runs on that prober's thread.
+ * RECORD_REACH (docs/guides/dns/probes.md). It runs on the thread of the prober that owns it.
  */
 #pragma once
 
@@ -20,7 +20,7 @@ struct address_prober;
 /* `fetcher` is borrowed. Errors: -ENOMEM. */
 int address_prober_new(struct loop *loop, struct fetcher *fetcher, prober_fn fn, void *arg,
 		       struct address_prober **ret_prober);
-void address_prober_free(struct address_prober *prober); /* NULL is fine */
+void address_prober_free(struct address_prober *prober); /* accepts NULL */
 
 /* The view is borrowed for the call. */
 void address_prober_take_view(struct address_prober *prober, const struct view *view);

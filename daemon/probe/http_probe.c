@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * http_probe: a fetch for each address; the first that works ends the others.
+ * http_probe: one request per address; the first success cancels the others.
  */
 #include "daemon/probe/http_probe.h"
 
@@ -15,7 +15,7 @@
 
 enum {
 	MAX_BODY_BYTES = 16 * 1024,
-	STALLED_MS = 1000, /* who notices a timeout so late has not been listening */
+	STALLED_MS = 1000, /* a timeout noticed this late means that the process stalled */
 };
 
 struct look {
@@ -24,7 +24,7 @@ struct look {
 	uint32_t timeout_ms;
 	struct call {
 		struct look *look;
-		struct http_fetch *fetch; /* NULL: it is over */
+		struct http_fetch *fetch; /* NULL: finished */
 		struct addr addr;
 	} calls[ASK_MAX_ADDRESSES];
 	size_t n_out;
@@ -38,7 +38,7 @@ static struct look_result result_of(const struct call *call, enum look_outcome o
 {
 	struct look_result result = { .outcome = outcome, .addr = call->addr };
 
-	/* It may quote a stranger's certificate. */
+	/* The reason may quote an untrusted certificate. */
 	for (size_t i = 0; reason[i] && i + 1 < sizeof(result.reason); i++)
 		result.reason[i] = (char)(reason[i] >= ' ' && reason[i] <= '~' ? reason[i] : '?');
 	return result;

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * region_prober: a watch for each service and region that is ours to look at.
+ * region_prober: keeps a monitor for each service and region assigned to this member.
  *
- * While all is well a watch asks one address, the one that has answered last. At the first doubt it
- * asks all, and only that can make a sight bad: one edge is not the region. Looks begin by the
- * clock, also while earlier ones wait for their timeout, so silence is known after one timeout and
- * not after three. When connections are short, watches take turns.
+ * A healthy monitor probes only the address that answered last. After a failure it probes all, and
+ * only that can publish a failure: one edge is not the region. Probes start on schedule even while
+ * earlier ones are pending, so silence is detected after one timeout instead of three. At the
+ * connection limit, monitors wait in a queue.
  */
 #include "daemon/probe/region_prober.h"
 
@@ -26,8 +26,8 @@ enum {
 	MAX_WATCHES = 1024,
 	MAX_LOOKS_PER_S = 50, /* a handshake takes milliseconds, and the thread has other work */
 	ASKS_BYTES = 16 * 1024 * 1024,
-	STALE_LOOKS = 3, /* a sight outlives so many that should have renewed it */
-	GATHER_MS = 50,  /* what fails together is said together */
+	STALE_LOOKS = 3, /* a result expires after this many probes fail to refresh it */
+	GATHER_MS = 50,  /* results that change together are published together */
 	RETRY_MS = 10000,
 };
 
@@ -51,10 +51,9 @@ static const struct metric_def metric_defs[N_METRICS] = {
 };
 /* clang-format on */
 
-/* A look under way. */
 struct flight {
 	struct watch *watch;
-	struct look *look; /* NULL: the place is free */
+	struct look *look; /* NULL: the slot is free */
 	mono_t began_at;
 	size_t n_addresses;
 	bool asks_all;
@@ -65,7 +64,7 @@ struct watch {
 	UT_hash_handle hh;
 	uint64_t key;
 	struct prober *prober;
-	const struct ask *ask; /* in the prober's arena, as is: */
+	const struct ask *ask; /* in the prober's arena, like `target` */
 	const struct ask_target *target;
 	struct loop_timer due, stale;
 	TAILQ_ENTRY(watch) link;
@@ -73,7 +72,7 @@ struct watch {
 	struct flight flights[SIGHT_MOST_FAILED];
 	size_t n_flights;
 	struct look_result last; /* zeroed: none yet */
-	uint32_t n_failed;       /* in a row */
+	uint32_t n_failed;       /* consecutive */
 	bool has_sight;
 	uint32_t n_failed_said;
 };
@@ -87,7 +86,7 @@ struct prober {
 	struct address_prober *addresses;
 	struct metric_block *metrics;
 	struct rng rng;
-	uint64_t stamp; /* of what the watches were chosen by */
+	uint64_t stamp; /* of the inputs that selected the monitors */
 	struct arena asks;
 	struct watch *watches;
 	TAILQ_HEAD(, watch) waiting;
@@ -101,15 +100,13 @@ static int64_t interval_ms(const struct watch *watch)
 		   TABLE_COUNT(watch->prober->watches) * MS_PER_S / MAX_LOOKS_PER_S);
 }
 
-/* --- saying --------------------------------------------------------------------------------- */
-
 static void say_within(struct prober *prober, int64_t ms)
 {
 	loop_timer_set(&prober->say,
 		       mono_min(prober->say.at, mono_add_ms(loop_now(prober->loop), ms)));
 }
 
-/* What does not fit is left out: the rest must not stay as it was said last. */
+/* Drops results that exceed the record's size, so that the others do not go stale. */
 static int pack(const struct sight *sights, size_t n, struct buf *note)
 {
 	size_t n_said = n;
@@ -177,8 +174,6 @@ static void on_stale(void *arg)
 	watch->n_failed = 0;
 	say_within(watch->prober, GATHER_MS);
 }
-
-/* --- looking -------------------------------------------------------------------------------- */
 
 static void land(struct flight *flight)
 {
@@ -274,7 +269,7 @@ static void start_waiting(struct prober *prober)
 	}
 }
 
-/* No more are under way than it takes to be sure; then one, to see it return. */
+/* Runs only as many probes at once as can confirm a failure; then one, to detect recovery. */
 static void on_due(void *arg)
 {
 	struct watch *watch = OBJ_CAST(struct watch, arg, WATCH_KIND);
@@ -290,9 +285,7 @@ static void on_due(void *arg)
 	metric_add(prober->metrics, METRIC_DELAYED, watch->waits);
 }
 
-/* --- what is ours --------------------------------------------------------------------------- */
-
-/* NULL: there is no room for it. */
+/* Returns NULL at MAX_MONITORS or without memory. */
 static struct watch *watch_new(struct prober *prober, uint64_t key)
 {
 	struct watch *watch = TABLE_COUNT(prober->watches) < MAX_WATCHES
@@ -312,7 +305,7 @@ static struct watch *watch_new(struct prober *prober, uint64_t key)
 	return watch;
 }
 
-/* One that is new begins at some time of its interval; so does one whose interval has shrunk. */
+/* A new monitor, or one whose interval shrank, starts at a random point of its interval. */
 static void watch_schedule(struct prober *prober, struct watch *watch)
 {
 	mono_t now = loop_now(prober->loop);
@@ -332,7 +325,7 @@ static void watch_free(struct prober *prober, struct watch *watch)
 	land_before(watch, MONO_NEVER);
 	loop_timer_stop(&watch->due);
 	loop_timer_stop(&watch->stale);
-	/* The analyser believes that a table which is not empty may have no first item. */
+	/* The analyzer assumes that a non-empty table may have no first item. */
 	TABLE_DELETE(prober->watches, watch); /* NOLINT(clang-analyzer-core.NullDereference) */
 	OBJ_FREE(watch);
 }
@@ -382,8 +375,7 @@ static uint64_t stamp_of(const struct view *view)
 	return stamp;
 }
 
-/* Where GTMs differ on a service in a region, the first by id holds. A watch that stays keeps what
- * it has seen. */
+/* If GTMs differ on a site, the first by id wins. A monitor that stays keeps its history. */
 void prober_take_view(struct prober *prober, const struct view *view)
 {
 	struct choosing choosing = { .prober = prober };
@@ -425,8 +417,6 @@ int prober_set_request(struct prober *prober, struct span request)
 {
 	return err_pass(address_prober_set_request(prober->addresses, request));
 }
-
-/* --- the whole ------------------------------------------------------------------------------ */
 
 int prober_new(struct loop *loop, prober_fn fn, void *arg, struct prober **ret_prober)
 {

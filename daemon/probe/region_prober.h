@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * region_prober: a member as a vantage point. It finds in views what GTMs ask, looks at its part of
- * that, and says what it sees (docs/guides/dns/probes.md). The control thread of an edge or a GTM.
+ * region_prober: probes services in other regions as the GTMs request, and publishes the results
+ * (docs/guides/dns/probes.md). It runs on the control thread of an edge or a GTM.
  */
 #pragma once
 
@@ -13,20 +13,20 @@ enum { PROBER_MAX_CONNECTIONS = 256 };
 
 struct prober;
 
-/* Publishes this member's new NOTE_SIGHTS or NOTE_REACH; `bytes` is borrowed for the call. Never
- * called from inside a function of the prober. After an error it is called again. */
+/* Publishes this member's RECORD_PROBE_RESULTS or RECORD_REACH; `bytes` is borrowed for the call.
+ * It is never called from inside a prober function. Errors are retried. */
 typedef int (*prober_fn)(enum note note, struct span bytes, void *arg);
 
 /* Errors: -ENOMEM. */
 int prober_new(struct loop *loop, prober_fn fn, void *arg, struct prober **ret_prober);
-void prober_free(struct prober *prober); /* NULL is fine */
+void prober_free(struct prober *prober); /* accepts NULL */
 
-/* Borrowed for the call. Cheap while the same members live and ask the same. */
+/* Borrows the view for the call. Cheap while the live members and their requests are unchanged. */
 void prober_take_view(struct prober *prober, const struct view *view);
 
-/* A GTM's request for per-address probes (reach_request_pack()), to be published in its NOTE_REACH.
- * Copied; empty: none. Errors: -ENOMEM. */
+/* Copies a GTM's request for per-address probes (reach_request_pack()), to publish it in
+ * RECORD_REACH. An empty span means none. Errors: -ENOMEM. */
 int prober_set_request(struct prober *prober, struct span request);
 
-/* What we look at, and what came of it, for /status. Owned by the caller. NULL is fine. */
+/* Returns the targets and their results for /status, owned by the caller. Accepts NULL. */
 json_t *prober_to_json(const struct prober *prober);

@@ -40,7 +40,7 @@ static int result_of(int error)
 	}
 }
 
-/* Takes the result from the socket. False: it is still connecting. */
+/* Reads the result from the socket. Returns false if it is still connecting. */
 static bool take_result(struct tcp_probe *probe)
 {
 	struct pollfd ready = { .fd = probe->io.fd, .events = POLLOUT };

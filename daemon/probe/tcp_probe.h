@@ -9,7 +9,7 @@
 #include "cluster/records/address_probe_result.h"
 #include "core/event/loop.h"
 
-/* Receives an enum reach_outcome, or -errno for a local fault such as a lack of descriptors. */
+/* Receives an enum reach_outcome, or -errno for a local error such as a lack of descriptors. */
 typedef void (*tcp_probe_fn)(int result, void *arg);
 
 struct tcp_probe {
@@ -27,5 +27,5 @@ void tcp_probe_start(struct tcp_probe *probe, struct loop *loop, const struct ad
 /* fn will not run. Safe on a zeroed or finished probe. */
 void tcp_probe_stop(struct tcp_probe *probe);
 
-/* Whether this host's routing table leads to the address. Sends nothing. */
+/* Returns true if this host has a route to the address. Sends nothing. */
 bool host_has_route(const struct addr *addr);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * vantage_points: rendezvous in rounds. All draw a lot; the best of each region are the first
- * round, the second best the next. So a member that comes or goes moves little but its own part.
+ * vantage_points: rendezvous hashing in rounds. Each region's best score forms the first round, its
+ * second best the next. A member that joins or leaves thus moves little but its own share.
  */
 #include "daemon/probe/vantage_points.h"
 
@@ -13,15 +13,15 @@
 
 struct point {
 	const struct view_member *member;
-	size_t first; /* of those in its region */
+	size_t first; /* index of its region's first point */
 	uint64_t lot;
 	size_t round;
 };
 
 struct vantage {
-	const struct point *self; /* NULL: we may not look */
+	const struct point *self; /* NULL: this member is not eligible */
 	size_t n;
-	struct point points[]; /* by region */
+	struct point points[]; /* sorted by region */
 };
 
 bool vantage_may_look(const struct view *view, const struct view_member *member)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_plan: see the header. It gives numbers; which of them are too high is for the drill's file
- * to say.
+ * admin_plan: forecasts steering on a copy of the view in which the targets have the fault. It
+ * reports only numbers; the drill file sets their limits.
  */
 #include "gtm/drill/admin_plan.h"
 
@@ -33,10 +33,7 @@ static void append(const struct dry_run *run, const char *list, json_t *item)
 	json_array_append_new(json_object_get(run->root, list), item);
 }
 
-/* ---- whom it hits ---- */
-
-/* A name that is misspelt would make a drill that proves nothing. False: the request is answered.
- */
+/* A misspelt name would make the drill meaningless. Returns false after answering the request. */
 static bool all_live(struct admin_request *request, const struct view *view, const char *names,
 		     bool are_regions)
 {
@@ -64,7 +61,7 @@ static bool all_live(struct admin_request *request, const struct view *view, con
 	return true;
 }
 
-/* Of an edge that has the fault. */
+/* Returns the affected share of one targeted edge. */
 static double affected_pct(const struct fault_dose *dose)
 {
 	if (dose->origins_pct)
@@ -105,8 +102,6 @@ static void add_members(const struct dry_run *run)
 			    whole(affected_pct(&run->supposition.order.dose) * hit_weight /
 				  fmax(1, all_weight)));
 }
-
-/* ---- what comes of it ---- */
 
 static void on_move(const struct forecast_move *move, void *arg)
 {
@@ -187,7 +182,7 @@ static void add_steering(const struct dry_run *run)
 	json_object_set_new(run->root, "cut_off", json_boolean(run->course->is_cut_off));
 }
 
-/* For each region that is not fully back yet, the service that needs longest. */
+/* Lists each recovering region with the service that needs longest. */
 static void add_recovering(const struct dry_run *run, const struct pilot *pilot, mono_t now)
 {
 	const struct steer_conf *conf = run->course->conf;
@@ -212,8 +207,6 @@ static void add_recovering(const struct dry_run *run, const struct pilot *pilot,
 					 (json_int_t)recovery_total_ms(&longest)));
 	}
 }
-
-/* ---- the page ---- */
 
 static bool read_supposition(struct admin_request *request, const struct view *view,
 			     struct supposition *supposition)

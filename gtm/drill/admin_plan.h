@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_plan: /drill/plan, a drill's dry run, and what its pre-checks need
- * (docs/internals/drills.md).
+ * admin_plan: /drill/plan, the dry run for a drill's pre-checks (docs/internals/drills.md).
  */
 #pragma once
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_registry: a function for each verb. Only taking the lease needs drills to be allowed: any
- * GTM can stop one.
+ * admin_registry: only taking a lease needs drills.allow, so that any GTM can stop a drill.
  */
 #include "gtm/drill/admin_registry.h"
 
@@ -84,7 +83,7 @@ static void release(const struct board_visit *visit)
 		drill_end(drill, outcome, word(visit, "reason"), visit->moment);
 }
 
-/* Also the newest if we have lost sight of it: it may be what has cut us off. */
+/* Also aborts the newest drill if its lease has lapsed here: it may have isolated this GTM. */
 static void pull_lever(const struct board_visit *visit)
 {
 	struct board *board = visit->board;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_registry: what a POST to /drill does to the board (docs/internals/drills.md).
+ * admin_registry: handles POST /drill: leases, aborts and incidents (docs/internals/drills.md).
  */
 #pragma once
 
@@ -10,10 +10,10 @@
 struct board_visit {
 	struct admin_request *request;
 	struct board *board;
-	const char *gtm; /* our name */
+	const char *gtm; /* this GTM's name */
 	bool allows_drills;
 	struct moment moment;
 };
 
-/* A request that is refused has its answer afterwards. */
+/* Answers the request only if it is refused. */
 void board_page_change(const struct board_visit *visit);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * registry: see the header. Wall clocks only put things in order, and a later word is made later
- * than what it follows; leases go by the monotonic clock of who holds them.
+ * registry: wall clocks only order updates, and each update is stamped later than its predecessor.
+ * Leases use the monotonic clock of their holder.
  */
 #include "gtm/drill/registry.h"
 
@@ -33,7 +33,7 @@ struct drill *board_running(struct board *board, mono_t now)
 	return NULL;
 }
 
-/* In its place; the oldest goes, which may be this one. */
+/* Inserts in order. A full registry drops the oldest drill, which may be this one. */
 static void add(struct board *board, const struct drill *drill)
 {
 	size_t at = 0;
@@ -52,8 +52,6 @@ static void add(struct board *board, const struct drill *drill)
 			 kv_str("fault", drill->texts[DRILL_FAULT]),
 			 kv_str("gtm", drill->texts[DRILL_GTM]));
 }
-
-/* ---- a drill's life ---- */
 
 static void extend(struct drill *drill, const char *phase, mono_t now)
 {
@@ -111,7 +109,7 @@ int64_t drill_fault_lease_ms(const struct drill *drill, mono_t now)
 	return mono_diff_ms(drill->leased_until, now);
 }
 
-/* Of two that were begun at once one ends, or both: no GTM waits for the other to give way. */
+/* Of two drills that start at once, one or both end: no GTM waits for the other to yield. */
 static const char *why_abort(const struct board *board, const struct drill *ours, mono_t now)
 {
 	if (!runs(ours, now))
@@ -135,9 +133,7 @@ void board_review(struct board *board, struct moment moment)
 	}
 }
 
-/* ---- what others say ---- */
-
-/* Of two ends the first holds. */
+/* Of two reported ends, the earlier wins. */
 void board_hear_drill(struct board *board, const struct drill *heard, const char *teller,
 		      mono_t now)
 {

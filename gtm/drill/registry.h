@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * registry: what a GTM knows of drills: the one that runs, the last ones, and the incident flag.
- * Each GTM says its board in a note and merges those of the others. That a drill runs is believed
- * of its own GTM alone; that it has ended, of any, and for good. Pure, but it logs what happens.
- * One thread at a time.
+ * registry: a GTM's running drill, drill history and incident flag. Each GTM gossips its registry
+ * and merges the others. Only a drill's own GTM can report it as running; any GTM can report its
+ * end, which is final. Pure, except for logging. One thread at a time.
  */
 #pragma once
 
@@ -27,57 +26,55 @@ enum drill_text {
 	N_DRILL_TEXTS
 };
 extern const char *const drill_text_keys[N_DRILL_TEXTS];
-/* Into DRILL_TEXT_BYTES: cut to fit, with '?' for what cannot be shown. NULL is "". */
+/* Copies `text`, truncated to DRILL_TEXT_BYTES, with '?' for unprintable bytes. NULL is "". */
 void drill_text_set(char *ret_text, const char *text);
 
 struct drill {
 	char texts[N_DRILL_TEXTS][DRILL_TEXT_BYTES];
-	int64_t began_at_ms, ended_at_ms; /* the latter 0: nobody has ended it */
+	int64_t began_at_ms, ended_at_ms; /* ended_at_ms is 0 until the drill is ended */
 	bool is_ours;
-	mono_t leased_until; /* of another GTM's: for so long we believe in it */
-	mono_t ends_at;      /* of ours */
+	mono_t leased_until; /* for another GTM's drill: when its last report expires */
+	mono_t ends_at;      /* for a local drill */
 };
 
-struct board {                             /* begins as zeros */
-	struct drill drills[BOARD_DRILLS]; /* the newest first */
+struct board {                             /* initially zeroed */
+	struct drill drills[BOARD_DRILLS]; /* newest first */
 	size_t n_drills;
 	struct incident {
 		bool is_open;
-		int64_t at_ms; /* the later word holds */
+		int64_t at_ms; /* the last writer wins */
 		char reason[DRILL_TEXT_BYTES], by[DRILL_TEXT_BYTES];
 	} incident;
 };
 
-/* NULL: there is none. Valid until the board changes. */
+/* Both return NULL if there is none. The result is valid until the registry changes. */
 struct drill *board_find(struct board *board, const char *id);
 struct drill *board_running(struct board *board, mono_t now);
 
-/* Of `drill` the texts count. False: another runs, or an incident is open. */
+/* Uses only the texts of `drill`. Returns false if another drill runs or an incident is open. */
 bool board_take(struct board *board, const struct drill *drill, int64_t for_ms,
 		struct moment moment);
-/* `phase` NULL: as it is. False: it does not run, or is not ours. */
+/* A NULL `phase` keeps the phase. Returns false unless the drill is local and running. */
 bool drill_renew(struct drill *drill, const char *phase, mono_t now);
-/* One that has ended stays as it has. */
+/* Does nothing if the drill has already ended. */
 void drill_end(struct drill *drill, const char *outcome, const char *reason, struct moment moment);
-/* For how long its faults hold from now on; 0: no longer. NULL is fine. */
+/* Returns the remaining lease of the drill's faults, or 0. Accepts NULL. */
 int64_t drill_fault_lease_ms(const struct drill *drill, mono_t now);
 
 void board_flag(struct board *board, struct incident incident, struct moment moment);
-/* Ends ours if it has to end: with time, and after any change. */
+/* Aborts a local drill that must end. Call it periodically and after any change. */
 void board_review(struct board *board, struct moment moment);
 
-/* What a GTM has said; `teller`: its name, if it is another and lives, else NULL. */
+/* Merges a GTM's report. `sender` is its name if it is another live GTM, or else NULL. */
 void board_hear_drill(struct board *board, const struct drill *heard, const char *teller,
 		      mono_t now);
 void board_hear_incident(struct board *board, const struct incident *heard);
 
-/* ---- registry_json.c ---- */
-
-/* Behind what `out` holds; it fits a note. */
+/* Appends the registry to `out`. The result fits in a gossip record. */
 void board_pack(const struct board *board, struct buf *out);
-/* Hears all that is sound in a note. */
+/* Merges the valid parts of a gossip record. */
 void board_merge(struct board *board, struct span note, const char *teller, mono_t now);
-/* The same of our last life's note. A lease does not outlive its process: what ran is aborted. */
+/* Merges the previous process's record. Leases end with their process, so drills are aborted. */
 void board_recall(struct board *board, struct span note, struct moment moment);
 /* {"drill":…, "incident":…, "history":[…]}. Owned by the caller. */
 json_t *board_to_json(struct board *board, mono_t now);

@@ -17,7 +17,7 @@ void drill_text_set(char *ret_text, const char *text)
 {
 	size_t len = text ? strnlen(text, DRILL_TEXT_BYTES - 1) : 0;
 
-	while (len > 0 && ((uint8_t)text[len] & 0xc0) == 0x80) /* in the middle of a character */
+	while (len > 0 && ((uint8_t)text[len] & 0xc0) == 0x80) /* inside a UTF-8 sequence */
 		len--;
 	CLEANUP(json_drop) json_t *utf8 = json_stringn(text, len);
 	for (size_t i = 0; i < len; i++) {
@@ -29,8 +29,6 @@ void drill_text_set(char *ret_text, const char *text)
 	}
 	ret_text[len] = '\0';
 }
-
-/* ---- writing ---- */
 
 static json_t *drill_to_json(const struct drill *drill)
 {
@@ -66,7 +64,7 @@ void board_pack(const struct board *board, struct buf *out)
 	json_into(out, note);
 }
 
-/* One that we have lost sight of is not ended for that: it may be we who are cut off. */
+/* A drill that is no longer reported has not ended: this GTM may be the isolated one. */
 static json_t *past_to_json(const struct drill *drill)
 {
 	json_t *json = drill_to_json(drill);
@@ -95,9 +93,7 @@ json_t *board_to_json(struct board *board, mono_t now)
 			 "history", history);
 }
 
-/* ---- reading ---- */
-
-/* 0: it is none. */
+/* Returns 0 for a missing or invalid time. */
 static int64_t time_of(const json_t *json, const char *key)
 {
 	int64_t at_ms = json_integer_value(json_object_get(json, key));
@@ -110,7 +106,7 @@ static void read_text(const json_t *json, const char *key, char *ret_text)
 	drill_text_set(ret_text, json_string_value(json_object_get(json, key)));
 }
 
-/* `lost_at_ms`: when the drills that have no end are to have ended; 0: they have not. */
+/* A non-zero `lost_at_ms` ends the unfinished drills at that time. */
 static void hear_note(struct board *board, struct span note, const char *teller, mono_t now,
 		      int64_t lost_at_ms)
 {

@@ -21,7 +21,7 @@ bool suppose_hits(const struct supposition *supposition, const struct view_membe
 			   names_have(supposition->regions, span_str(member->region)));
 }
 
-/* Else somebody is left to carry word between the two sides. */
+/* A partition isolates the targets only if no member can relay gossip between its sides. */
 static bool isolates(const struct supposition *supposition, const struct view *view)
 {
 	for (size_t i = 0; i < view->n_members; i++) {
@@ -34,7 +34,7 @@ static bool isolates(const struct supposition *supposition, const struct view *v
 	return true;
 }
 
-/* How many origins a ward has is not told. */
+/* A region summary has no origin counts; 100 origins are assumed then. */
 static void fail_origins(struct view_service *service, const struct fault_dose *dose)
 {
 	size_t n = service->n_origins ? service->n_origins : 100;
