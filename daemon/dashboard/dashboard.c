@@ -10,7 +10,6 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/log/timeline.h"
-#include "daemon/dashboard/assets.h"
 #include "daemon/dashboard/overview.h"
 
 #define DASHBOARD_KIND OBJ_KIND('d', 'a', 's', 'h')
@@ -206,10 +205,43 @@ static void serve_stream(struct admin_request *request, void *arg)
 	round_want(dashboard);
 }
 
+extern const struct span page_index_html, page_style_css, page_main_js, page_dom_js, page_map_js,
+	page_origins_js, page_panels_js, page_stream_js, page_words_js, page_land_svg,
+	page_icon_svg;
+
+/* Read-only, but a handler's argument cannot be const. CMakeLists.txt generates the symbols. */
+static struct page_file {
+	const char *path, *content_type;
+	const struct span *bytes;
+} files[] = {
+	{ "/dashboard", "text/html", &page_index_html },
+	{ "/dashboard/style.css", "text/css", &page_style_css },
+	{ "/dashboard/main.js", "text/javascript", &page_main_js },
+	{ "/dashboard/dom.js", "text/javascript", &page_dom_js },
+	{ "/dashboard/map.js", "text/javascript", &page_map_js },
+	{ "/dashboard/origins.js", "text/javascript", &page_origins_js },
+	{ "/dashboard/panels.js", "text/javascript", &page_panels_js },
+	{ "/dashboard/stream.js", "text/javascript", &page_stream_js },
+	{ "/dashboard/words.js", "text/javascript", &page_words_js },
+	{ "/dashboard/land.svg", "image/svg+xml", &page_land_svg },
+	{ "/dashboard/icon.svg", "image/svg+xml", &page_icon_svg },
+};
+
+static void serve_file(struct admin_request *request, void *arg)
+{
+	const struct page_file *file = arg;
+
+	request->content_type = file->content_type;
+	buf_add(request->out, *file->bytes);
+}
+
 static int pages_open(struct dashboard *dashboard, struct admin *admin)
 {
-	int r = dashboard_files_open(admin);
+	int r = 0;
 
+	for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
+		r = admin_page(admin, files[i].path, ADMIN_GET, serve_file, &files[i],
+			       i == 0 ? "the status page, for a browser" : "");
 	if (r == 0)
 		r = admin_page(admin, "/overview", ADMIN_GET, serve_overview, dashboard,
 			       "regions, services, traffic and steering, as JSON");
