@@ -65,14 +65,9 @@ void board_flag(struct board *board, struct incident incident, struct moment mom
 /* Aborts a local drill that must end. Call it periodically and after any change. */
 void board_review(struct board *board, struct moment moment);
 
-/* Merges a GTM's report. `sender` is its name if it is another live GTM, or else NULL. */
-void board_hear_drill(struct board *board, const struct drill *heard, const char *teller,
-		      mono_t now);
-void board_hear_incident(struct board *board, const struct incident *heard);
-
 /* Appends the registry to `out`. The result fits in a gossip record. */
 void board_pack(const struct board *board, struct buf *out);
-/* Merges the valid parts of a gossip record. */
+/* Merges the valid parts of a record. `sender` names another live GTM, or is NULL. */
 void board_merge(struct board *board, struct span note, const char *teller, mono_t now);
 /* Merges the previous process's record. Leases end with their process, so drills are aborted. */
 void board_recall(struct board *board, struct span note, struct moment moment);
