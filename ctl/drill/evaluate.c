@@ -36,7 +36,7 @@ bool judge_baseline(struct record *record)
 		snprintf(record->inconclusive, sizeof(record->inconclusive),
 			 "only %u of %u baseline requests from %s succeeded%s%s; check the URL %s, "
 			 "or give another with --url",
-			 tally.by_fate[FATE_SERVED], tally.n_visits, window.observer->name,
+			 tally.by_fate[OUTCOME_SERVED], tally.n_visits, window.observer->name,
 			 error ? "; the first error: " : "", error ? error : "",
 			 record->drill->clients.url);
 		return false;
@@ -84,7 +84,7 @@ static struct tally last_visits(const struct record *record, struct window windo
 
 	for (size_t i = record->n_entries; i-- > 0;) {
 		const struct entry *entry = &record->entries[i];
-		const bool is_served = entry->fate == FATE_SERVED;
+		const bool is_served = entry->fate == OUTCOME_SERVED;
 
 		if (is_counted[client_of(entry)] || entry->at_ms < window.from_ms ||
 		    entry->at_ms >= window.until_ms || (only_served && !is_served))
@@ -139,7 +139,7 @@ static void follow_clients(const struct record *record, struct way *ways)
 		const struct entry *entry = &record->entries[i];
 		struct way *way = &ways[client_of(entry)];
 
-		if (entry->fate != FATE_DNS && entry->at_ms > way->last_at_target_ms &&
+		if (entry->fate != OUTCOME_DNS && entry->at_ms > way->last_at_target_ms &&
 		    entry->at_ms >= fault.from_ms && entry->at_ms < fault.until_ms)
 			way->moved_ms = MIN(way->moved_ms, entry->at_ms);
 	}
@@ -178,7 +178,7 @@ void judge_stamps(struct record *record)
 
 	stamp_moves(record);
 	for (size_t i = 0; i < record->n_entries; i++) {
-		if (record->entries[i].fate != FATE_SERVED)
+		if (record->entries[i].fate != OUTCOME_SERVED)
 			last_error_ms = MAX(last_error_ms, record->entries[i].at_ms);
 	}
 	if (last_error_ms >= record->stamps_ms[STAMP_INJECTED])
@@ -251,7 +251,7 @@ static void add_failures(struct buf *out, const struct tally *tally, const char 
 {
 	buf_printf(out, "; %u of %u requests failed %s the fault", tally->n_failed, tally->n_visits,
 		   when);
-	for (enum fate fate = FATE_SERVED + 1; fate < N_FATES; fate++) {
+	for (enum fate fate = OUTCOME_SERVED + 1; fate < N_OUTCOMES; fate++) {
 		if (tally->by_fate[fate])
 			buf_printf(out, ", %s: %u", fate_text(fate), tally->by_fate[fate]);
 	}
@@ -276,7 +276,7 @@ static void explain_latency(struct buf *out, const struct record *record)
 	const struct tally tally = record_tally(record, record_fault(record));
 
 	buf_printf(out, "; %u requests were served, with a p50 of %s; the baseline's p99 was %s",
-		   tally.by_fate[FATE_SERVED], words_ms(tally.p50_ms).text,
+		   tally.by_fate[OUTCOME_SERVED], words_ms(tally.p50_ms).text,
 		   words_ms(record_tally(record, record_baseline(record)).p99_ms).text);
 }
 
@@ -394,7 +394,7 @@ static double between_ms(const struct record *record, enum stamp from, enum stam
 static json_t *measures_json(const struct record *record)
 {
 	const struct tally tally = record_tally(record, record_fault(record));
-	const uint32_t n_served = tally.by_fate[FATE_SERVED];
+	const uint32_t n_served = tally.by_fate[OUTCOME_SERVED];
 	const bool is_clean = tally.n_visits > 0 && record->stamps_ms[STAMP_LAST_ERROR] == NEVER_MS;
 
 	return json_pack(

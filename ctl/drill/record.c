@@ -113,13 +113,15 @@ void record_visit(struct record *record, size_t observer, const struct visit *vi
 	MUST(observer < record->drill->n_observers && visit->client < SCRIPT_MAX_CLIENTS);
 	if (record->n_entries == record->max_entries && !make_room(record))
 		return;
-	if (entry.fate == FATE_SERVED && !is_right_for(&record->drill->observers[observer], region))
-		entry.fate = FATE_WRONG_REGION;
-	if (entry.fate != FATE_SERVED)
+	if (entry.fate == OUTCOME_SERVED &&
+	    !is_right_for(&record->drill->observers[observer], region))
+		entry.fate = OUTCOME_WRONG_REGION;
+	if (entry.fate != OUTCOME_SERVED)
 		count_error(record, &entry, visit);
 	/* A failed request that was in flight at injection counts toward the fault. */
 	const int64_t injected_ms = record->stamps_ms[STAMP_INJECTED];
-	if (entry.fate != FATE_SERVED && entry.at_ms + (int64_t)entry.took_us / 1000 >= injected_ms)
+	if (entry.fate != OUTCOME_SERVED &&
+	    entry.at_ms + (int64_t)entry.took_us / 1000 >= injected_ms)
 		entry.at_ms = (int32_t)MAX(entry.at_ms, injected_ms);
 	record->entries[record->n_entries++] = entry;
 	record->heard_ms[observer] = now_ms;
@@ -163,12 +165,12 @@ struct tally record_tally(const struct record *record, struct window window)
 		tally.n_visits++;
 		tally.n_at_target += entry->is_at_target;
 		tally.by_fate[entry->fate]++;
-		if (entry->fate == FATE_SERVED) {
+		if (entry->fate == OUTCOME_SERVED) {
 			tally.by_region[entry->region]++;
 			record->scratch[n_served++] = entry->took_us;
 		}
 	}
-	tally.n_failed = tally.n_visits - tally.by_fate[FATE_SERVED];
+	tally.n_failed = tally.n_visits - tally.by_fate[OUTCOME_SERVED];
 	if (n_served > 0) {
 		qsort(record->scratch, n_served, sizeof(*record->scratch), by_time_taken);
 		tally.p50_ms = record->scratch[percentile_index(n_served, 50)] / 1e3;

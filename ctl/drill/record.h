@@ -72,7 +72,7 @@ struct window record_fault(const struct record *record);
 
 struct tally {
 	uint32_t n_visits, n_failed, n_at_target;
-	uint32_t by_fate[N_FATES];
+	uint32_t by_fate[N_OUTCOMES];
 	uint32_t by_region[REGION_ELSEWHERE + 1]; /* served requests only, like the percentiles */
 	double p50_ms, p99_ms;
 };

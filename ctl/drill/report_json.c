@@ -61,7 +61,7 @@ static json_t *errors_json(const struct steps *steps)
 {
 	json_t *list = json_array();
 
-	for (enum fate fate = FATE_SERVED + 1; fate < N_FATES; fate++) {
+	for (enum fate fate = OUTCOME_SERVED + 1; fate < N_OUTCOMES; fate++) {
 		json_t *values = add_series(list, fate_text(fate));
 
 		for (size_t i = 0; i < steps->n; i++)
@@ -72,7 +72,7 @@ static json_t *errors_json(const struct steps *steps)
 
 static json_t *latency_json(const struct tally *tally, double ms)
 {
-	return tally->by_fate[FATE_SERVED] ? json_real(ms) : json_null();
+	return tally->by_fate[OUTCOME_SERVED] ? json_real(ms) : json_null();
 }
 
 static json_t *latencies_json(const struct steps *steps)
@@ -124,7 +124,7 @@ static json_t *tally_json(const struct record *record, struct window window,
 
 	window.observer = observer;
 	const struct tally tally = record_tally(record, window);
-	for (enum fate fate = FATE_SERVED + 1; fate < N_FATES; fate++) {
+	for (enum fate fate = OUTCOME_SERVED + 1; fate < N_OUTCOMES; fate++) {
 		if (tally.by_fate[fate])
 			json_object_set_new(fates, fate_word(fate),
 					    json_integer(tally.by_fate[fate]));

@@ -62,7 +62,7 @@ static void trip_end(struct trip *trip, enum fate fate, const char *error)
 
 	trip->visit.fate = fate;
 	trip->visit.took_us = (uint32_t)mono_diff_us(mono_read(), trip->visit.at);
-	if (fate != FATE_SERVED)
+	if (fate != OUTCOME_SERVED)
 		visit_set_error(&trip->visit, error);
 	clients->fn(&trip->visit, clients->arg);
 	trip_free(trip);
@@ -72,7 +72,8 @@ static void on_deadline(void *arg)
 {
 	struct trip *trip = OBJ_CAST(struct trip, arg, TRIP_KIND);
 
-	trip_end(trip, trip->fetch ? FATE_TIMEOUT : FATE_DNS, "no response within clients.timeout");
+	trip_end(trip, trip->fetch ? OUTCOME_TIMEOUT : OUTCOME_DNS,
+		 "no response within clients.timeout");
 }
 
 static void on_response(const struct fetch_response *response, void *arg)
@@ -86,7 +87,7 @@ static void on_response(const struct fetch_response *response, void *arg)
 		trip_free(trip);
 	else if (response->r ==
 		 -ECONNREFUSED) /* libcurl's text has timings, so it would never repeat */
-		trip_end(trip, FATE_CONNECT, "connection refused, or no route to the host");
+		trip_end(trip, OUTCOME_CONNECT, "connection refused, or no route to the host");
 	else
 		trip_end(trip, fate_of(&trip->clients->script, response),
 			 response->r < 0 ? response->error : status);
@@ -135,7 +136,7 @@ static void on_resolved(const struct resolved *resolved, void *arg)
 	int64_t holds_ms = resolved->ttl_s * MS_PER_S;
 
 	if (resolved->r < 0) {
-		trip_end(trip, FATE_DNS,
+		trip_end(trip, OUTCOME_DNS,
 			 resolved->r == -ENOENT ? "the name has no address"
 						: "no resolver answered");
 		return;

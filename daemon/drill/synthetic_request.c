@@ -12,20 +12,20 @@
 static const struct {
 	const char *word, *text;
 } fates[] = {
-#define FATE(name, word, text) { word, text },
+#define OUTCOME(name, word, text) { word, text },
 #include "daemon/drill/request_outcomes.def"
-#undef FATE
+#undef OUTCOME
 };
 
 const char *fate_word(enum fate fate)
 {
-	MUST(fate < N_FATES);
+	MUST(fate < N_OUTCOMES);
 	return fates[fate].word;
 }
 
 const char *fate_text(enum fate fate)
 {
-	MUST(fate < N_FATES);
+	MUST(fate < N_OUTCOMES);
 	return fates[fate].text;
 }
 
@@ -39,16 +39,16 @@ enum fate fate_of(const struct script *script, const struct fetch_response *resp
 	uint64_t age_s;
 
 	if (response->r < 0)
-		return response->r == -ETIMEDOUT ? FATE_TIMEOUT : FATE_CONNECT;
+		return response->r == -ETIMEDOUT ? OUTCOME_TIMEOUT : OUTCOME_CONNECT;
 	if (response->status >= 500)
-		return FATE_SERVER_ERROR;
+		return OUTCOME_SERVER_ERROR;
 	if (response->status >= 400 || !holds(response->body, span_str(script->expect)))
-		return FATE_CONTENT;
+		return OUTCOME_CONTENT;
 	if (script->max_age_ms > 0 &&
 	    span_to_u64(span_str(response->fields[0]), UINT32_MAX, &age_s) &&
 	    (int64_t)age_s * MS_PER_S > script->max_age_ms)
-		return FATE_STALE;
-	return FATE_SERVED;
+		return OUTCOME_STALE;
+	return OUTCOME_SERVED;
 }
 
 void visit_set_error(struct visit *visit, const char *error)
@@ -76,9 +76,9 @@ bool visit_from_json(json_t *json, mono_t now, struct visit *ret_visit)
 	if (json_unpack(json, "[I, I, I, s, s, s]", &age_ms, &took_us, &client, &word, &ip,
 			&error) < 0)
 		return false;
-	while (fate < N_FATES && strcmp(word, fates[fate].word) != 0)
+	while (fate < N_OUTCOMES && strcmp(word, fates[fate].word) != 0)
 		fate++;
-	if (fate == N_FATES || age_ms < 0 || age_ms > INT32_MAX || took_us < 0 ||
+	if (fate == N_OUTCOMES || age_ms < 0 || age_ms > INT32_MAX || took_us < 0 ||
 	    took_us > UINT32_MAX || client < 0 || client >= SCRIPT_MAX_CLIENTS)
 		return false;
 	*ret_visit = (struct visit){ .at = mono_add_ms(now, -age_ms),

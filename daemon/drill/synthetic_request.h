@@ -9,10 +9,10 @@
 #include "daemon/drill/client_script.h"
 
 enum fate {
-#define FATE(name, word, text) FATE_##name,
+#define OUTCOME(name, word, text) OUTCOME_##name,
 #include "daemon/drill/request_outcomes.def"
-#undef FATE
-	N_FATES
+#undef OUTCOME
+	N_OUTCOMES
 };
 const char *fate_word(enum fate fate);
 const char *fate_text(enum fate fate);
