@@ -23,7 +23,7 @@ enum drill_kind {
 };
 enum drill_pick { DRILL_PICK_NONE, DRILL_PICK_REGION, DRILL_PICK_GTM };
 
-/* Shares are in percent; drill_file_keys.c describes each field. A key that may be `auto` is stored
+/* Shares are in percent; drill_file.c describes each field. A key that may be `auto` is stored
  * as text, beside the parsed or derived number. */
 struct drill {
 	const char *name, *owner, *hypothesis;
