@@ -21,7 +21,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (script_from_json(json, &script))
 		MUST(script_subnet_of(&script, script.n_clients - 1).bits >= script.subnet.bits);
 	if (visit_from_json(json, MONO_ZERO, &visit))
-		MUST(visit.client < SCRIPT_MAX_CLIENTS && visit.fate < N_FATES);
+		MUST(visit.client < SCRIPT_MAX_CLIENTS && visit.fate < N_OUTCOMES);
 	page_write(&out, json);
 	MUST(!memmem(out.at, out.len, "<script", strlen("<script")));
 	buf_empty(&out);

@@ -95,8 +95,8 @@ static inline void stage_seconds(struct stage *stage, int n_seconds, int n_at_eu
 		const uint8_t client = (uint8_t)(i % 10);
 
 		stage_visit(stage, NEAR, client, client < n_at_eu ? EU : US,
-			    client < n_at_eu ? fate : FATE_SERVED);
-		stage_visit(stage, FAR, client, US, FATE_SERVED);
+			    client < n_at_eu ? fate : OUTCOME_SERVED);
+		stage_visit(stage, FAR, client, US, OUTCOME_SERVED);
 	}
 	stage->record.end_ms = stage->now_ms;
 }
@@ -109,7 +109,7 @@ static inline void stage_stamp(struct stage *stage, enum stamp stamp)
 /* After a baseline of ten seconds. */
 static inline void stage_inject(struct stage *stage)
 {
-	stage_seconds(stage, 10, 10, FATE_SERVED);
+	stage_seconds(stage, 10, 10, OUTCOME_SERVED);
 	stage_sight(stage, "g1", "{}");
 	stage_sight(stage, "g2", "{}");
 	stage_stamp(stage, STAMP_INJECTED);

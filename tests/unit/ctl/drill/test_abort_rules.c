@@ -14,7 +14,7 @@ static int play(struct stage *stage, const char *failing, const char *sight)
 	struct aborts aborts = aborts_begin(&stage->record);
 
 	for (int i = 0; failing[i]; i++) {
-		stage_seconds(stage, 1, failing[i] - '0', FATE_CONNECT);
+		stage_seconds(stage, 1, failing[i] - '0', OUTCOME_CONNECT);
 		if (sight)
 			stage_sight(stage, "g1", sight);
 		if (aborts_sample(&aborts, &stage->record, stage->now_ms, reason))
@@ -66,7 +66,7 @@ static void five_blind_seconds(void **state)
 	struct aborts aborts = aborts_begin(&stage->record);
 	stage->now_ms += 5000;
 	stage_sight(stage, "g1", "{}");
-	stage_visit(stage, NEAR, 0, US, FATE_SERVED);
+	stage_visit(stage, NEAR, 0, US, OUTCOME_SERVED);
 	assert_true(aborts_sample(&aborts, &stage->record, stage->now_ms, reason));
 	assert_says(reason, "no data received from far");
 }

@@ -19,7 +19,7 @@ static void fail_over(struct stage *stage)
 {
 	stage_inject(stage);
 	for (int i = 0; i < 10; i++)
-		stage_seconds(stage, 1, 10 - 2 * i, FATE_CONNECT);
+		stage_seconds(stage, 1, 10 - 2 * i, OUTCOME_CONNECT);
 	stage_stamp(stage, STAMP_RESTORED);
 	judge_stamps(&stage->record);
 }
@@ -43,9 +43,9 @@ static void who_comes_back_or_has_no_answer_has_not_moved(void **state)
 	struct stage *stage = *state;
 
 	stage_inject(stage);
-	stage_seconds(stage, 3, 0, FATE_SERVED);
-	stage_seconds(stage, 1, 1, FATE_SERVED);
-	stage_visit(stage, NEAR, 0, "", FATE_DNS);
+	stage_seconds(stage, 3, 0, OUTCOME_SERVED);
+	stage_seconds(stage, 1, 1, OUTCOME_SERVED);
+	stage_visit(stage, NEAR, 0, "", OUTCOME_DNS);
 	judge_stamps(&stage->record);
 	assert_int_equal(stage->record.stamps_ms[STAMP_MOVED_90], 10900);
 	assert_true(stage->record.stamps_ms[STAMP_MOVED_95] == NEVER_MS);
@@ -84,7 +84,7 @@ static void a_missed_objective_is_explained_with_its_numbers(void **state)
 
 	fail_over(stage);
 	stage_stamp(stage, STAMP_BACK);
-	stage_seconds(stage, 90, 5, FATE_SERVED);
+	stage_seconds(stage, 90, 5, OUTCOME_SERVED);
 	stage_sight(stage, "g2",
 		    "{'regions': {'eu': {'admits_pct': 50, 'why': 'it is starting slowly'}}}");
 	assert_verdict(stage, "fail",
@@ -106,11 +106,11 @@ static void steady_is_when_the_clients_are_back_and_served(void **state)
 	struct stage *stage = *state;
 
 	fail_over(stage);
-	stage_seconds(stage, 3, 8, FATE_SERVED);
+	stage_seconds(stage, 3, 8, OUTCOME_SERVED);
 	assert_false(judge_is_steady(&stage->record, stage->now_ms));
-	stage_seconds(stage, 3, 10, FATE_SERVER_ERROR);
+	stage_seconds(stage, 3, 10, OUTCOME_SERVER_ERROR);
 	assert_false(judge_is_steady(&stage->record, stage->now_ms));
-	stage_seconds(stage, 3, 9, FATE_SERVED);
+	stage_seconds(stage, 3, 9, OUTCOME_SERVED);
 	assert_true(judge_is_steady(&stage->record, stage->now_ms));
 	assert_false(judge_is_steady(&stage->record, stage->now_ms + 5000));
 }
@@ -120,13 +120,13 @@ static void a_baseline_that_could_show_nothing_is_inconclusive(void **state)
 	struct stage *stage = *state;
 
 	assert_false(judge_baseline(&stage->record));
-	stage_seconds(stage, 1, 0, FATE_SERVED);
+	stage_seconds(stage, 1, 0, OUTCOME_SERVED);
 	assert_false(judge_baseline(&stage->record));
 	assert_verdict(stage, "inconclusive", "no synthetic client uses the target");
-	stage_seconds(stage, 1, 3, FATE_TIMEOUT);
+	stage_seconds(stage, 1, 3, OUTCOME_TIMEOUT);
 	assert_false(judge_baseline(&stage->record));
 	assert_verdict(stage, "inconclusive", "17 of 20 baseline requests from near");
-	stage_seconds(stage, 1, 10, FATE_SERVED);
+	stage_seconds(stage, 1, 10, OUTCOME_SERVED);
 	assert_true(judge_baseline(&stage->record));
 }
 

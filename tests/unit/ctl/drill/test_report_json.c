@@ -30,7 +30,7 @@ static void a_long_drill_makes_a_small_page(void **state)
 
 	stage_inject(stage);
 	stage_seconds(stage, 648, 10,
-		      FATE_TIMEOUT); /* half of all clients, for a quarter of 43.2 min */
+		      OUTCOME_TIMEOUT); /* half of all clients, for a quarter of 43.2 min */
 	stage_stamp(stage, STAMP_RESTORED);
 	assert_shown(stage, "<b>12.5%</b> spent", "+648.0 s  Fault removed");
 }
