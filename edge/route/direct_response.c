@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * direct_response: a template or two. What a stranger has written can neither end the value of
- * Location nor make another host of it: "//host", which a path may begin with, is one slash here.
+ * direct_response: client input can neither terminate the Location header nor change its host. A
+ * path that starts with "//host" is reduced to one slash.
  */
 #include "edge/route/direct_response.h"
 
@@ -13,19 +13,15 @@
 
 struct answer {
 	const struct route_redirect_conf *redirect;  /* borrowed */
-	struct var_template *body, *location, *host; /* owned; NULL: not given */
+	struct var_template *body, *location, *host; /* owned; NULL: not configured */
 	enum facts_escape escape;                    /* of the body */
 };
-
-/* ---- made of the configuration -----------------------------------------------------------------
- */
 
 static bool type_has(const char *type, const char *word)
 {
 	return type && strcasestr(type, word);
 }
 
-/* What a byte must not mean in a text of this type. */
 static enum facts_escape escape_for(const char *type)
 {
 	if (type_has(type, "json") || type_has(type, "javascript"))
@@ -86,9 +82,6 @@ void answer_free(struct answer *answer)
 	free(answer);
 }
 
-/* ---- a text ------------------------------------------------------------------------------------
- */
-
 struct span answer_body(const struct answer *answer, struct facts *facts, struct arena *arena)
 {
 	if (!answer->body)
@@ -97,10 +90,7 @@ struct span answer_body(const struct answer *answer, struct facts *facts, struct
 	return var_expand(answer->body, facts, arena);
 }
 
-/* ---- elsewhere ---------------------------------------------------------------------------------
- */
-
-/* RFC 9110 10.2.2: a whole URL, or a part of one that counts from the request's. */
+/* RFC 9110 10.2.2: an absolute URL or a relative reference. */
 static struct span whole_location(const struct answer *answer, struct facts *facts,
 				  struct arena *arena)
 {
@@ -113,8 +103,7 @@ static struct span whole_location(const struct answer *answer, struct facts *fac
 	return uri_encode(text, URI_WHOLE, arena);
 }
 
-/* The host that the client has named; HTTP/1.0 need not name any, then it is the address that it
- * has come to. */
+/* HTTP/1.0 does not require Host; the local address is used then. */
 static struct span host_asked(const struct answer_from *from, const struct facts *facts,
 			      struct arena *arena)
 {
@@ -138,7 +127,7 @@ static struct span scheme_of(const struct route_redirect_conf *redirect, struct 
 	UNREACHABLE();
 }
 
-/* The request's own URL, but for what the configuration says. */
+/* Builds the request's own URL, with the configured scheme and host. */
 static int changed_location(const struct answer *answer, const struct answer_from *from,
 			    struct facts *facts, struct arena *arena, struct span *ret_location)
 {
@@ -153,7 +142,7 @@ static int changed_location(const struct answer *answer, const struct answer_fro
 	int r = http_host_parse(asked, arena, &host);
 	if (r != HTTP_HOST_OK)
 		return r < 0 ? err_pass(r) : ANSWER_NO_HOST;
-	/* The port is one scheme's. */
+	/* The request's port is not valid for another scheme. */
 	bool with_port = answer->host || span_eq(scheme, from->scheme);
 	*ret_location = span_str(arena_printf(arena, "%.*s://%.*s%.*s", SPAN_FMT(scheme),
 					      SPAN_FMT(with_port ? host.authority : host.host),

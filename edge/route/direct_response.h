@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * direct_response: what a route says by itself: a text, or where to ask instead. Compiled once,
- * then only read: any thread.
+ * direct_response: the `respond` and `redirect` actions of a route. Immutable once compiled; any
+ * thread.
  */
 #pragma once
 
@@ -12,36 +12,35 @@
 struct route_respond_conf {
 	bool set;
 	uint32_t status;
-	const char *body; /* NULL: none; it may hold variables */
+	const char *body; /* NULL: none; may contain variables */
 	const char *content_type;
 };
 
 struct route_redirect_conf {
 	bool set;
 	int status;
-	/* Either the whole, or what differs from the request; both may hold variables. */
+	/* A complete URL, or the parts that differ from the request. Variables are allowed. */
 	const char *location;
 	const char *host;
 	int scheme; /* enum match_scheme */
 };
 
-enum { ANSWER_TEXT = 160 }; /* of what is wrong with a template */
+enum { ANSWER_TEXT = 160 }; /* the size of an error message */
 
 struct answer;
 
-/* One of the two is set; both are borrowed. `reterr` (ANSWER_TEXT) says what is wrong with the
- * value at *ret_place. Errors: -EINVAL, -ENOMEM. */
+/* Exactly one configuration is set; both are borrowed. `reterr` (DIRECT_ERROR_TEXT) describes the
+ * invalid value at *ret_place. Errors: -EINVAL, -ENOMEM. */
 int answer_new(const struct route_respond_conf *respond, const struct route_redirect_conf *redirect,
 	       struct answer **ret_answer, const void **ret_place, char *reterr);
-const struct answer *answer_https(void); /* the same URL, by https */
-void answer_free(struct answer *answer); /* NULL is fine */
+const struct answer *answer_https(void); /* redirects to the same URL with https */
+void answer_free(struct answer *answer); /* accepts NULL */
 
-/* Of a text. What is foreign in it is escaped as its type needs. .at NULL: no room. */
+/* Escapes variables as the content type requires. .at is NULL if the arena is full. */
 struct span answer_body(const struct answer *answer, struct facts *facts, struct arena *arena);
 
-/* What a redirect begins with. */
 struct answer_from {
-	struct span scheme, authority; /* as the client asked */
+	struct span scheme, authority; /* as the client sent them */
 	struct span target;            /* path and query, perhaps rewritten */
 };
 enum answer_outcome { ANSWER_MADE = 0, ANSWER_NO_HOST = 1 };

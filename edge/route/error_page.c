@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_page: templates by status. There are few, and they are looked for when something has gone
- * wrong: an array will do.
+ * error_page: a linear search suffices, because there are few pages and only errors need them.
  */
 #include "edge/route/error_page.h"
 
@@ -43,7 +42,6 @@ static int file_read(const char *file, struct buf *text, char *reterr)
 	return 0;
 }
 
-/* Whether an exchange has room for it. */
 static int size_check(const struct var_template *body, size_t n_bytes, char *reterr)
 {
 	struct span text;
@@ -62,7 +60,7 @@ static int template_make(const struct error_page_conf *conf, struct var_template
 	struct buf text;
 	int r = 0;
 
-	buf_init(&text, 2 * (size_t)ERROR_PAGE_MAX_BYTES); /* more, to see that it is */
+	buf_init(&text, 2 * (size_t)ERROR_PAGE_MAX_BYTES); /* larger, to detect an oversized file */
 	if (conf->file)
 		r = file_read(conf->file, &text, reterr);
 	else if (conf->body)
@@ -84,13 +82,13 @@ void error_pages_free(struct error_pages *pages)
 	free(pages);
 }
 
-/* Each status has a template of its own: that is simpler than to count who shares one. */
+/* Each status has its own template, which avoids reference counts. */
 static int pages_add(struct error_pages *pages, const struct error_page_conf *conf, char *reterr)
 {
 	for (size_t i = 0; i < conf->n_status; i++) {
 		struct error_page *page = &pages->pages[pages->n];
 		int r = template_make(conf, &page->body, reterr);
-		pages->n++; /* what was made is freed with the others */
+		pages->n++; /* so that the template is freed after an error too */
 		if (r < 0)
 			return err_pass(r);
 		page->status = (uint16_t)conf->status[i];

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * header_rules: a list of changes, done one after the other.
+ * header_rules: the rules are compiled into one list, which is applied in order.
  */
 #include "edge/route/header_rules.h"
 
@@ -17,7 +17,7 @@ struct change {
 	enum change_kind kind;
 	enum http_name id;
 	struct span name;
-	struct var_template *value; /* owned; NULL: it removes */
+	struct var_template *value; /* owned; NULL for a removal */
 };
 
 struct fields {
@@ -26,9 +26,6 @@ struct fields {
 	size_t n;
 	struct change changes[];
 };
-
-/* ---- made of the configuration -----------------------------------------------------------------
- */
 
 static void remove_add(struct fields *fields, const char *name)
 {
@@ -125,11 +122,7 @@ const struct var_template *fields_host(const struct fields *fields)
 	return fields ? fields->host : NULL;
 }
 
-/* ---- done --------------------------------------------------------------------------------------
- */
-
-/* Parsers let no control byte into what variables show; this is for the one that will. .at NULL:
- * there is no room. */
+/* Defence in depth: the parsers already reject control bytes. .at is NULL if the arena is full. */
 static struct span one_line(struct span value, struct arena *arena)
 {
 	value = span_trim(value);
@@ -147,7 +140,7 @@ static int value_add(struct http_head *head, const struct change *change, struct
 		head, (struct http_field){ change->name, value, (uint16_t)change->id }));
 }
 
-/* "a" becomes "a, b" in the last line of that name. */
+/* "a" becomes "a, b" in the last header of that name. */
 static int list_append(struct http_head *head, const struct change *change, struct span value)
 {
 	struct http_field *last = NULL;

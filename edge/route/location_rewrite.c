@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * location_rewrite: "scheme://authority" is changed, or not there; then the path.
+ * location_rewrite: "scheme://authority" is rewritten, if present, and then the path.
  */
 #include "edge/route/location_rewrite.h"
 
@@ -13,7 +13,7 @@ static struct span without_slash(struct span text)
 	return text;
 }
 
-/* Whole segments: "/a" begins "/a/b" and "/a?c", not "/ab". */
+/* Compares whole segments: "/a" is a prefix of "/a/b" and "/a?c", but not of "/ab". */
 static bool is_below(struct span path, struct span folder)
 {
 	if (!span_starts(path, folder))
@@ -21,7 +21,7 @@ static bool is_below(struct span path, struct span folder)
 	return path.len == folder.len || strchr("/?#", path.at[folder.len]);
 }
 
-/* The number of bytes at the start of `text` that are, or are not, among `set`. */
+/* Like strspn() or strcspn(). */
 static size_t run_len(struct span text, const char *set, bool are_in_set)
 {
 	size_t n = 0;
@@ -45,8 +45,7 @@ struct span turn_back_authority(struct span location)
 	return span_first(rest, run_len(rest, "/?#", false));
 }
 
-/* As browsers read it (HTML, "shared declarative refresh steps"): "url=" and quotes are optional.
- */
+/* As in browsers (HTML, "shared declarative refresh steps"), "url=" and quotes are optional. */
 size_t turn_back_refresh_url(struct span refresh)
 {
 	struct span rest = span_from(refresh, run_len(refresh, "0123456789.", true));
@@ -62,7 +61,7 @@ size_t turn_back_refresh_url(struct span refresh)
 	return (size_t)(rest.at - refresh.at) + run_len(rest, "'\" \t", true);
 }
 
-/* The origin's own host, by either scheme. Cut off *location. */
+/* Strips the origin's own authority, with either scheme, from *location. */
 static bool origin_cut(struct span sent, struct span *location)
 {
 	struct span authority = turn_back_authority(*location);
@@ -79,7 +78,7 @@ struct span turn_back(const struct turn_back *way, struct span location, struct 
 	struct span theirs = without_slash(way->instead), ours = without_slash(way->prefix);
 	bool whole = origin_cut(way->sent, &path);
 
-	/* Relative to the request, or to another host. */
+	/* The reference is relative to the request, or names another host. */
 	if (!whole && (!span_starts(path, SPAN_LIT("/")) || span_starts(path, SPAN_LIT("//"))))
 		return location;
 	if (way->instead.at && is_below(path, theirs) && (!ours.len || !is_below(path, ours))) {
@@ -88,7 +87,7 @@ struct span turn_back(const struct turn_back *way, struct span location, struct 
 	} else if (!whole) {
 		return location;
 	}
-	/* A path begins with one slash: more would begin a host. */
+	/* Two leading slashes would start a host name. */
 	path = uri_one_slash(path);
 	const char *slash = prefix.len || span_starts(path, SPAN_LIT("/")) ? "" : "/";
 	if (!whole || !way->authority.len)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * map: three hashes, then expressions one by one. What those have found is kept for the request,
- * with the text that it was found for: a header may change on its way, and a status comes late.
+ * map: a lookup tries three hash tables, then each regular expression. A regex result is cached for
+ * the request together with its input, because headers may change and the status is set late.
  */
 #include "edge/route/map.h"
 
@@ -20,18 +20,18 @@ enum { ENTRIES_MAX_BYTES = 256 << 20 };
 
 struct entry {
 	UT_hash_handle hh;
-	struct span key; /* of a wildcard what follows its star: ".example.com" */
+	struct span key; /* for a wildcard, the part after the asterisk: ".example.com" */
 	struct span value;
 	struct var_template *template; /* owned; NULL: `value` is literal */
-	struct regex *regex;           /* owned; NULL: it is found by `key` */
+	struct regex *regex;           /* owned; NULL: looked up by `key` */
 };
 
 struct map {
 	const struct map_conf *conf;
 	struct var_template *from;                  /* owned */
 	struct entry *exact, *wildcards, *prefixes; /* in the set's arena */
-	size_t *lengths, n_lengths;                 /* that prefixes have; the longest first */
-	struct entry *regexes, otherwise;           /* likewise; conf->n_regexes */
+	size_t *lengths, n_lengths;                 /* of the prefixes, longest first */
+	struct entry *regexes, otherwise;           /* conf->n_regexes, in the set's arena */
 };
 
 struct map_set {
@@ -43,11 +43,9 @@ struct map_set {
 };
 
 struct map_found {
-	struct span text; /* .at NULL: nothing was looked for */
+	struct span text; /* .at NULL: no lookup yet */
 	const struct entry *entry;
 };
-
-/* ---- values ---- */
 
 /* The name at the start of `text`, which follows a dollar sign. As in nginx, "$12" is group 1. */
 static struct span variable_name(struct span text)
@@ -130,7 +128,7 @@ int map_value_compile(const struct map_conf *confs, size_t at, const struct rege
 	return err_pass(r);
 }
 
-/* Of the map that is being made. */
+/* Compiles a value of the set's last map, which is being built. */
 static int value_make(const struct map_set *set, struct entry *entry, const char *text)
 {
 	char reterr[REGEX_TEXT];
@@ -141,8 +139,7 @@ static int value_make(const struct map_set *set, struct entry *entry, const char
 	return r == -EINVAL ? 0 : err_pass(r);
 }
 
-/* ---- made of the configuration -----------------------------------------------------------------
- */
+/* ---- compilation ---- */
 
 static int entries_add(struct map_set *set, struct entry **table,
 		       const struct map_entry_conf *confs, size_t n, size_t skipped)
@@ -278,10 +275,9 @@ void map_set_free(struct map_set *set)
 	OBJ_FREE(set);
 }
 
-/* ---- asked -------------------------------------------------------------------------------------
- */
+/* ---- lookup ---- */
 
-/* The longest that fits. */
+/* Returns the longest match. */
 static const struct entry *wildcard_find(const struct map *map, struct span text)
 {
 	struct entry *found = NULL;
@@ -290,7 +286,7 @@ static const struct entry *wildcard_find(const struct map *map, struct span text
 		return NULL;
 	for (size_t at = span_find(text, '.'); !found && at < text.len;
 	     at += 1 + span_find(span_from(text, at + 1), '.')) {
-		if (at > 0) /* the star stands for something */
+		if (at > 0) /* the asterisk must match at least one byte */
 			TABLE_FIND(map->wildcards, span_from(text, at), found);
 	}
 	return found;
@@ -321,7 +317,7 @@ static const struct entry *regex_find(const struct map_view *view, const struct 
 	return &map->otherwise;
 }
 
-/* Without memory it is looked for anew each time. */
+/* Without memory, the result is not cached. */
 static const struct entry *regex_find_once(struct map_view *view, const struct map *map,
 					   struct span text)
 {
@@ -347,7 +343,7 @@ static const struct map *map_named(const struct map_set *set, struct span name)
 	return NULL;
 }
 
-/* In a log, secrets stay hidden: the groups are then taken from the scrubbed text. */
+/* For a log, the groups are taken from the redacted text, so that secrets stay hidden. */
 static struct span value_expand(const struct map_view *view, const struct map *map,
 				const struct entry *entry, struct facts facts, struct arena *arena)
 {
@@ -370,7 +366,7 @@ static struct span find(struct facts_maps *maps, struct span name, const struct 
 {
 	struct map_view *view = CONTAINER_OF(maps, struct map_view, maps);
 	const struct map *map = map_named(view->set, name);
-	struct facts bare = *facts; /* a log would hide what we look for */
+	struct facts bare = *facts; /* the lookup key must not be redacted or escaped */
 	struct entry *exact;
 
 	if (!map)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rewrite: first the path, then the parameters, one after the other as they came.
+ * rewrite: the path is rewritten first. Parameters keep their order.
  */
 #include "edge/route/rewrite.h"
 
@@ -11,13 +11,10 @@
 
 struct rewrite {
 	const struct rewrite_conf *conf; /* borrowed */
-	struct span prefix;              /* borrowed; the route's, without its last slash */
-	struct var_template *path;       /* owned; what takes its place; NULL: the path stays */
-	struct var_template **values;    /* owned, of the parameters that are set */
+	struct span prefix;              /* borrowed; the route's, without a trailing slash */
+	struct var_template *path;       /* owned; the replacement; NULL: unchanged */
+	struct var_template **values;    /* owned; one for each parameter in `set` */
 };
-
-/* ---- made of the configuration -----------------------------------------------------------------
- */
 
 static int template_make(const char *const *text, struct var_template **ret_template,
 			 const void **ret_place, char *reterr)
@@ -29,8 +26,7 @@ static int template_make(const char *const *text, struct var_template **ret_temp
 	return err_pass(r);
 }
 
-/* The slash at its end stays with what follows it, so that a segment cannot grow into the one
- * before. */
+/* A trailing slash stays with the rest of the path, so that two segments cannot merge. */
 static size_t without_slash(struct span prefix)
 {
 	return prefix.len - span_ends(prefix, SPAN_LIT("/"));
@@ -96,9 +92,6 @@ void rewrite_choosing(const struct rewrite *rewrite, struct buf *out)
 		edge_vars_choosing(rewrite->values[i], out);
 }
 
-/* ---- the path ----------------------------------------------------------------------------------
- */
-
 /* A route with `files` is chosen by the decoded path, so the request may encode its prefix. */
 static struct span after_prefix(struct span path, struct span prefix)
 {
@@ -134,10 +127,7 @@ static int path_make(const struct rewrite *rewrite, const struct http_head *requ
 	return REWRITE_DONE;
 }
 
-/* ---- the query ---------------------------------------------------------------------------------
- */
-
-/* It is removed, or another takes its place. */
+/* Tests whether the parameter is removed or replaced. */
 static bool parameter_goes(const struct rewrite_query_conf *conf, struct span name)
 {
 	for (size_t i = 0; i < conf->n_set; i++) {
@@ -166,14 +156,13 @@ static void put(struct text *text, struct span bytes)
 	text->len += bytes.len;
 }
 
-/* What follows a parameter; at the beginning none does. */
 static void put_next(struct text *text)
 {
 	if (text->len)
 		put(text, SPAN_LIT("&"));
 }
 
-/* `ret_bytes`: what they take in a query. Errors: -ENOBUFS. */
+/* `ret_bytes` is the space that the parameters need in a query. Errors: -ENOBUFS. */
 static int values_make(const struct rewrite *rewrite, struct facts *facts, struct arena *arena,
 		       struct span *ret_values, size_t *ret_bytes)
 {
@@ -222,9 +211,6 @@ static int query_make(const struct rewrite *rewrite, const struct http_head *req
 	*ret_query = span_of(query.at, query.len);
 	return 0;
 }
-
-/* ---- both --------------------------------------------------------------------------------------
- */
 
 int rewrite_target(const struct rewrite *rewrite, const struct http_head *request,
 		   struct facts *facts, struct arena *arena, struct url_target *ret_target)

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rewrite: another path and other parameters than the client has asked for. Compiled once, then
- * only read: any thread.
+ * rewrite: rewrites a request's path and query parameters. Immutable once compiled; any thread.
  *
- * What comes out is a target as RFC 9112 3.2.1 wants it, whatever the client has written: what must
- * not stand there is encoded, it begins with one slash, and a path that climbs ("..") out of what
- * takes its beginning's place is refused.
+ * The result is a valid target (RFC 9112 3.2.1) for any input: illegal bytes are percent-encoded,
+ * it starts with one slash, and a path that escapes the new prefix with ".." is rejected.
  */
 #pragma once
 
@@ -15,38 +13,36 @@
 #include "edge/log/request_info.h"
 
 struct parameter_conf {
-	const char *name, *value; /* the value may hold variables */
+	const char *name, *value; /* the value may contain variables */
 };
 
 struct rewrite_conf {
-	/* At most one: what takes the place of the prefix of the route, or of the whole path. Both
-	 * may hold variables. */
+	/* At most one: it replaces the route's prefix or the whole path. Variables are allowed. */
 	const char *prefix, *path;
 	struct rewrite_query_conf {
-		const char **remove; /* names; "utm_*" for all that begin so */
+		const char **remove; /* names, or prefixes such as "utm_*" */
 		size_t n_remove;
 		struct parameter_conf *set;
 		size_t n_set;
 	} query;
-	bool redirects; /* an origin's Location is turned round (location_rewrite.h) */
+	bool redirects; /* rewrite the origin's Location (location_rewrite.h) */
 };
 
-enum { REWRITE_TEXT = 160 }; /* of what is wrong with a template */
+enum { REWRITE_TEXT = 160 }; /* the size of an error message */
 
 struct rewrite;
 
-/* `prefix` is what the route's paths begin with. The configuration is borrowed; one that asks for
- * nothing makes NULL. `reterr` (REWRITE_TEXT) says what is wrong with the value at *ret_place.
- * Errors: -EINVAL, -ENOMEM. */
+/* `prefix` is the route's. Borrows the configuration; an empty one yields NULL. `reterr`
+ * (REWRITE_TEXT) describes the invalid value at *ret_place. Errors: -EINVAL, -ENOMEM. */
 int rewrite_new(const struct rewrite_conf *conf, struct span prefix, struct rewrite **ret_rewrite,
 		const void **ret_place, char *reterr);
-void rewrite_free(struct rewrite *rewrite); /* NULL is fine */
-/* What edge_vars_choosing() says of its templates. */
+void rewrite_free(struct rewrite *rewrite); /* accepts NULL */
+/* Appends the variables of the templates that the cache key must include. */
 void rewrite_choosing(const struct rewrite *rewrite, struct buf *out);
 
 struct url_target {
-	struct span target, path, query; /* as in a head */
-	struct span instead;             /* what took the prefix's place; .at NULL: nothing */
+	struct span target, path, query; /* as in struct http_head */
+	struct span instead;             /* what replaced the prefix; .at NULL: nothing */
 };
 enum rewrite_outcome { REWRITE_DONE = 0, REWRITE_CLIMBS = 1 };
 /* Errors: -ENOBUFS. */

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * route: all paths of a service, exact ones and prefixes, stand sorted in one array, and each knows
- * the longest other that it begins with. The last that is not behind a path, or one of those that
- * it begins with, is the longest prefix of it; what else it begins with is reached from there. So
- * one binary search finds all that fit, however many routes there are. Expressions are asked one
- * after the other.
+ * route: a service's exact paths and prefixes are sorted in one array, and each links to its
+ * longest proper prefix. A binary search finds the last entry that does not sort after the
+ * request's path, and its links lead to all matching prefixes. Regular expressions are tried in
+ * order.
  *
  * Clients percent-encode a path such as /über in either case, or not at all. Such a route is added
  * once for each spelling (an alias), so that requests are still compared byte for byte.
@@ -190,7 +189,7 @@ static int route_init(struct route *route, const struct route_pools *pools)
 
 /* ---- aliases ---- */
 
-/* With the hex digits of its escapes converted. .at is NULL without memory. */
+/* Converts the case of the hex digits in escapes. .at is NULL without memory. */
 static struct span escapes_convert(struct span path, int (*convert)(int), struct arena *arena)
 {
 	uint8_t *out = path.at ? arena_take_bytes(arena, path.len) : NULL;
@@ -203,7 +202,7 @@ static struct span escapes_convert(struct span path, int (*convert)(int), struct
 	return span_of(out, out ? path.len : 0);
 }
 
-/* The path itself if decoding would change its segments. */
+/* Returns the path itself if decoding would change its segments. */
 static struct span path_decoded(struct span path, struct arena *arena)
 {
 	struct span decoded = path;
@@ -252,8 +251,7 @@ static int aliases_add(struct route_table *table, const struct route_conf *conf)
 	return 0;
 }
 
-/* ---- the order ---------------------------------------------------------------------------------
- */
+/* ---- sorting ---- */
 
 static int compare_spans(struct span a, struct span b)
 {
@@ -263,7 +261,7 @@ static int compare_spans(struct span a, struct span b)
 	return r ? r : (a.len > b.len) - (a.len < b.len);
 }
 
-/* Regular expressions keep the file's order. Of one path, a route that spells it so comes first. */
+/* Regular expressions keep the file's order. A configured spelling precedes an alias. */
 static int compare_places(const struct route *a, const struct route *b)
 {
 	if (a->kind == ROUTE_REGEX && a->conf != b->conf)
@@ -271,7 +269,7 @@ static int compare_places(const struct route *a, const struct route *b)
 	return (a > b) - (a < b);
 }
 
-/* By path, those with expressions last; of one path by kind, conditions, place in the table. */
+/* Sorts by path, with regular expressions last; then by kind, conditions and position. */
 static int compare_routes(const void *left, const void *right)
 {
 	const struct route *a = *(const struct route *const *)left;
@@ -312,8 +310,7 @@ static void run_add(struct route_run *run, const struct route *const *at)
 		run->at = at;
 }
 
-/* Of the paths before it the longest that it begins with: the last one, or what that begins with.
- */
+/* Returns the longest prefix of the text among `last` and its parents. */
 static const struct route_path *parent_find(const struct route_path *last, struct span text)
 {
 	while (last && !span_starts(text, last->text))
@@ -410,10 +407,9 @@ void route_table_fini(struct route_table *table)
 	*table = (struct route_table){ 0 };
 }
 
-/* ---- asked -------------------------------------------------------------------------------------
- */
+/* ---- lookup ---- */
 
-/* The last path that is not behind this text; NULL: all are. */
+/* Returns the last path that does not sort after the text, or NULL. */
 static const struct route_path *path_search(const struct route_table *table, struct span text)
 {
 	size_t from = 0, to = table->n_paths;
@@ -444,7 +440,7 @@ static bool regex_holds(const struct route *route, struct match_request *request
 	return outcome == REGEX_FITS;
 }
 
-/* The first of those whose conditions hold; NULL: none do. */
+/* Returns the first route whose conditions match, or NULL. */
 static const struct route *run_find(const struct route_run *run, struct match_request *request,
 				    struct span *groups)
 {
@@ -459,7 +455,7 @@ static const struct route *run_find(const struct route_run *run, struct match_re
 	return NULL;
 }
 
-/* Of the prefixes from this one up. */
+/* Tries this prefix, then its parents. */
 static const struct route *prefix_find(const struct route_path *path, bool first,
 				       struct match_request *request, struct span *groups)
 {

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * route: what a service does with a request. Of all routes that fit the most specific wins: by its
- * path (exact; a prefix that comes before expressions, the longest; an expression; a prefix, the
- * longest), then the one with more conditions, then the one that stands first in the file. A table
- * is built once and then only read: any thread.
+ * route: selects a service's route for a request. The most specific match wins: first by path
+ * (exact, the longest `before_regex` prefix, a regular expression, the longest prefix), then by the
+ * number of conditions, then by position in the file. A table is immutable once built; any thread.
  */
 #pragma once
 
@@ -22,33 +21,33 @@ struct route_proxy_conf {
 	bool set;
 	const char *pool; /* NULL: split */
 	struct split_conf split;
-	const char **upgrade; /* protocols that may be asked for; not set: "websocket" */
+	const char **upgrade; /* allowed protocols; unset: "websocket" */
 	size_t n_upgrade;
 	bool upgrade_set;
-	uint64_t buffer_request_bytes;  /* 0: a request's body is streamed */
-	uint64_t buffer_response_bytes; /* held for a slow client; 0: none */
+	uint64_t buffer_request_bytes;  /* 0: the request body is streamed */
+	uint64_t buffer_response_bytes; /* buffered for a slow client; 0: none */
 };
 
 struct mirror_conf {
 	bool set;
 	const char *pool;
-	double percent;          /* of requests, by chance */
-	uint64_t max_body_bytes; /* a request with more is not copied */
+	double percent;          /* of requests, chosen at random */
+	uint64_t max_body_bytes; /* larger requests are not mirrored */
 };
 
 struct route_conf {
-	/* `exact` alone, or one of the others or both: an expression for paths that begin so. */
+	/* Either `exact`, or `prefix`, `regex` or both; a path must then match both. */
 	struct route_path_conf {
 		const char *prefix, *exact, *regex;
-		bool before_regex; /* with `prefix` alone */
+		bool before_regex; /* only with `prefix` alone */
 	} path;
 	struct match_conf match;
-	/* Exactly one of these is set; or `proxy` with `files`, for what is not there. */
+	/* Exactly one is set, except that `proxy` may be the fallback of `files`. */
 	struct route_proxy_conf proxy;
 	struct route_respond_conf respond;
 	struct files_conf files;
 	struct route_redirect_conf redirect;
-	const char **guards; /* by name; behind the service's */
+	const char **guards; /* names; run after the service's */
 	size_t n_guards;
 	bool guards_set;
 	struct fields_conf request_headers, response_headers;
@@ -60,68 +59,68 @@ struct route_conf {
 	uint64_t max_body_bytes; /* of a request; 0: no limit */
 	bool max_body_set;       /* else the service's limit applies */
 	int priority;            /* enum overload_priority */
-	bool access_log;         /* its requests have lines there */
-	bool access_log_set;     /* else: as the service says */
+	bool access_log;
+	bool access_log_set; /* else the service's setting applies */
 };
 
 enum route_action { ROUTE_PROXY, ROUTE_RESPOND, ROUTE_REDIRECT, ROUTE_FILES };
 
-/* In the order in which they are asked. */
+/* In order of precedence. */
 enum route_path_kind { ROUTE_EXACT, ROUTE_PREFIX_FIRST, ROUTE_REGEX, ROUTE_PREFIX };
 
 struct route {
 	const struct route_conf *conf; /* borrowed */
 	enum route_path_kind kind;
-	struct span path;      /* the exact one, or what it begins with; empty: with anything */
+	struct span path;      /* the exact path or the prefix; empty: any */
 	char *alias;           /* owned; `path` in another percent-encoding; NULL: as configured */
 	struct regex *regex;   /* owned; ROUTE_REGEX */
-	struct match *match;   /* owned; NULL: it asks for nothing else */
-	struct span *captures; /* owned: their names: of the path's groups, then of the others */
+	struct match *match;   /* owned; NULL: no other conditions */
+	struct span *captures; /* owned; group names, those of the path first */
 	uint32_t n_captures, n_path_captures;
-	struct guard_chain *guards; /* owned; the service's, too; NULL: all may come */
-	struct polish *polish;      /* owned; with what the service says; NULL: none */
+	struct guard_chain *guards; /* owned; includes the service's; NULL: none */
+	struct polish *polish;      /* owned; merged with the service's; NULL: none */
 	enum route_action action;
-	uint32_t pool;         /* with `proxy`: its place among the pools */
-	uint32_t mirror_pool;  /* likewise; with `mirror` */
-	uint32_t *split_pools; /* owned; instead of it those of each part; NULL: not split */
+	uint32_t pool;                 /* a pool index, with `proxy` */
+	uint32_t mirror_pool;          /* a pool index, with `mirror` */
+	uint32_t *split_pools;         /* owned; a pool index for each part; NULL: no split */
 	struct var_template *split_by; /* owned; NULL: the client's address */
-	struct cache_rules *cache;     /* owned; NULL: nothing is stored */
+	struct cache_rules *cache;     /* owned; NULL: no caching */
 	struct files *files;           /* owned; ROUTE_FILES */
 	struct answer *answer;         /* owned; with ROUTE_RESPOND and ROUTE_REDIRECT */
-	struct fields *request_fields, *response_fields; /* owned; NULL: they stay */
-	struct rewrite *rewrite;                         /* owned; NULL: the URL stays */
-	/* Owned; what more of a request its changes let an answer hang on: a cache's key has it,
-	 * too. NULL: nothing. */
+	struct fields *request_fields, *response_fields; /* owned; NULL: none */
+	struct rewrite *rewrite;                         /* owned; NULL: none */
+	/* Owned; NULL: none. The request variables that the route's conditions and rewrites make
+	 * the response depend on. The cache key includes them. */
 	struct var_template *choosing;
 };
 
-/* Routes of one path, in the order in which they are asked. */
+/* The routes of one path, in order of precedence. */
 struct route_run {
 	const struct route *const *at;
 	size_t n;
 };
 
-/* A text that routes have as exact path or as prefix. */
+/* An exact path or a prefix of one or more routes. */
 struct route_path {
 	struct span text;
-	const struct route_path *parent; /* the longest other that this begins with; NULL: none */
+	const struct route_path *parent; /* its longest proper prefix; NULL: none */
 	struct route_run exact, first, prefix;
 };
 
 struct route_table {
-	struct route *routes; /* owned, n_routes of them: as in the file, then their aliases */
+	struct route *routes; /* owned; in file order, then the aliases */
 	size_t n_routes;
-	const struct route **order; /* owned: all, as they are asked */
+	const struct route **order; /* owned; sorted for lookup */
 	struct route_path *paths;   /* owned, sorted by their text */
 	size_t n_paths;
 	struct route_run regexes;
-	bool has_first; /* ROUTE_PREFIX_FIRST */
-	bool caches;    /* a route of it stores something */
-	bool guarded;   /* a route of it has guards of its own */
+	bool has_first; /* some route is ROUTE_PREFIX_FIRST */
+	bool caches;    /* some route has a cache */
+	bool guarded;   /* some route has its own guards */
 	uint32_t max_captures;
 };
 
-/* What routes name: the pools' names, in the order of the configuration, the caches, the guards. */
+/* What routes refer to by name: pools, in configuration order, caches and guards. */
 struct route_pools {
 	const char *const *names;
 	size_t n;
@@ -130,21 +129,20 @@ struct route_pools {
 	struct guard_set guards;
 };
 
-/* The configuration is borrowed and was checked: pools are there, expressions compile. Errors:
- * -ENOMEM, -EINVAL (it was not). */
+/* Borrows a checked configuration: its pools exist and its regular expressions compile. Errors:
+ * -ENOMEM, -EINVAL (it was not checked). */
 int route_table_init(struct route_table *table, const struct route_conf *confs, size_t n_confs,
 		     const struct route_pools *pools);
-void route_table_fini(struct route_table *table); /* a zeroed one is fine */
+void route_table_fini(struct route_table *table); /* accepts a zeroed table */
 
 enum route_outcome { ROUTE_FOUND = 0, ROUTE_NONE = 1 };
-/* *ret_captures: what its expressions have captured, in the request's arena. Errors: -ENOBUFS. */
+/* The captured groups are allocated from the request's arena. Errors: -ENOBUFS. */
 int route_find(const struct route_table *table, struct match_request *request,
 	       const struct route **ret_route, struct facts_captures *ret_captures);
-/* The longest of the table's paths that the text begins with; NULL: none. */
+/* Returns the table's longest path that is a prefix of the text, or NULL. */
 const struct route_path *route_path_find(const struct route_table *table, struct span text);
-/* Would the route take a request for this path, if its other conditions held? */
+/* Tests only the path, not the route's other conditions. */
 bool route_fits_path(const struct route *route, struct match_request *request);
-/* Of two that would take the same path: is `a` asked first? */
+/* Tests whether `a` takes precedence over `b` for a path that matches both. */
 bool route_is_before(const struct route *a, const struct route *b);
-/* Has it, or a condition of it, an expression? */
 bool route_has_regex(const struct route *route);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * service: one hash of all hosts as they are written in the configuration. A name is asked for
- * itself, then for each of its parents with a "*" before it: `*.b.example`, `*.example`; then "*".
+ * service: hosts are in two hash tables. A lookup tries the name, then a wildcard for each parent
+ * domain (`*.b.example`, `*.example`), then "*".
  */
 #include "edge/route/service.h"
 
@@ -20,7 +20,7 @@ enum { MAX_HOST_BYTES = 256 };
 
 struct host {
 	UT_hash_handle hh;
-	struct span name; /* for a wildcard what follows its star: ".example.com" */
+	struct span name; /* for a wildcard, the part after the asterisk: ".example.com" */
 	const struct service *service;
 };
 
@@ -33,7 +33,7 @@ struct service_map {
 	const struct service *rest; /* "*" */
 };
 
-/* In lower case; .at is NULL without memory. */
+/* Copies in lower case. .at is NULL without memory. */
 static struct span host_copy(struct service_map *map, struct span name)
 {
 	uint8_t *copy = arena_take_bytes(&map->arena, name.len);
@@ -225,7 +225,7 @@ const struct service *service_find(const struct service_map *map, struct span ho
 	for (size_t at = span_find(host, '.'); at < host.len;
 	     at += 1 + span_find(span_from(host, at + 1), '.')) {
 		TABLE_FIND(map->wildcards, span_from(host, at), found);
-		/* ".example.com" has no name before its dot, and is none. */
+		/* The asterisk must match at least one byte. */
 		if (found && at > 0)
 			return found->service;
 	}

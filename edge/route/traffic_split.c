@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * traffic_split: parts stand in the order of the configuration.
+ * traffic_split: the ranges are in configuration order.
  */
 #include "edge/route/traffic_split.h"
 

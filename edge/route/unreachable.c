@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * unreachable: a route is compared with those that are asked before it and whose paths hold all of
- * its: those of the same path, prefixes that come before expressions, expressions that fit
- * everything.
+ * unreachable: a route is compared with those of higher precedence that match all its paths: routes
+ * of the same path, `before_regex` prefixes, and regular expressions that match everything.
  */
 #include "edge/route/unreachable.h"
 
@@ -15,7 +14,7 @@ struct shadow_search {
 	void *arg;
 };
 
-/* "^/(.*)$" and its like. Some that do are not seen. */
+/* Recognizes "^/(.*)$" and similar patterns, but not every one that matches all paths. */
 static bool fits_all_paths(const struct route *route)
 {
 	static const char *const all[] = { "", "/", ".*", "/.*" };
@@ -45,7 +44,7 @@ static bool fits_all_paths(const struct route *route)
 	return false;
 }
 
-/* All paths that the narrow one's expression may fit are the wide one's. */
+/* Tests whether `wide` matches every path that `narrow` may match. */
 static bool regex_covers(const struct route *wide, const struct route *narrow)
 {
 	if (fits_all_paths(wide))
@@ -54,7 +53,7 @@ static bool regex_covers(const struct route *wide, const struct route *narrow)
 	       strcmp(wide->conf->path.regex, narrow->conf->path.regex) == 0;
 }
 
-/* Of the same path, up to the route itself. */
+/* Searches the routes of the same path that precede `route`. */
 static const struct route *run_covers(const struct route_run *run, const struct route *route)
 {
 	for (size_t i = 0; i < run->n && run->at[i] != route; i++) {
@@ -74,7 +73,7 @@ static const struct route *regexes_cover(const struct route_table *table, const 
 	return NULL;
 }
 
-/* The prefixes that are asked before expressions, and that this path begins with. */
+/* Searches the `before_regex` prefixes of this path. */
 static const struct route *firsts_cover(const struct route_path *path, const struct route *route)
 {
 	const struct route *by = NULL;
@@ -95,7 +94,7 @@ static const struct route *covered_by(const struct route_table *table, const str
 	case ROUTE_EXACT:
 		return run_covers(&path->exact, route);
 	case ROUTE_PREFIX_FIRST:
-		return run_covers(&path->first, route); /* the longer are asked before */
+		return run_covers(&path->first, route); /* longer prefixes take precedence */
 	case ROUTE_REGEX:
 		by = firsts_cover(path, route);
 		return by ? by : regexes_cover(table, route);
