@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * acme_conf: the `acme` section, bound to structs (edge/conf/conf_acme.c).
+ * acme_conf: the structs of the `acme` configuration section (edge/conf/acme.c).
  */
 #pragma once
 
@@ -14,9 +14,9 @@ struct acme_certificate_conf {
 	const char **hosts, **regions;
 	size_t n_hosts, n_regions;
 	int challenge;       /* enum acme_kind */
-	const char *profile; /* NULL: the CA's default. The check fills in acme.profile. */
-	/* The check adds: */
-	uint64_t id; /* of the directory, the hosts and the profile */
+	const char *profile; /* NULL: the CA's default; the check fills in acme.profile */
+	/* Set by the configuration check: */
+	uint64_t id; /* a hash of the directory, the hosts and the profile */
 	const char *folder, *file, *state_file, *account_file;
 };
 
@@ -28,7 +28,7 @@ struct acme_external_account_conf {
 struct acme_conf {
 	bool set;
 	const char *directory;
-	const char *directory_ca, *roots; /* NULL: the system's */
+	const char *directory_ca, *roots; /* NULL: the system's trust store */
 	const char *contact;              /* NULL: none */
 	const char *profile;              /* NULL: the CA's default */
 	struct acme_external_account_conf external_account;
@@ -38,12 +38,11 @@ struct acme_conf {
 	size_t n_certificates;
 };
 
-/* The name that is challenged for a host (RFC 8555 7.1.4). */
+/* Returns the name that is validated for a host: it has no wildcard label (RFC 8555 7.1.4). */
 static inline const char *acme_host_base(const char *host)
 {
 	return host[0] == '*' && host[1] == '.' ? host + 2 : host;
 }
-/* Is it the base of one of the certificate's hosts? */
 static inline bool acme_certificate_has(const struct acme_certificate_conf *certificate,
 					const char *base)
 {

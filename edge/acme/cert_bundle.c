@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cert_bundle: see the header. OpenSSL's readers of PEM pass over blocks that are not theirs.
+ * cert_bundle: OpenSSL's PEM readers skip blocks of other types, so key and chain share a buffer.
  */
 #include "edge/acme/cert_bundle.h"
 
@@ -13,12 +13,12 @@
 #include "core/base/obj.h"
 #include "edge/acme/jws.h"
 
-static char no_password[] = ""; /* without one, OpenSSL asks at the terminal */
+static char no_password[] = ""; /* otherwise OpenSSL prompts on the terminal */
 
 void bundle_init(struct buf *bundle)
 {
 	buf_init(bundle, BUNDLE_MAX_BYTES);
-	buf_room(bundle, BUNDLE_MAX_BYTES - 1); /* so it never moves */
+	buf_room(bundle, BUNDLE_MAX_BYTES - 1); /* so that it is never reallocated */
 }
 
 void bundle_fini(struct buf *bundle)
@@ -35,7 +35,7 @@ static BIO *reader_of(struct span bundle)
 		       : NULL;
 }
 
-/* ---- asking for one ------------------------------------------------------------------------- */
+/* ---- key and CSR ---- */
 
 int bundle_add_key(struct buf *bundle)
 {
@@ -104,11 +104,11 @@ int bundle_request(struct span bundle, const struct acme_certificate_conf *wante
 	return out->failed ? err_new(-ENOMEM) : 0;
 }
 
-/* ---- judging one ---------------------------------------------------------------------------- */
+/* ---- validation ---- */
 
 struct issued {
 	STACK_OF(X509) * chain;
-	X509 *leaf; /* its first; NULL: there is none, or some part cannot be read */
+	X509 *leaf; /* NULL: the chain is empty or partly unreadable */
 };
 
 static struct issued issued_read(struct span bundle)
@@ -158,7 +158,7 @@ static bool hosts_match(const X509 *leaf, const struct acme_certificate_conf *wa
 	return match;
 }
 
-/* A private key names its public half, which need not be true. */
+/* The public key that is stored with a private key may be wrong, hence the pairwise check. */
 static bool key_matches(const X509 *leaf, struct span bundle)
 {
 	EVP_PKEY *key = bundle_key(bundle);
@@ -239,10 +239,9 @@ void bundle_cert_id(struct span bundle, char ret_id[BUNDLE_CERT_ID_TEXT])
 	snprintf(ret_id, BUNDLE_CERT_ID_TEXT, "%s", id ? id : "");
 }
 
-/* ---- on its way: a public key that is used once, then the bundle under AES-256-GCM ------------
- */
+/* ---- encryption: an ephemeral public key, then the bundle under AES-256-GCM ---- */
 
-static const uint8_t only_nonce[CRYPTO_NONCE_BYTES]; /* each key seals once */
+static const uint8_t only_nonce[CRYPTO_NONCE_BYTES]; /* each key encrypts only once */
 
 static int cipher_new(const uint8_t *private_key, const uint8_t *public_key, struct aead **ret_aead)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cert_state: the bundle is written before the state, so a crash between them makes us fetch once
- * more what we have already, and never claim what we have not.
+ * cert_state: the bundle is written before the state. After a crash between the two, the edge may
+ * fetch a certificate again, but never announces one that it lacks.
  */
 #include "edge/acme/cert_state.h"
 
@@ -17,7 +17,7 @@
 
 enum {
 	CLOCK_SLACK_S = 300,
-	SAME_AGE_S = 3600, /* of two orders at a time, the one that was issued first may end last */
+	SAME_AGE_S = 3600, /* of two concurrent orders, the one issued first may finish last */
 	ID_TEXT = 17,
 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * client: each request leaves from the timer, which sends what is lacking first: the directory, a
- * nonce, then the request itself. So to repeat one is to set the timer.
+ * client: every request is sent from the timer, which first fetches the directory or a nonce if one
+ * is missing. Setting the timer therefore repeats a request.
  */
 #include "edge/acme/client.h"
 
@@ -15,9 +15,9 @@
 enum {
 	TIMEOUT_MS = 30000,
 	MAX_BODY_BYTES = 256 * 1024,
-	MAX_BAD_NONCES = 20, /* of one request, as are: */
+	MAX_BAD_NONCES = 20, /* per request, like MAX_REPEATS */
 	MAX_REPEATS = 2,
-	MAX_PATIENCE_S = 60, /* who is told to wait for longer gives the order up */
+	MAX_PATIENCE_S = 60, /* a longer Retry-After fails the request */
 };
 enum { FIELD_NONCE, FIELD_LOCATION, FIELD_RETRY_AFTER };
 
@@ -31,7 +31,7 @@ struct acme_session {
 	json_t *directory;
 	char account[FETCH_FIELD_TEXT], nonce[FETCH_FIELD_TEXT]; /* "": none */
 
-	enum leg leg; /* under way */
+	enum leg leg; /* in flight */
 	char url[FETCH_FIELD_TEXT];
 	json_t *payload;
 	bool is_get, is_idempotent;
@@ -143,7 +143,7 @@ static int leg_start(struct acme_session *session)
 	const struct jws_message message = { session->url, session->nonce, session->account,
 					     session->payload };
 	CLEANUP(buf_fini) struct buf body;
-	struct http_fetch *fetch; /* it ends with the fetcher */
+	struct http_fetch *fetch; /* freed with the fetcher */
 
 	buf_init(&body, MAX_BODY_BYTES);
 	int r = session->leg == LEG_POST ? jws_sign(session->setup.key, &message, &body) : 0;

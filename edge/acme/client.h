@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * client: requests to an authority, one at a time (RFC 8555 6): it reads the directory, keeps a
- * nonce, signs, and repeats what may pass the next time. Control thread.
+ * client: sends requests to an ACME CA, one at a time (RFC 8555 6). It reads the directory, keeps a
+ * nonce, signs requests and retries transient errors. Control thread.
  */
 #pragma once
 
@@ -11,39 +11,38 @@
 
 struct acme_session;
 
-/* All is borrowed for the call. */
+/* Valid only during the callback. */
 struct acme_reply {
-	const char *problem; /* NULL: it went well */
-	json_t *json;        /* NULL: the body is none */
+	const char *problem; /* NULL: success */
+	json_t *json;        /* NULL: the body is not JSON */
 	struct span body;
 	const char *location;  /* "": none */
-	int64_t retry_after_s; /* 0: not said */
+	int64_t retry_after_s; /* 0: no Retry-After */
 	long status;           /* 0: there was no response */
 	/* A network error, a timeout or a 5xx. The CA may have executed the request. */
 	bool is_transient;
 };
-/* May post the next request, but not free the session. */
+/* May send the next request, but must not free the session. */
 typedef void (*acme_reply_fn)(const struct acme_reply *reply, void *arg);
 
-struct acme_session_setup { /* borrowed for its life */
+struct acme_session_setup { /* borrowed for the session's lifetime */
 	struct loop *loop;
 	const struct acme_conf *conf;
 	const struct jws_key *key; /* NULL: only acme_session_get() is used */
-	acme_reply_fn fn;          /* once for each request, in a later turn */
+	acme_reply_fn fn;          /* once per request, in a later loop iteration */
 	void *arg;
 };
 /* The first reply is the directory. Errors: -ENOMEM. */
 int acme_session_new(const struct acme_session_setup *setup, struct acme_session **ret_session);
-void acme_session_free(struct acme_session *session); /* NULL is fine */
-/* Of the directory: "newOrder". */
+void acme_session_free(struct acme_session *session); /* accepts NULL */
+/* Returns the directory's URL for a resource such as "newOrder". */
 const char *acme_session_url(const struct acme_session *session, const char *name);
-/* The directory's `meta` object, or NULL. */
-const json_t *acme_session_meta(const struct acme_session *session);
+const json_t *acme_session_meta(const struct acme_session *session); /* may be NULL */
 void acme_session_set_account(struct acme_session *session, const char *url);
-/* After `wait_s`. The URL is copied, the payload moved; NULL: POST-as-GET. */
+/* Sends after `wait_s`. Copies the URL and takes over the payload; NULL means POST-as-GET. */
 void acme_session_post(struct acme_session *session, const char *url, json_t *payload,
 		       int64_t wait_s);
-/* The same for a request that is not idempotent: it is not repeated after a transient error. */
+/* Sends a request that is not idempotent: it is not repeated after a transient error. */
 void acme_session_post_once(struct acme_session *session, const char *url, json_t *payload);
 /* Sends the last request again after `wait_s`. */
 void acme_session_retry(struct acme_session *session, int64_t wait_s);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * election: see the header.
+ * election: edges are ranked by a hash of their ID and the certificate's.
  */
 #include "edge/acme/election.h"
 
@@ -11,7 +11,7 @@
 enum {
 	MAX_DOUBLINGS = 8,
 	MAX_PAUSE_S = 18 * 3600,
-	MAX_AHEAD_S = 86400, /* a later edition could never be outbid */
+	MAX_AHEAD_S = 86400, /* a version further in the future could never be superseded */
 	SHORT_LIFE_S = 10 * 86400,
 	MIN_POLL_S = 60, /* RFC 9773 4.3 */
 	DEFAULT_POLL_S = 6 * 3600,
@@ -65,7 +65,7 @@ const struct acme_standing *acme_circle_wiser(const struct acme_circle *circle,
 	return wisest == own ? NULL : wisest;
 }
 
-/* Each failure passes the turn on: the next in rank may have a way to the authority. */
+/* Each failure rotates the queue, because the next edge may be able to reach the CA. */
 int acme_circle_position(const struct acme_circle *circle, const struct member_id *self,
 			 const struct acme_standing *own)
 {
@@ -136,7 +136,7 @@ int64_t acme_pause_s(int64_t first_s, uint32_t n_failures, struct validity valid
 	MUST(n_failures > 0);
 	int64_t pause_s = MIN(first_s << MIN(n_failures - 1, (uint32_t)MAX_DOUBLINGS), MAX_PAUSE_S);
 
-	if (life_s(validity)) /* however short it lives, there are some tries before its end */
+	if (life_s(validity)) /* even a short lifetime allows several attempts */
 		pause_s = MIN(pause_s, life_s(validity) / 30);
 	pause_s = MAX(pause_s, first_s);
 	return pause_s + up_to(pause_s / 4, chance);

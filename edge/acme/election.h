@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * election: what an edge is to do about a certificate, by how it stands with it and how the others
- * do who serve it. All reckon alike, so nobody has to be voted for. Pure. docs/internals/acme.md
+ * election: decides which edge orders an ACME certificate, and when. All edges compute the same
+ * result from the gossiped statuses, so no vote is needed. Pure. docs/internals/acme.md
  */
 #pragma once
 
@@ -16,22 +16,22 @@ struct acme_circle {
 	const struct acme_certificate_conf *wanted;
 	int64_t now_s;
 };
-/* The one behind `before`; the first behind NULL; NULL behind the last. */
+/* Returns the peer after `before`, the first peer if that is NULL, or NULL at the end. */
 const struct acme_standing *acme_circle_next(const struct acme_circle *circle,
 					     const struct acme_standing *before);
-/* One who has a newer edition, by chance; NULL: nobody. */
+/* Returns a random peer that has a newer version, or NULL. */
 const struct acme_standing *acme_circle_source(const struct acme_circle *circle, int64_t edition,
 					       uint64_t chance);
-/* Who knows of the most failures to replace our edition; NULL: we do. */
+/* Returns the peer that counts the most failures to replace this version; NULL: this edge. */
 const struct acme_standing *acme_circle_wiser(const struct acme_circle *circle,
 					      const struct acme_standing *own);
-/* This edge's position in the queue of edges that may order: 0 means that it is this edge's turn.
- * -1: another edge is ordering. Not for a ward. */
+/* Returns this edge's position in the queue of edges that may order: 0 is first, and -1 means that
+ * another edge is ordering. Not for a local member. */
 int acme_circle_position(const struct acme_circle *circle, const struct member_id *self,
 			 const struct acme_standing *own);
 
-/* Between 60% and two thirds of its life: the same for all edges, another for each certificate.
- * Between 43% and half of a lifetime under 10 days. */
+/* Returns a time between 60% and two thirds of the lifetime (43% and half if that is under 10
+ * days). It is the same on all edges, and differs between certificates. */
 int64_t acme_renew_at_s(uint64_t id, struct validity validity);
 /* A time in the CA's window, the same for all edges, but early enough not to become overdue. */
 int64_t acme_renew_in_window_s(uint64_t id, struct validity validity, struct acme_window window);
@@ -39,8 +39,8 @@ int64_t acme_renew_in_window_s(uint64_t id, struct validity validity, struct acm
  * none; `n_transient` counts consecutive transient errors; `first_s` is acme.retry. */
 int64_t acme_poll_delay_s(int64_t first_s, int64_t retry_after_s, uint32_t n_transient,
 			  struct validity validity);
-/* After three quarters of its life. */
+/* A certificate is overdue after three quarters of its lifetime. */
 int64_t acme_overdue_at_s(struct validity validity);
-/* After so many failures in a row. `validity`: of the certificate in use, or zeroes. */
+/* The backoff after consecutive failures. `validity` is the current certificate's, or zeroes. */
 int64_t acme_pause_s(int64_t first_s, uint32_t n_failures, struct validity validity,
 		     uint64_t chance);

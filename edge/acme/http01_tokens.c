@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * http01_tokens: an answer begins with its token, and a dot.
+ * http01_tokens: a key authorization starts with its token and a dot.
  */
 #include "edge/acme/http01_tokens.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * http01_tokens: the http-01 challenges (RFC 8555 8.3) that workers answer at one moment: a
- * snapshot.
+ * http01_tokens: a snapshot of the http-01 challenges (RFC 8555 8.3) that workers answer.
  */
 #pragma once
 
@@ -12,7 +11,7 @@
 
 struct acme_challenge;
 
-/* Copies. NULL without memory. */
+/* Copies the challenges. Returns NULL without memory. */
 struct snapshot *acme_tokens_new(const struct acme_challenge *challenges, size_t n);
-/* The body for this request, borrowed from the snapshot; empty: it is no challenge of ours. */
+/* Returns the response body, borrowed from the snapshot; empty if no challenge matches. */
 struct span acme_tokens_find(const struct snapshot *snapshot, struct span host, struct span path);

@@ -21,7 +21,7 @@ struct jws_key {
 	char thumbprint[JWS_DIGEST_TEXT];
 };
 
-/* Room as for crypto_base64(); the length. */
+/* `text` needs as much space as for crypto_base64(). Returns the length. */
 static size_t base64url_write(struct span bytes, char *text)
 {
 	crypto_base64(bytes, text);
@@ -63,7 +63,7 @@ static bool coordinate_write(const EVP_PKEY *pkey, const char *name, char *ret_t
 	return fits;
 }
 
-/* The members stand in the order that the thumbprint needs. */
+/* The JWK's members are in the order that the thumbprint requires. */
 static int key_describe(struct jws_key *key)
 {
 	char x[CRYPTO_BASE64_BYTES(NUMBER_BYTES)], y[sizeof(x)];
@@ -112,7 +112,7 @@ const char *jws_key_thumbprint(const struct jws_key *key)
 	return key->thumbprint;
 }
 
-/* OpenSSL writes the two numbers in DER; here they stand side by side. */
+/* OpenSSL encodes r and s in DER; JWS concatenates them. */
 static bool signature_make(EVP_PKEY *pkey, struct span text, uint8_t *ret_numbers)
 {
 	uint8_t der[DER_BYTES];

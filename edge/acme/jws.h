@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * jws: an account's key, and what it signs: ES256 in JSON, as RFC 8555 6.2 wants it. One thread.
+ * jws: the ACME account key, and requests signed with it by ES256 (RFC 8555 6.2). One thread.
  */
 #pragma once
 
@@ -10,17 +10,17 @@ struct jws_key;
 
 enum { JWS_DIGEST_TEXT = 45 };
 
-/* Errors: -EINVAL (no private key on P-256), -ENOMEM, -EIO. */
+/* Errors: -EINVAL (not a P-256 private key), -ENOMEM, -EIO. */
 int jws_key_new(struct span pem, struct jws_key **ret_key);
-void jws_key_free(struct jws_key *key);                    /* NULL is fine */
+void jws_key_free(struct jws_key *key);                    /* accepts NULL */
 const char *jws_key_thumbprint(const struct jws_key *key); /* RFC 7638; borrowed */
 
 struct jws_message {
 	const char *url, *nonce;
-	const char *account;   /* its URL; empty: there is none yet, and the key itself is named */
+	const char *account;   /* its URL; empty: none yet, so the public key is sent */
 	const json_t *payload; /* NULL: POST-as-GET */
 };
-/* A request's body, behind what `out` holds. Errors: -ENOMEM, -EIO. */
+/* Appends the signed request body to `out`. Errors: -ENOMEM, -EIO. */
 int jws_sign(const struct jws_key *key, const struct jws_message *message, struct buf *out);
 
 /* The externalAccountBinding of a newAccount request to `url` (RFC 8555 7.3.4), with HS256. Owned
@@ -30,5 +30,5 @@ json_t *jws_external_binding(const struct jws_key *key, const char *url, const c
 
 /* RFC 4648 5, without padding. */
 void jws_add_base64url(struct buf *out, struct span bytes);
-/* SHA-256, written so. Errors: -EIO. */
+/* SHA-256 in base64url. Errors: -EIO. */
 int jws_digest(struct span bytes, char ret_text[JWS_DIGEST_TEXT]);

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * manager: a few times a second it makes its round: reads the board, looks at the order under way,
- * and at each certificate. Nothing here is in a hurry, and so nothing needs to be woken.
+ * manager: a timer polls the gossiped state, the order and each certificate several times a second.
+ * Nothing is urgent, so no event needs to wake the manager.
  */
 #include "edge/acme/manager_priv.h"
 #include "edge/acme/objects.h"
 
 enum {
 	ROUND_MS = 250,
-	LONELY_MS = 120000,  /* who hears nobody gives the others so long to show what they have */
-	GRACE_MS = 120000,   /* until a certificate is missed that was just configured */
+	LONELY_MS = 120000,  /* extra wait of an edge without peers, which may have a certificate */
+	GRACE_MS = 120000,   /* until a newly configured certificate is reported missing */
 	STANDBY_SETTLES = 6, /* times acme.settle for each edge that is ahead in the queue */
 };
 
@@ -44,8 +44,6 @@ bool keeper_take(struct acme_keeper *keeper, struct charge *charge, struct span 
 	return true;
 }
 
-/* ---- the round ------------------------------------------------------------------------------ */
-
 static bool hears_others(const struct view *view)
 {
 	for (size_t i = 0; view && !view->is_deaf && i < view->n_members; i++) {
@@ -56,7 +54,7 @@ static bool hears_others(const struct view *view)
 	return false;
 }
 
-/* Has all had the time to reach us that speaks against our ordering? */
+/* Tests whether gossip that would prevent an order has had time to arrive. */
 static bool has_settled(struct acme_keeper *keeper, struct charge *charge, int position)
 {
 	int64_t wait_ms = keeper->conf->settle_ms * (1 + STANDBY_SETTLES * position) +
@@ -152,7 +150,7 @@ void acme_keeper_mend(struct acme_keeper *keeper)
 		holding_mend(&keeper->charges[i]->holding);
 }
 
-/* ---- what is in our care -------------------------------------------------------------------- */
+/* ---- configuration ---- */
 
 static void charge_free(struct acme_keeper *keeper, struct charge *charge)
 {
@@ -167,12 +165,12 @@ static void charge_free(struct acme_keeper *keeper, struct charge *charge)
 
 static void charges_free(struct acme_keeper *keeper)
 {
-	keeper_renewal_stop(keeper); /* it borrows a charge and the configuration */
+	keeper_renewal_stop(keeper); /* it borrows a certificate and the configuration */
 	while (keeper->n_charges)
 		charge_free(keeper, keeper->charges[--keeper->n_charges]);
 }
 
-/* The one that there is, out of the keeper's list; else a new one. NULL without memory. */
+/* Removes the matching certificate from the list, or creates one. Returns NULL without memory. */
 static struct charge *charge_take(struct acme_keeper *keeper,
 				  const struct acme_certificate_conf *wanted)
 {
@@ -185,7 +183,7 @@ static struct charge *charge_take(struct acme_keeper *keeper,
 			continue;
 		keeper->charges[i] = keeper->charges[--keeper->n_charges];
 		charge->holding.wanted = wanted;
-		charge->fetch_at = MONO_ZERO; /* what stood in its way may have been mended */
+		charge->fetch_at = MONO_ZERO; /* the reload may have fixed the failure */
 		return charge;
 	}
 	charge = calloc(1, sizeof(*charge));

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * manager_gossip: what we say, and which challenges we answer. That a representative says it
- * answers one is also how its wards hear of it. A ward says only what it serves: so a region of
- * thousands has nothing to gossip about when a certificate is renewed.
+ * manager_gossip: publishes this edge's ACME status and selects the challenges that it answers.
+ * Local members learn of a challenge when a gateway reports answering it. They publish only which
+ * certificates they serve, so a renewal causes no gossip in a region of thousands of edges.
  */
 #include <stdio.h>
 
@@ -10,7 +10,7 @@
 #include "edge/acme/http01_tokens.h"
 #include "edge/acme/manager_priv.h"
 
-/* Whoever has a challenge answered gets a certificate: he must be one who may have ours. */
+/* An answered challenge yields a certificate, so the requester must be allowed to hold it. */
 static bool is_to_answer(const struct acme_keeper *keeper, const struct acme_challenge *challenge)
 {
 	const struct charge *charge = keeper_find(keeper, challenge->id);
@@ -34,7 +34,7 @@ static bool is_listed(const struct acme_challenge *list, size_t n,
 	return false;
 }
 
-/* Our own first. */
+/* This edge's own challenges come first. */
 static size_t challenges_list(const struct acme_keeper *keeper, struct acme_challenge *list)
 {
 	size_t n = 0;
@@ -68,7 +68,7 @@ static void workers_tell(struct acme_keeper *keeper, const struct acme_challenge
 	snapshot_unref(tokens);
 }
 
-/* What fails for want of memory is tried again in the next round. */
+/* Without memory, the next tick tries again. */
 static void cluster_tell(struct acme_keeper *keeper, const struct acme_challenge *list, size_t n)
 {
 	struct acme_standing standings[ACME_MAX_CERTIFICATES];
@@ -100,7 +100,7 @@ void keeper_tell(struct acme_keeper *keeper)
 		cluster_tell(keeper, list, n);
 }
 
-/* ---- what comes back ------------------------------------------------------------------------ */
+/* ---- challenge propagation ---- */
 
 static enum keeper_echo silence_of(const struct view_member *member,
 				   const struct acme_challenge *challenge, char *reterr)
@@ -123,7 +123,7 @@ static enum keeper_echo gtms_echo(const struct acme_keeper *keeper,
 		if (!(gtm->roles & ROLE_GTM) || !member_is_known_live(gtm))
 			continue;
 		enum acme_word word = acme_board_word(&keeper->board, &gtm->id, challenge);
-		if (word == ACME_ASKED && !(gtm->roles & ROLE_EDGE)) /* else it may be no GTM */
+		if (word == ACME_ASKED && !(gtm->roles & ROLE_EDGE)) /* else it may not run a GTM */
 			return silence_of(gtm, challenge, reterr);
 		if (word == ACME_REFUSED) {
 			snprintf(reterr, ACME_PROBLEM_TEXT,

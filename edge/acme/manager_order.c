@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * manager_order: our own order, of which there is one at a time. It is written down as failed
- * before it begins: a process that dies of it, again and again, waits longer each time like any
- * other.
+ * manager_order: runs this edge's orders, one at a time. An order is saved as failed before it
+ * starts, so that a process that keeps crashing on it backs off as after any other failure.
  */
 #include <stdio.h>
 
@@ -53,8 +52,6 @@ static void fail(struct acme_keeper *keeper, const char *why, int64_t least_paus
 	holding_save(holding, &holding->standing);
 	keeper_order_stop(keeper);
 }
-
-/* ---- beginning ------------------------------------------------------------------------------ */
 
 static int order_open(struct acme_keeper *keeper, const struct holding *holding)
 {
@@ -135,14 +132,12 @@ void acme_keeper_renew(struct acme_keeper *keeper, struct admin_request *request
 	}
 }
 
-/* ---- going on ------------------------------------------------------------------------------- */
-
-/* A validation that fails counts against us at the authority; one that is not asked for does not.
- * Wards say nothing: `settle` is their time. */
+/* The CA rate-limits failed validations, so none is requested before the challenges have
+ * propagated. Local members do not acknowledge them; acme.settle covers their delay. */
 static void halted_tend(struct acme_keeper *keeper)
 {
 	struct keeper_ordering *ordering = &keeper->ordering;
-	int64_t settle_ms = keeper->setup.cluster ? keeper->conf->settle_ms : 1; /* a round */
+	int64_t settle_ms = keeper->setup.cluster ? keeper->conf->settle_ms : 1; /* one tick */
 	char why[ACME_PROBLEM_TEXT];
 	enum keeper_echo echo = keeper_echo(keeper, why);
 
@@ -155,8 +150,8 @@ static void halted_tend(struct acme_keeper *keeper)
 	}
 }
 
-/* Certificates are what authorities ration most: one that was of no use earns the longest pause,
- * and so does one that is due as soon as it is there. */
+/* CAs limit issuance most strictly. The longest backoff therefore follows an unusable certificate,
+ * and also applies to one that is due for renewal as soon as it is issued. */
 static void issued_take(struct acme_keeper *keeper, struct span bundle)
 {
 	struct charge *charge = keeper->ordering.charge;

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * manager_priv: what manager.c (the rounds), manager_order.c (from the authority), manager_share.c
- * (from and to other edges), manager_gossip.c (what the cluster hears) and manager_report.c (what
- * people do) share, with manager_renewal.c (when to renew).
+ * manager_priv: the state and functions that the manager*.c files share.
  */
 #pragma once
 
@@ -19,45 +17,44 @@
 
 #define ACME_KEEPER_KIND OBJ_KIND('a', 'c', 'k', 'p')
 
-/* One certificate in our care. */
 struct charge {
 	struct holding holding;
 	struct metric_block *metrics;
-	mono_t turn_since; /* it is ours to order; MONO_NEVER: it is not */
-	unsigned n_misses; /* fetches in a row that brought nothing */
-	mono_t fetch_at;   /* not before */
+	mono_t turn_since; /* this edge may order; MONO_NEVER: it may not */
+	unsigned n_misses; /* consecutive failed fetches */
+	mono_t fetch_at;   /* the earliest next fetch */
 	mono_t complain_at;
-	struct charge_renewal { /* RFC 9773; of the current edition */
+	struct charge_renewal { /* RFC 9773; for the current version */
 		struct acme_window window;
 		char explanation_url[FETCH_FIELD_TEXT]; /* "": none */
 		mono_t poll_at;
 		uint32_t n_errors; /* consecutive */
 	} renewal;
-	uint32_t n_early; /* consecutive editions that were replaced soon after they were issued */
+	uint32_t n_early; /* consecutive versions that were replaced soon after issuance */
 };
 
 struct acme_keeper {
 	uint32_t kind;
 	struct acme_keeper_setup setup;
 	const struct acme_conf *conf;
-	struct snapshot *owner; /* a reference: conf's */
+	struct snapshot *owner; /* a reference; holds `conf` */
 	struct charge *charges[ACME_MAX_CERTIFICATES];
 	size_t n_charges;
 	struct acme_board board;
 	struct loop_timer round;
 	struct rng rng;
-	uint8_t key[CRYPTO_KEY_BYTES], lock[CRYPTO_KEY_BYTES]; /* X25519, for this life */
-	uint64_t note_stamp, tokens_stamp;                     /* of what was told last */
+	uint8_t key[CRYPTO_KEY_BYTES], lock[CRYPTO_KEY_BYTES]; /* X25519, per process */
+	uint64_t note_stamp, tokens_stamp;                     /* of what was last published */
 	bool has_new_files, hears_others;
 
 	struct keeper_ordering {
-		struct charge *charge; /* NULL: no order is under way */
+		struct charge *charge; /* NULL: no order is in progress */
 		struct acme_order *order;
-		struct snapshot *owner; /* a reference: of the configuration that it began with */
+		struct snapshot *owner; /* a reference to the order's configuration */
 		mono_t began_at, halted_at, answered_at; /* MONO_NEVER: not yet */
 	} ordering;
 	struct keeper_fetching {
-		struct charge *charge; /* likewise */
+		struct charge *charge; /* NULL: no fetch is in progress */
 		struct call *call;
 		int64_t edition;
 		char from[VIEW_NAME_MAX];
@@ -100,37 +97,36 @@ static inline struct log_field kv_charge(const struct charge *charge)
 
 /* manager.c */
 struct charge *keeper_find(const struct acme_keeper *keeper, uint64_t id); /* NULL: none */
-/* Has it been so for that long? `since` begins as MONO_NEVER. */
+/* Tests whether `wait_ms` has passed since the first call. `since` starts as MONO_NEVER. */
 bool keeper_has_lasted(const struct acme_keeper *keeper, mono_t *since, int64_t wait_ms);
-/* As holding_take(); listeners get it. */
+/* Calls cert_state_install(), and has the listeners reload. */
 bool keeper_take(struct acme_keeper *keeper, struct charge *charge, struct span bundle,
 		 int64_t edition, char *reterr);
 
 /* manager_order.c */
 void keeper_order_start(struct acme_keeper *keeper, struct charge *charge);
 void keeper_order_tend(struct acme_keeper *keeper);
-void keeper_order_stop(struct acme_keeper *keeper); /* also when there is none */
+void keeper_order_stop(struct acme_keeper *keeper); /* safe without an order */
 
 /* manager_renewal.c */
 /* When the next order is due, in seconds since 1970. */
 int64_t keeper_next_order_at_s(const struct acme_keeper *keeper, const struct charge *charge);
-/* Call when the charge has a new edition; `age_s` is the age of the one that it replaces. */
+/* Call when the certificate has a new version; `age_s` is the age of the one that it replaces. */
 void keeper_renewal_reset(const struct acme_keeper *keeper, struct charge *charge, int64_t age_s);
-/* Requests renewal information for the certificates that are due for it. */
 void keeper_renewal_poll(struct acme_keeper *keeper);
-void keeper_renewal_stop(struct acme_keeper *keeper); /* also when nothing is in flight */
+void keeper_renewal_stop(struct acme_keeper *keeper); /* safe when idle */
 
 /* manager_share.c */
-/* Fetches a newer edition when it is time. True: there is one, and hope to get it. */
+/* Fetches a newer version when due. Returns true if one exists and may still be obtained. */
 bool keeper_fetch(struct acme_keeper *keeper, struct charge *charge);
-void keeper_fetch_stop(struct acme_keeper *keeper); /* likewise */
+void keeper_fetch_stop(struct acme_keeper *keeper); /* safe when idle */
 
 /* manager_gossip.c */
-/* Workers and the cluster hear what has changed. */
+/* Publishes changes to the workers and the cluster. */
 void keeper_tell(struct acme_keeper *keeper);
 enum keeper_echo { ECHO_ALL, ECHO_NOT_YET, ECHO_REFUSED };
-/* Do all answer our order's challenges whom the authority may ask? If not, `reterr`
- * (ACME_PROBLEM_TEXT) says who does not. */
+/* Tests whether every member that the CA may contact answers the order's challenges. If not,
+ * `reterr` (ACME_PROBLEM_TEXT) names one that does not. */
 enum keeper_echo keeper_echo(const struct acme_keeper *keeper, char *reterr);
 
 /* manager_report.c */

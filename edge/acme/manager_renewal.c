@@ -34,7 +34,6 @@ void keeper_renewal_reset(const struct acme_keeper *keeper, struct charge *charg
 	charge->renewal = (struct charge_renewal){ .poll_at = MONO_ZERO };
 }
 
-/* NULL: none is due. */
 static struct charge *next_due(const struct acme_keeper *keeper)
 {
 	for (size_t i = 0; i < keeper->n_charges; i++) {

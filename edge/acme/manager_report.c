@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * manager_report: metrics, the log and JSON. A failure is counted where it happens; that a
- * certificate is overdue, each edge says that serves it, whatever the reason, and also if nobody
- * has even tried.
+ * manager_report: ACME metrics, log events and JSON. A failure is counted on the edge where it
+ * occurs. Every edge that serves an overdue certificate reports it, even if no order was attempted.
  */
 #include "edge/acme/manager_priv.h"
 #include "edge/acme/objects.h"
@@ -40,10 +39,10 @@ void keeper_report_failure(const struct acme_keeper *keeper, struct charge *char
 }
 
 struct census {
-	int n_others;        /* that are no wards */
-	int n_alike;         /* of them, with our edition */
-	const char *orderer; /* NULL: nobody */
-	const char *problem; /* likewise */
+	int n_others;        /* excluding local members */
+	int n_alike;         /* those that have this edge's version */
+	const char *orderer; /* NULL: no edge is ordering */
+	const char *problem; /* NULL: none */
 };
 
 static struct census census_of(const struct acme_keeper *keeper, const struct charge *charge)
@@ -101,7 +100,7 @@ void keeper_report(const struct acme_keeper *keeper, struct charge *charge)
 		  kv_str("reason", census.problem ? census.problem : "no order has finished"));
 }
 
-/* NULL: the CA has not suggested one. */
+/* Returns NULL if the CA has not suggested a window. */
 static json_t *window_json(const struct charge_renewal *renewal)
 {
 	if (!renewal->window.start_s)

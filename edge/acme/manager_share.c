@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * manager_share: a bundle's way from edge to edge. Who lacks it calls one who has it; so one who
- * comes late is no case of its own. It is sealed to the key in the caller's signed note, and is in
- * no buffer of the admin port or the cluster in the clear.
+ * manager_share: copies a certificate and its key between edges. The edge that lacks it pulls it,
+ * so a late joiner is no special case. The bundle is encrypted to the key in the caller's signed
+ * record, and is never in plain text in a buffer of the admin port or the cluster.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,12 +11,12 @@
 #include "edge/acme/objects.h"
 
 enum {
-	USUAL_MISSES = 3,    /* our note may not have reached him yet */
-	HOPELESS_MISSES = 9, /* some four minutes; then we may order one ourselves */
+	USUAL_MISSES = 3,    /* the peer may not have this edge's record yet */
+	HOPELESS_MISSES = 9, /* about four minutes; then this edge may order */
 	TARGET_TEXT = 64,
 };
 
-/* ---- asking --------------------------------------------------------------------------------- */
+/* ---- client ---- */
 
 static void miss(struct acme_keeper *keeper, struct charge *charge, const char *why)
 {
@@ -77,7 +77,7 @@ bool keeper_fetch(struct acme_keeper *keeper, struct charge *charge)
 	const struct acme_standing *source = acme_circle_source(
 		&circle, charge->holding.standing.edition, rng_u64(&keeper->rng));
 
-	if (!source && charge->n_misses) { /* who had it is gone, and that trouble with him */
+	if (!source && charge->n_misses) { /* the peer that failed is gone */
 		charge->n_misses = 0;
 		if (charge->holding.standing.n_failures == 0)
 			charge->holding.problem[0] = '\0';
@@ -94,9 +94,9 @@ void keeper_fetch_stop(struct acme_keeper *keeper)
 	keeper->fetching.charge = NULL;
 }
 
-/* ---- being asked ---------------------------------------------------------------------------- */
+/* ---- server ---- */
 
-/* NULL: he is no edge that serves it and asks for itself. */
+/* Returns NULL unless the caller is an edge that serves the certificate and calls for itself. */
 static const uint8_t *lock_of(const struct acme_circle *circle, const struct admin_caller *caller)
 {
 	const struct acme_standing *peer = NULL;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * objects: see the header.
+ * objects: URLs, hosts and tokens are validated before use.
  */
 #include "edge/acme/objects.h"
 

@@ -1,31 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * objects: what an authority says (RFC 8555 7.1), read without trust. Strings are borrowed from the
- * JSON, which may be NULL, or anything. Pure.
+ * objects: reads the CA's JSON objects (RFC 8555 7.1) as untrusted input. Strings are borrowed from
+ * the JSON, which may be NULL or of any type. Pure.
  */
 #pragma once
 
 #include "cluster/records/acme_state.h"
 #include "core/base/json.h"
 
-enum { ACME_MAX_WAIT_S = 86400 }; /* whatever anybody says, we ask again after that */
+enum { ACME_MAX_WAIT_S = 86400 }; /* the upper limit of any requested delay */
 
-const char *acme_text(const json_t *object, const char *key); /* "": there is none */
+const char *acme_text(const json_t *object, const char *key); /* "": missing */
 bool acme_has_status(const json_t *object, const char *status);
-bool acme_is_url(const char *text); /* of https; NULL is not */
-/* "badNonce", of a problem document (6.7). */
+bool acme_is_url(const char *text); /* https:// only; false for NULL */
+/* Returns the type of a problem document (6.7), such as "badNonce". */
 const char *acme_problem_type(const json_t *problem);
-/* Of Retry-After in either form, from now; 0: there is none. */
+/* Parses either form of Retry-After into a delay. Returns 0 if there is none. */
 int64_t acme_retry_after_s(const char *field, int64_t now_s);
 const char *acme_kind_name(enum acme_kind kind); /* "dns-01" */
 
 struct acme_offer {
 	const char *host, *url, *token;
-	bool is_pending;       /* the authority waits for our word */
-	const json_t *problem; /* why it has failed */
+	bool is_pending;       /* the CA waits for the challenge response */
+	const json_t *problem; /* why validation failed */
 };
-/* The challenge of that kind in an authorization. False: it has no sound one; `host` is set then,
- * too. */
+/* Finds an authorization's challenge of that kind. `host` is set even if none is valid (false). */
 bool acme_offer_read(const json_t *authorization, enum acme_kind kind,
 		     struct acme_offer *ret_offer);
 

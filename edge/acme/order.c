@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * order: each step takes a reply, and posts a request with the step that is to take the next. They
- * stand in the order in which they run. The account is asked for each time: for a key that it
- * knows, the authority names the one that there is (7.3.1), so the key is all that we keep.
+ * order: each step handles a reply, sends a request and names the next step. Steps are listed in
+ * the order in which they run. Only the account key is stored: for a known key, newAccount returns
+ * the existing account (7.3.1).
  *
  * A challenge response and finalize are not idempotent: the CA refuses a second one. After an error
  * the authorization or the order is fetched, and its status shows whether the CA got the request.
@@ -32,7 +32,7 @@ static step_fn step_account, step_unregistered, step_binding_error, step_contact
 struct task {
 	const char *url;         /* in order->placed */
 	json_t *json;            /* a reference */
-	struct acme_offer offer; /* in that */
+	struct acme_offer offer; /* points into `json` */
 	char answer[ACME_ANSWER_TEXT];
 };
 
@@ -43,13 +43,13 @@ struct acme_order {
 	struct jws_key *key;
 	struct acme_session *session;
 	step_fn *step;
-	step_fn *on_error; /* takes an error reply instead of `step`; NULL: the order fails */
+	step_fn *on_error; /* handles an error reply instead of `step`; NULL: the order fails */
 	char replaces[BUNDLE_CERT_ID_TEXT]; /* "": none */
 	char url[FETCH_FIELD_TEXT];
-	json_t *placed; /* the order as it was at first */
+	json_t *placed; /* the response to newOrder */
 	struct task tasks[ACME_MAX_HOSTS];
 	size_t n_tasks;
-	size_t at; /* of the authorizations, then of the tasks */
+	size_t at; /* an index of the authorizations, later of the tasks */
 	int64_t poll_s;
 	json_t *csr;         /* the payload for finalize; NULL: not sent yet */
 	struct order_error { /* of the last request that was not idempotent */
@@ -78,7 +78,7 @@ static void expect(struct acme_order *order, step_fn *step, step_fn *on_error)
 	order->poll_s = 0;
 }
 
-/* The payload is moved; NULL: there was no memory for it. */
+/* Takes over the payload. NULL means that its allocation failed. */
 static void post(struct acme_order *order, const char *url, json_t *payload, step_fn *step,
 		 step_fn *on_error)
 {
@@ -116,7 +116,7 @@ static void get_again(struct acme_order *order, const char *url)
 	acme_session_post(order->session, url, NULL, next_poll_s(order));
 }
 
-/* After an error from post_once(): fetches the resource that the request would have changed. */
+/* After an error from order_post_once(), fetches the resource that it would have changed. */
 static void outcome_check(struct acme_order *order, const struct acme_reply *reply, const char *url,
 			  step_fn *step)
 {
@@ -131,7 +131,7 @@ static void outcome_check(struct acme_order *order, const struct acme_reply *rep
 	get_again(order, url);
 }
 
-/* The CA has not executed that request. False: the order has failed. */
+/* Call if the CA has not executed that request. Returns false if the order has failed. */
 static bool may_resend(struct acme_order *order)
 {
 	if (order->error.is_transient && order->error.n_resends++ < MAX_RESENDS)
@@ -159,7 +159,6 @@ static bool profile_check(struct acme_order *order)
 	return false;
 }
 
-/* NULL: none is configured. */
 static json_t *contact_json(const struct acme_conf *conf)
 {
 	return conf->contact ? json_pack("[s+]", "mailto:", conf->contact) : NULL;
@@ -299,7 +298,7 @@ static void step_not_placed(struct acme_order *order, const struct acme_reply *r
 	order_place(order);
 }
 
-/* NULL: behind the last. */
+/* Returns NULL after the last one. */
 static const char *authorization_url(const struct acme_order *order)
 {
 	return json_string_value(
@@ -375,7 +374,7 @@ static void challenge_send(struct acme_order *order)
 		  step_challenge_error);
 }
 
-/* All are begun before the first is waited for. */
+/* All validations are started before the first is polled. */
 static void step_begun(struct acme_order *order, const struct acme_reply *reply)
 {
 	(void)reply;
@@ -507,8 +506,6 @@ static void step_chain(struct acme_order *order, const struct acme_reply *reply)
 	buf_add(&order->progress.bundle, reply->body);
 	order->progress.state = ACME_ORDER_ISSUED;
 }
-
-/* ---- its life ------------------------------------------------------------------------------- */
 
 static void on_reply(const struct acme_reply *reply, void *arg)
 {

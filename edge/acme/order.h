@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * order: one certificate, from the account to the chain (RFC 8555 7). It halts once, until its
- * owner has seen to it that the challenges are answered. It calls nobody, and has no deadline: the
- * owner looks at how far it is. Control thread.
+ * order: one ACME order, from the account to the chain (RFC 8555 7). It pauses once, until its
+ * owner has published the challenges. It has no callback or deadline: the owner polls. Control
+ * thread.
  */
 #pragma once
 
@@ -16,19 +16,19 @@ enum acme_order_state { ACME_ORDER_BUSY, ACME_ORDER_HALTED, ACME_ORDER_ISSUED, A
 
 struct acme_progress {
 	enum acme_order_state state;
-	struct acme_challenge challenges[ACME_MAX_HOSTS]; /* to be answered until it is over */
+	struct acme_challenge challenges[ACME_MAX_HOSTS]; /* to answer until the order ends */
 	size_t n_challenges;
-	struct buf bundle;               /* ISSUED: nobody has looked into it */
+	struct buf bundle;               /* ISSUED; not yet validated */
 	char problem[ACME_PROBLEM_TEXT]; /* FAILED */
-	int64_t retry_after_s;           /* as the authority said last; 0: it did not */
+	int64_t retry_after_s;           /* the CA's last Retry-After; 0: none */
 };
 
-/* Both configurations are borrowed for its life. `replaces` is the bundle_cert_id() of the current
- * certificate, or empty; it is copied. Errors: -EINVAL (the key), -ENOMEM, -EIO. */
+/* Borrows both configurations for the order's lifetime. `replaces` is the bundle_cert_id() of the
+ * current certificate, or empty; it is copied. Errors: -EINVAL (the key), -ENOMEM, -EIO. */
 int acme_order_new(struct loop *loop, const struct acme_conf *conf,
 		   const struct acme_certificate_conf *wanted, struct span account_key,
 		   const char *replaces, struct acme_order **ret_order);
-void acme_order_free(struct acme_order *order); /* at any time; NULL is fine */
+void acme_order_free(struct acme_order *order); /* in any state; accepts NULL */
 const struct acme_progress *acme_order_progress(const struct acme_order *order);
-/* HALTED: the authority may come and look. */
+/* Lets the CA validate the challenges of a paused order. */
 void acme_order_resume(struct acme_order *order);
