@@ -17,5 +17,5 @@ struct cert_digest {
 /* Either file may be NULL. */
 struct cert_digest cert_digest_of_files(const char *certificate_file, const char *key_file);
 struct cert_digest cert_digest_of_settings(const struct cert_set_conf *conf);
-/* An invalid digest equals none. */
+/* An invalid digest never compares equal. */
 bool cert_digest_equal(const struct cert_digest *a, const struct cert_digest *b);

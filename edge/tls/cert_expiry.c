@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cert_expiry: see the header.
+ * cert_expiry: each name has its own metric block.
  */
 #include "edge/tls/cert_expiry.h"
 
@@ -37,7 +37,6 @@ static void on_name(struct span name, void *arg)
 		first[i] = name.at[i] < ' ' || name.at[i] > '~' ? '?' : name.at[i];
 }
 
-/* NULL without memory. */
 static struct expiry *expiry_add(struct expiry **table, const char *name)
 {
 	CLEANUP(free_drop) struct expiry *expiry = calloc(1, sizeof(*expiry));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * certs: a table from names to TLS contexts. A wildcard stands in it without its asterisk
- * (".example.com"), so that a lookup is two finds: the name, and what follows its first label.
+ * certs: a table from names to TLS contexts. A wildcard is stored without its asterisk
+ * (".example.com"), so a lookup tries the name, and then the name without its first label.
  *
  * A context that is shared with an earlier set is in use, and is never changed. The first context
  * of a set is never shared, because its SNI callback points to the set.
@@ -42,7 +42,7 @@ struct context {
 	struct source sources[2];
 	size_t n_sources;
 	bool has_own_name;            /* one that no earlier context has */
-	const struct context *shared; /* while the set is built: the earlier set's that has `tls` */
+	const struct context *shared; /* while the set is built: the earlier owner of `tls` */
 };
 
 struct cert_set {
@@ -50,7 +50,7 @@ struct cert_set {
 	_Atomic uint32_t n_refs;
 	struct cert_set_conf conf;
 	struct cert_digest settings;
-	struct context **contexts; /* owned; in order of their adding */
+	struct context **contexts; /* owned; in the order of addition */
 	size_t n_contexts, max_contexts, n_loaded;
 	struct cert_name *names;
 	struct source *sources;        /* by digest: those that a later set may share */
@@ -125,7 +125,7 @@ static struct cert_name *name_find(const struct cert_set *set, struct span text)
 	return name;
 }
 
-/* One name of a certificate. An asterisk counts as the whole first label alone (RFC 6125 6.4.3). */
+/* An asterisk is valid only as the entire first label (RFC 6125 6.4.3). */
 static void on_name(struct span text, void *arg)
 {
 	struct naming *naming = arg;
@@ -204,7 +204,7 @@ static struct context *unpaired_find(const struct cert_set *set, uint64_t hash)
 	return context;
 }
 
-/* A context with the same names, which has no key of this type. NULL: none. */
+/* Returns a context with the same names and no key of this type, or NULL. */
 static struct context *partner_find(const struct cert_set *set, uint64_t hash,
 				    enum tls_key_type key_type)
 {
@@ -235,7 +235,7 @@ static bool context_index(struct cert_set *set, struct context *context)
 	return false;
 }
 
-/* The reference to draft->tls is moved. */
+/* Takes over the reference to draft->tls. */
 static int context_add(struct cert_set *set, const struct context *draft,
 		       const struct source *source, char *reterr)
 {
@@ -391,7 +391,7 @@ int cert_set_finish(struct cert_set *set, char *reterr)
 	return 0;
 }
 
-/* ---- asking ---- */
+/* ---- lookup ---- */
 
 size_t cert_set_n_loaded(const struct cert_set *set)
 {

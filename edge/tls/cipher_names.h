@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cipher_names: OpenSSL silently skips the entries of a cipher list that it does not know.
+ * cipher_names: finds unknown entries in a cipher list, which OpenSSL would silently skip.
  */
 #pragma once
 

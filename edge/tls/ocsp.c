@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ocsp: the issuer alone is trusted: an answer is signed by it, or by who it has named for that in
- * a certificate.
+ * ocsp: a response must be signed by the issuer, or by a responder that the issuer has certified.
  */
 #include "edge/tls/ocsp.h"
 
@@ -15,9 +14,8 @@
 #include "core/base/obj.h"
 
 enum {
-	/* Clocks differ. */
 	SKEW_S = 300,
-	/* Of an answer that does not say when the next one comes. */
+	/* For a response without nextUpdate. */
 	USUAL_VALIDITY_S = 3600,
 };
 
@@ -35,8 +33,6 @@ static void id_drop(OCSP_CERTID **id)
 {
 	OCSP_CERTID_free(*id);
 }
-
-/* ---- asking ---- */
 
 static bool url_find(const X509 *leaf, char url[OCSP_URL_BYTES])
 {
@@ -68,7 +64,7 @@ static bool request_write(const X509 *leaf, const X509 *issuer, struct buf *out)
 	int len = -1;
 
 	if (request && id && OCSP_request_add0_id(request, id)) {
-		id = NULL; /* it is the request's now */
+		id = NULL; /* the request owns it now */
 		len = i2d_OCSP_REQUEST(request, &der);
 	}
 	if (len > 0)
@@ -91,8 +87,6 @@ int ocsp_ask(const X509 *leaf, const X509 *issuer, char ret_url[OCSP_URL_BYTES],
 	return OCSP_ASK;
 }
 
-/* ---- judging ---- */
-
 static OCSP_BASICRESP *basic_read(struct span bytes)
 {
 	const uint8_t *at = bytes.at;
@@ -114,7 +108,7 @@ static bool signed_for(OCSP_BASICRESP *basic, X509 *issuer, int64_t now_s)
 		  sk_X509_push(known, issuer) > 0;
 
 	if (ok) {
-		/* It may be no root. */
+		/* The issuer may be an intermediate CA. */
 		X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
 		X509_VERIFY_PARAM_set_time(X509_STORE_get0_param(store), now_s);
 		ok = OCSP_basic_verify(basic, known, store, 0) == 1;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ocsp: a question to an authority, whether a certificate of its own was revoked, and the judgement
- * of its answer (RFC 6960). No nonce: answers are for many readers. Any thread.
+ * ocsp: builds OCSP requests and verifies responses (RFC 6960). Requests have no nonce, because a
+ * response is shared by many clients. Any thread.
  */
 #pragma once
 
@@ -15,19 +15,19 @@ enum ocsp_asking {
 	OCSP_ASK = 0,
 	OCSP_NOBODY = 1, /* the certificate names no responder */
 };
-/* Behind what `request` holds: what to send by POST. Errors: -ENOMEM, -EIO. */
+/* Appends the body of the POST request to `request`. Errors: -ENOMEM, -EIO. */
 int ocsp_ask(const struct x509_st *leaf, const struct x509_st *issuer, char ret_url[OCSP_URL_BYTES],
 	     struct buf *request);
 
 enum ocsp_outcome {
 	OCSP_GOOD = 0,
 	OCSP_REVOKED = 1,
-	OCSP_UNKNOWN = 2, /* the authority does not know it */
-	OCSP_USELESS = 3, /* no answer, not for this certificate, not signed for it, out of time */
+	OCSP_UNKNOWN = 2, /* the responder does not know the certificate */
+	OCSP_USELESS = 3, /* malformed, for another certificate, badly signed or out of date */
 };
 struct ocsp_validity {
 	int64_t from_s, until_s;
 };
-/* An enum ocsp_outcome; *ret_validity is not set when it is useless. */
+/* *ret_validity is not set for OCSP_INVALID. */
 enum ocsp_outcome ocsp_judge(struct x509_st *leaf, struct x509_st *issuer, struct span response,
 			     int64_t now_s, struct ocsp_validity *ret_validity);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ocsp_stapling: an entry for each certificate, by its fingerprint, so that the same one at several
- * listeners, or read again after a change of another file, is asked about once.
+ * ocsp_stapling: entries are keyed by fingerprint, so a certificate is queried only once even if
+ * several listeners use it or a reload reads it again.
  */
 #include "edge/tls/ocsp_stapling.h"
 
@@ -44,7 +44,7 @@ struct entry {
 	struct buf request;
 	struct buf response; /* the last good one */
 	int64_t until_s;
-	unsigned n_failures; /* in a row */
+	unsigned n_failures; /* consecutive */
 	struct http_fetch *fetch;
 	struct loop_timer timer;
 	TAILQ_ENTRY(entry) link;
@@ -71,8 +71,6 @@ int64_t stapler_retry_s(unsigned n_failures)
 	MUST(n_failures >= 1);
 	return n_failures > 7 ? RETRY_MAX_S : MIN(RETRY_MIN_S << (n_failures - 1), RETRY_MAX_S);
 }
-
-/* ---- entries ---- */
 
 static void uses_forget(struct entry *entry)
 {
@@ -121,8 +119,6 @@ static void wait_s(struct entry *entry, int64_t s)
 	loop_timer_set(&entry->timer, mono_add_ms(loop_now(loop), s * MS_PER_S));
 }
 
-/* ---- answers ---- */
-
 static void staple(const struct entry *entry, const struct use *use)
 {
 	int r = tls_server_staple(use->tls, use->index, buf_span(&entry->response), entry->until_s);
@@ -163,7 +159,7 @@ static void good(struct entry *entry, struct span response, const struct ocsp_va
 	wait_s(entry, stapler_refresh_s(now_s, validity->until_s));
 }
 
-/* Clients would refuse the certificate by it; ours to say to the operator, not to them. */
+/* Stapling this response would make clients reject the certificate, so it is only logged. */
 static void bad(struct entry *entry, const char *status)
 {
 	char name[NAME_BYTES];
@@ -243,8 +239,6 @@ static void on_timer(void *arg)
 	entry->is_queued = true;
 	on_queue_timer(entry->stapler);
 }
-
-/* ---- what there is ---- */
 
 static bool fingerprint_of(const X509 *leaf, uint8_t ret_hash[CRYPTO_HASH_BYTES])
 {

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ocsp_stapling: keeps what authorities say of our certificates, and gives it to the TLS contexts
- * that have these, for clients who ask (OCSP stapling, RFC 6066 8). An answer is fetched at once,
- * verified, and fetched again in the middle of its life; when that fails, the old one serves until
- * its end. The control thread.
+ * ocsp_stapling: fetches and verifies OCSP responses, and staples them to TLS contexts (RFC 6066
+ * 8). A response is fetched at once, and refreshed halfway to its expiry. If that fails, the old
+ * one is served until it expires. Control thread.
  */
 #pragma once
 
@@ -15,12 +14,12 @@ struct stapler;
 enum { STAPLER_MAX_FETCHES = 32 }; /* OCSP requests in flight; the others wait */
 
 int stapler_new(struct loop *loop, struct stapler **ret_stapler);
-void stapler_free(struct stapler *stapler); /* NULL is fine */
-/* These contexts serve from now on; references are taken. Certificates without an issuer beside
- * them, or that name no responder, are left alone. What is known of a certificate that was there
- * before goes to its new context at once. Errors: -ENOMEM: some contexts may go without. */
+void stapler_free(struct stapler *stapler); /* accepts NULL */
+/* Replaces the contexts, and takes references. Certificates without an issuer in their chain or
+ * without a responder URL are skipped. A response that is already cached is stapled at once.
+ * Errors: -ENOMEM (some contexts may get no response). */
 int stapler_set(struct stapler *stapler, struct tls_context *const *contexts, size_t n_contexts);
 
-/* When to ask again: of a good answer, and after so many failures in a row (>= 1). */
+/* The delay until the next request: after a good response; after consecutive failures (>= 1). */
 int64_t stapler_refresh_s(int64_t now_s, int64_t until_s);
 int64_t stapler_retry_s(unsigned n_failures);
