@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * budget: buckets of core/base/gcra.h that hold a second's worth, each one atomic number.
+ * budget: each bucket (core/base/gcra.h) is one atomic number and allows a burst of one second.
  */
 #include "edge/rescue/budget.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * budget: how much an edge takes to others, and how much from them. One a plan, shared by the
- * workers: the control thread sets the rates once a second, and a request that is rescued takes a
- * token. All others only read. Any thread; time is given.
+ * budget: rate limits on the rescued requests that an edge sends and accepts. Workers share one
+ * budget per configuration. The control thread sets the rates every second. Only a rescued request
+ * writes, by taking a token. Any thread; the caller supplies the time.
  */
 #pragma once
 
@@ -13,25 +13,25 @@ enum { BUDGET_WHOLE = 1000 };
 
 struct budget;
 
-/* Of the edge, or of a service there; of its own clients alone. */
+/* The load of the edge or of one service, excluding rescued requests. */
 struct budget_load {
 	uint32_t load_rps;
-	uint32_t capacity_rps;    /* 0: any */
-	bool is_full;             /* of something else than requests */
-	uint32_t metric_permille; /* of the limit of a metric that falls when requests leave */
+	uint32_t capacity_rps;    /* 0: unlimited */
+	bool is_full;             /* a limit other than the request rate is reached */
+	uint32_t metric_permille; /* utilization of a metric that forwarding would lower */
 };
 
 int budget_new(size_t n_services, struct budget **ret_budget); /* Errors: -ENOMEM. */
-void budget_free(struct budget *budget);                       /* NULL is fine */
+void budget_free(struct budget *budget);                       /* accepts NULL */
 
-/* `share`: so many thousandths of a room that is the region's are ours. */
+/* `share` is this edge's part, in permille, of the spare capacity that is granted to its region. */
 void budget_set_edge(struct budget *budget, struct budget_load load, uint32_t share);
 void budget_set_service(struct budget *budget, size_t service, struct budget_load load);
 
-/* So many thousandths of its requests are more than there is capacity for. */
+/* Returns the part of the service's requests that exceeds capacity, in permille. */
 uint32_t budget_excess(const struct budget *budget, size_t service);
-/* One request to the row's i-th target. False: our part of its room is used up. */
+/* Takes a token for the row's target `i`. Returns false if this edge's share is used up. */
 bool budget_send(struct budget *budget, size_t service, const struct rescue_row *row, size_t i,
 		 mono_t now);
-/* One request of another edge's. False: our own clients leave no room for it. */
+/* Takes a token for a request from another edge. Returns false without spare capacity. */
 bool budget_take(struct budget *budget, size_t service, mono_t now);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rescue_header: base64 of parts, each behind its length in two bytes. Parts that follow the last
- * we know are a later version's. An edge may have been broken into: nothing that it says can break
- * a head or a line of the log.
+ * rescue_header: the value is base64 of parts, each with a two-byte length prefix. Additional parts
+ * from a later version are ignored. The sender may be compromised, so no part may be able to inject
+ * into a header or a log line.
  */
 #include "edge/rescue/rescue_header.h"
 
@@ -23,7 +23,7 @@ enum part {
 	PART_ID,
 	PART_SUBJECT,
 	PART_ISSUER,
-	PART_SERIAL, /* from here on: nothing that would have to be escaped */
+	PART_SERIAL, /* from here on: no characters that need escaping */
 	PART_FINGERPRINT,
 	PART_DER,
 	PART_TLS_VERSION,
@@ -32,7 +32,7 @@ enum part {
 };
 enum { IS_TRUSTED = 1, IS_SECURE = 2, IS_HTTP2 = 4, IS_MINOR_1 = 8 };
 
-/* Who has come by a unix socket has no address that says anything elsewhere. */
+/* The address of a Unix socket means nothing on another host. */
 static struct span addr_part(const struct addr *addr, char *text)
 {
 	return addr_ip(addr).len ? span_str(addr_text(addr, text)) : SPAN_NONE;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * target_snapshot: of a large region each edge turns to a few, and each to others.
+ * target_snapshot: each edge uses a different subset of a large region's edges.
  */
 #include "edge/rescue/target_snapshot.h"
 

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * target_snapshot: where this edge can take requests, and whom it believes no more, at one moment:
- * the snapshot that the control thread hands to the workers. It knows nothing of the configuration.
+ * target_snapshot: the rescue targets and the evicted members, as a snapshot that the control
+ * thread publishes to the workers. It is independent of the configuration.
  */
 #pragma once
 
 #include "cluster/records/rescue_routes.h"
 
-enum { CHART_MAX_EDGES = 16 }; /* of one region: each worker keeps a connection to each */
+enum { CHART_MAX_EDGES = 16 }; /* per region; each worker connects to each */
 
-/* What one is made of. */
 struct chart_source {
 	struct span ways; /* packed; empty: none are known */
 	struct span evicted;
@@ -18,12 +17,12 @@ struct chart_source {
 
 struct chart {
 	struct snapshot snapshot;
-	struct arena arena; /* of all that is in it */
+	struct arena arena; /* holds all the data */
 	struct chart_source source;
-	struct ways ways; /* without ourselves and the evicted */
+	struct ways ways; /* without this edge and evicted edges */
 };
 
-/* All is copied. One reference, the caller's; NULL without memory. */
+/* Copies the source. The caller owns one reference. Returns NULL without memory. */
 struct chart *chart_new(const struct chart_source *source, const struct member_id *self,
 			const char *region);
 static inline void chart_unref(struct chart *chart)
@@ -32,6 +31,6 @@ static inline void chart_unref(struct chart *chart)
 		snapshot_unref(&chart->snapshot);
 }
 bool chart_is_of(const struct chart *chart, const struct chart_source *source);
-/* Both: NULL: it has none. */
+/* Both functions return NULL if there is no match. */
 const struct rescue_row *chart_row(const struct chart *chart, const char *service);
 const struct ways_region *chart_region(const struct chart *chart, const char *name);

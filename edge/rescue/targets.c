@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * targets: a region that a chart has named stays, without edges if a later one names it no more:
- * fetches may be under way in its pool.
+ * targets: a region that disappears from the snapshot keeps its pool, without edges, because
+ * fetches may still be using it.
  */
 #include "edge/rescue/targets.h"
 
@@ -12,26 +12,24 @@
 
 enum {
 	MAX_HAVENS = 256,
-	CONNECT_MS = 2000, /* TCP and TLS half around the world, with one packet lost */
-	SILENCE_MS = 5000, /* a PING likewise, lost three times */
+	CONNECT_MS = 2000, /* intercontinental TCP and TLS handshakes with one lost packet */
+	SILENCE_MS = 5000, /* an intercontinental PING that is lost three times */
 	SHUN_MS = 5000,
-	/* An edge that declines has read nothing of the body, so no more of it has left us than a
-	 * stream's window and queue take. */
+	/* An edge that declines a request has read none of its body, so at most a stream's window
+	 * and queue have been sent. */
 	HELD_BODY_BYTES = 1024 * 1024,
 };
 
 struct havens {
 	struct havens_setup setup;
 	struct requester_limits limits;
-	struct chart *chart; /* a reference; NULL: none has come */
+	struct chart *chart; /* a reference; NULL: none yet */
 	SLIST_HEAD(, haven) all;
 	size_t n;
-	const struct rescue_row *rows[]; /* the chart's, of each service; NULL: none */
+	const struct rescue_row *rows[]; /* per service, in the snapshot; NULL: none */
 };
 
-/* ---- life ---- */
-
-/* The other edge waits for its origins as we would for ours, and is to be the one who gives up. */
+/* The other edge has the same origin timeouts as this one, and must time out first. */
 static struct requester_limits limits_of(const struct havens_setup *setup)
 {
 	int64_t head_ms = 0, send_ms = 0, read_ms = 0;
@@ -136,7 +134,7 @@ static int haven_add(struct havens *havens, const char *region)
 	return 0;
 }
 
-/* `region` NULL: it has none. */
+/* A NULL `region` removes all edges. */
 static int haven_set_edges(struct haven *haven, const struct ways_region *region)
 {
 	char name[EDGE_TLS_NAME_MAX], servers[CHART_MAX_EDGES][sizeof(name) + sizeof(":65535")];
@@ -181,7 +179,7 @@ int havens_set_chart(struct havens *havens, struct chart *chart)
 	return failed ? err_new(-ENOMEM) : 0;
 }
 
-/* ---- who asks ---- */
+/* ---- sending ---- */
 
 static bool region_is_drained(const struct havens *havens, size_t service)
 {
@@ -214,7 +212,7 @@ static bool may_ask(const struct haven *haven, const struct havens_tried *tried,
 	       !mono_before(at, haven->shunned_until);
 }
 
-/* Of those that are not shunned `at` that time. */
+/* Skips targets that are in backoff at time `at`. */
 static struct haven *best_of(struct havens *havens, size_t service,
 			     const struct havens_tried *tried, mono_t at)
 {
@@ -252,7 +250,7 @@ void haven_shun(struct haven *haven, mono_t now)
 	haven->shunned_until = mono_add_ms(now, SHUN_MS);
 }
 
-/* ---- who is asked ---- */
+/* ---- receiving ---- */
 
 bool havens_believe(const struct havens *havens, const struct edge_peer *peer)
 {
