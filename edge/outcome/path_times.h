@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * path_times: the longest recent response time of each path, by which a hang is told from a long
- * poll. A fixed table that all workers share. Any thread; a lost update does no harm.
+ * path_times: the longest recent response time of each path, which distinguishes a hang from a long
+ * poll. All workers share one fixed table. Any thread; a lost update does no harm.
  */
 #pragma once
 
@@ -10,7 +10,7 @@
 
 enum { PATH_TIMES_SLOTS = 1 << 16, PATH_TIME_UNKNOWN = -1 };
 
-struct path_times { /* begins as zeros */
+struct path_times { /* starts zeroed */
 	_Atomic uint32_t slots[PATH_TIMES_SLOTS];
 };
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * recorder: see the header. The sampling probability follows the previous second's request count,
- * so that samples are spread evenly over the second.
+ * recorder: sampling follows the previous second's request count, so that samples spread evenly.
  */
 #include "edge/outcome/recorder.h"
 

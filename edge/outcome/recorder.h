@@ -15,9 +15,9 @@ enum {
 	OUTCOME_BATCH = 1024,
 };
 
-/* What the workers of an edge share. */
-struct outcomes {                       /* begins as zeros */
-	struct outcome_windows windows; /* the control thread's */
+/* Shared by all workers. */
+struct outcomes {                       /* starts zeroed */
+	struct outcome_windows windows; /* control thread only */
 	struct path_times times;
 	size_t n_workers;
 };
@@ -31,14 +31,14 @@ struct outcome_recorder {
 };
 
 /* One worker's request counts for one service and class. */
-struct outcome_rate { /* begins as zeros */
+struct outcome_rate { /* starts zeroed */
 	uint32_t second, n, n_before;
 };
 
 void outcome_recorder_init(struct outcome_recorder *recorder, struct outcomes *shared,
 			   struct loop *loop, struct mailbox *control);
 void outcome_recorder_fini(struct outcome_recorder *recorder);
-/* Counts a request. True: it is sampled. */
+/* Counts a request. Returns true if it is sampled. */
 bool outcome_recorder_selects(const struct outcome_recorder *recorder, struct outcome_rate *rate,
 			      struct rng *rng);
 /* A full batch drops the sample. */

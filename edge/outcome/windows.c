@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * windows: see the header.
+ * windows: each service has an array of samples, in a hash table.
  */
 #include "edge/outcome/windows.h"
 
@@ -97,8 +97,8 @@ void outcome_windows_add(struct outcome_windows *windows, const struct outcome_s
 	}
 }
 
-/* True if, while requests stall, their pools answer mostly other paths. An origin that hangs does
- * not choose. Only the last two seconds count: older answers may precede the hang. */
+/* True if, while requests stall, their pools answer mostly other paths. A hung origin stalls all
+ * paths alike. Only the last two seconds count: older responses may precede the hang. */
 static bool stalls_are_selective(const struct outcome_window *window, uint32_t second)
 {
 	uint64_t patterns[PATTERN_BITS / 64] = { 0 }, pools = 0;

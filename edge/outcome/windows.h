@@ -29,7 +29,7 @@ struct outcome_sample {
 	uint32_t pool; /* its index */
 };
 
-struct outcome_windows { /* begins as zeros */
+struct outcome_windows { /* starts zeroed */
 	struct outcome_window *table;
 	uint32_t second;
 };
@@ -37,7 +37,7 @@ struct outcome_windows { /* begins as zeros */
 /* Without memory, samples are dropped. */
 void outcome_windows_add(struct outcome_windows *windows, const struct outcome_sample *samples,
 			 size_t n);
-/* False: the service had no failure. */
+/* Returns false if the service had no failure. */
 bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 			   struct error_counts *ret_counts);
 /* Once a second, after counting. */
