@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridian-origin: a small origin for demos and drills: it answers every request with the region
- * and the server that it was told to be. It speaks HTTP with the edge's own server side.
+ * meridian-origin: a small origin for demos and drills, built on the edge's HTTP server. Every
+ * response names the region and the server from the command line.
  *
- *     meridian-origin --listen 127.0.0.1:9000 --region eu-west --server origin-1
+ *  meridian-origin --listen 127.0.0.1:9000 --region eu-west --server origin-1
  */
 #include <getopt.h>
 #include <stdio.h>
@@ -26,7 +26,7 @@ struct origin {
 	struct listener *listener;
 };
 
-/* One request. Its body, if any, is read and dropped; then the answer goes out. */
+/* The request body is read and discarded before the response is sent. */
 struct visit {
 	struct responder *responder;
 	struct origin *origin;
@@ -37,7 +37,7 @@ struct visit {
 	struct chain answer;
 };
 
-/* False: no memory, nothing was sent. */
+/* Returns false without memory; nothing has been sent then. */
 static bool send_answer(struct visit *visit)
 {
 	struct block *block = slab_take(visit->origin->slab);
@@ -102,7 +102,7 @@ static void on_writable(void *arg)
 
 static void on_trailers(void *arg, const struct http_head *trailers)
 {
-	(void)arg, (void)trailers; /* the page says nothing of them */
+	(void)arg, (void)trailers;
 }
 
 static void on_fault(void *arg, enum close_reason reason)
@@ -163,7 +163,7 @@ static void *visit_begin(void *arg, struct responder *responder, struct http_hea
 		responder->ops->want_body(responder);
 	} else if (!send_answer(visit)) {
 		free(visit);
-		return NULL; /* the server side answers 500 */
+		return NULL; /* the HTTP server responds with 500 */
 	}
 	return visit;
 }
