@@ -7,7 +7,7 @@
 
 #include "core/base/buf.h"
 #include "edge/acme/acme_conf.h"
-#include "edge/tls/validity.h"
+#include "edge/tls/cert_expiry.h"
 
 enum { BUNDLE_MAX_BYTES = 64 * 1024, BUNDLE_CERT_ID_TEXT = 256 };
 

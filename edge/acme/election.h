@@ -8,7 +8,7 @@
 #include "cluster/records/acme_state.h"
 #include "edge/acme/acme_conf.h"
 #include "edge/acme/objects.h"
-#include "edge/tls/validity.h"
+#include "edge/tls/cert_expiry.h"
 
 /* The other edges that serve a certificate. */
 struct acme_circle {

@@ -4,12 +4,14 @@
  */
 #include "edge/tls/cert_expiry.h"
 
+#include <openssl/x509.h>
+
 #include <stdio.h>
+#include <time.h>
 
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/metrics/metrics.h"
-#include "edge/tls/validity.h"
 
 enum { NAME_TEXT = 256, LABELS_BYTES = 1024 };
 
@@ -26,6 +28,19 @@ struct expiry {
 	struct validity validity;
 	struct metric_block *metrics;
 };
+
+static int64_t seconds_of(const ASN1_TIME *moment)
+{
+	struct tm parts;
+
+	return ASN1_TIME_to_tm(moment, &parts) == 1 ? timegm(&parts) : 0;
+}
+
+struct validity validity_of(const X509 *certificate)
+{
+	return (struct validity){ .from_s = seconds_of(X509_get0_notBefore(certificate)),
+				  .until_s = seconds_of(X509_get0_notAfter(certificate)) };
+}
 
 static void on_name(struct span name, void *arg)
 {

@@ -8,6 +8,12 @@
 #include "core/base/json.h"
 #include "edge/tls/certs.h"
 
+struct validity {
+	int64_t from_s, until_s; /* Unix time; 0: unreadable */
+};
+struct x509_st;
+struct validity validity_of(const struct x509_st *certificate); /* any thread */
+
 struct expiry; /* a table; NULL is an empty one */
 
 /* Refills the table. Entries of `sets` may be NULL. Errors: -ENOMEM (some are missing). */
