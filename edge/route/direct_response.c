@@ -116,15 +116,9 @@ static struct span host_asked(const struct answer_from *from, const struct facts
 
 static struct span scheme_of(const struct route_redirect_conf *redirect, struct span asked)
 {
-	switch ((enum match_scheme)redirect->scheme) {
-	case SCHEME_ANY:
+	if (redirect->scheme == SCHEME_ANY)
 		return asked;
-	case SCHEME_HTTP:
-		return SPAN_LIT("http");
-	case SCHEME_HTTPS:
-		return SPAN_LIT("https");
-	}
-	UNREACHABLE();
+	return redirect->scheme == SCHEME_HTTP ? SPAN_LIT("http") : SPAN_LIT("https");
 }
 
 /* Builds the request's own URL, with the configured scheme and host. */

@@ -91,34 +91,21 @@ static int fields_init(struct route *route)
 {
 	const struct route_conf *conf = route->conf;
 	const void *place;
-	char reterr[FIELDS_TEXT];
+	char reterr[FIELDS_TEXT + REWRITE_TEXT];
+	CLEANUP(buf_fini) struct buf text;
 
+	buf_init(&text, CHOOSING_MAX_BYTES);
 	int r = fields_new(&conf->request_headers, &route->request_fields, &place, reterr);
 	if (r == 0)
 		r = fields_new(&conf->response_headers, &route->response_fields, &place, reterr);
-	return err_pass(r);
-}
-
-static int rewrite_init(struct route *route)
-{
-	const void *place;
-	char reterr[REWRITE_TEXT];
-
-	return err_pass(
-		rewrite_new(&route->conf->rewrite, route->path, &route->rewrite, &place, reterr));
-}
-
-static int choosing_init(struct route *route)
-{
-	struct buf text;
-
-	buf_init(&text, CHOOSING_MAX_BYTES);
+	if (r == 0)
+		r = rewrite_new(&conf->rewrite, route->path, &route->rewrite, &place, reterr);
+	if (r < 0)
+		return err_pass(r);
 	match_choosing(route->match, &text);
 	fields_choosing(route->request_fields, &text);
 	rewrite_choosing(route->rewrite, &text);
-	int r = edge_vars_choosing_new(&text, &route->choosing);
-	buf_fini(&text);
-	return err_pass(r);
+	return err_pass(edge_vars_choosing_new(&text, &route->choosing));
 }
 
 static int pool_find(const struct route_pools *pools, const char *name, uint32_t *ret_pool)
@@ -180,10 +167,6 @@ static int route_init(struct route *route, const struct route_pools *pools)
 		r = captures_init(route);
 	if (r == 0)
 		r = fields_init(route);
-	if (r == 0)
-		r = rewrite_init(route);
-	if (r == 0)
-		r = choosing_init(route);
 	return r < 0 ? err_pass(r) : err_pass(action_init(route, pools));
 }
 
@@ -526,9 +509,4 @@ bool route_is_before(const struct route *a, const struct route *b)
 	if (a->kind != ROUTE_REGEX && a->path.len != b->path.len)
 		return a->path.len > b->path.len;
 	return a_n != b_n ? a_n > b_n : compare_places(a, b) < 0;
-}
-
-bool route_has_regex(const struct route *route)
-{
-	return route->regex || match_has_regex(route->match);
 }

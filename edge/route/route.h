@@ -145,4 +145,3 @@ const struct route_path *route_path_find(const struct route_table *table, struct
 bool route_fits_path(const struct route *route, struct match_request *request);
 /* Tests whether `a` takes precedence over `b` for a path that matches both. */
 bool route_is_before(const struct route *a, const struct route *b);
-bool route_has_regex(const struct route *route);

@@ -43,11 +43,6 @@ static struct span host_copy(struct service_map *map, struct span name)
 	return span_of(copy, copy ? name.len : 0);
 }
 
-static int table_add(struct host **table, struct host *host)
-{
-	return TABLE_ADD(*table, host->name, host) ? 0 : err_new(-ENOMEM);
-}
-
 /* A name that the table has already changes its service only if `replaces`. */
 static int name_add(struct service_map *map, struct host **table, struct span name,
 		    const struct service *service, bool replaces)
@@ -63,7 +58,7 @@ static int name_add(struct service_map *map, struct host **table, struct span na
 	TABLE_FIND(*table, host->name, known);
 	if (known && replaces)
 		known->service = service;
-	return known ? 0 : err_pass(table_add(table, host));
+	return known || TABLE_ADD(*table, host->name, host) ? 0 : err_new(-ENOMEM);
 }
 
 static int host_add(struct service_map *map, struct span name, const struct service *service)
@@ -112,27 +107,18 @@ static int fields_make(struct service *service)
 	return err_pass(r);
 }
 
-static int guards_make(struct service *service, const struct guard_set *guards)
+static int polish_make(struct service *service, const struct guard_set *guards)
 {
 	const struct service_conf *conf = service->conf;
-	int r = 0;
+	int r = polish_new(&conf->polish, NULL, &service->polish);
 
 	for (size_t i = 0; r == 0 && i < service->routes.n_routes; i++) {
 		struct route *route = &service->routes.routes[i];
+
 		r = guard_chain_new(guards, conf->guards, conf->n_guards, route->conf->guards,
 				    route->conf->n_guards, &route->guards);
-	}
-	return err_pass(r);
-}
-
-static int polish_make(struct service *service)
-{
-	const struct polish_conf *conf = &service->conf->polish;
-	int r = polish_new(conf, NULL, &service->polish);
-
-	for (size_t i = 0; r == 0 && i < service->routes.n_routes; i++) {
-		struct route *route = &service->routes.routes[i];
-		r = polish_new(conf, &route->conf->polish, &route->polish);
+		if (r == 0)
+			r = polish_new(&conf->polish, &route->conf->polish, &route->polish);
 	}
 	return err_pass(r);
 }
@@ -150,12 +136,9 @@ static int service_init(struct service_map *map, struct service *service,
 	int r = hsts_make(map, service);
 	if (r == 0)
 		r = fields_make(service);
-	if (r < 0)
-		return err_pass(r);
-	r = route_table_init(&service->routes, conf->routes, conf->n_routes, pools);
 	if (r == 0)
-		r = guards_make(service, &pools->guards);
-	return r < 0 ? err_pass(r) : err_pass(polish_make(service));
+		r = route_table_init(&service->routes, conf->routes, conf->n_routes, pools);
+	return err_pass(r < 0 ? r : polish_make(service, &pools->guards));
 }
 
 int service_map_new(const struct service_conf *confs, size_t n_confs,

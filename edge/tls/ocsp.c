@@ -19,16 +19,6 @@ enum {
 	USUAL_VALIDITY_S = 3600,
 };
 
-static void response_drop(OCSP_RESPONSE **response)
-{
-	OCSP_RESPONSE_free(*response);
-}
-
-static void basic_drop(OCSP_BASICRESP **basic)
-{
-	OCSP_BASICRESP_free(*basic);
-}
-
 static void id_drop(OCSP_CERTID **id)
 {
 	OCSP_CERTID_free(*id);
@@ -90,14 +80,14 @@ int ocsp_ask(const X509 *leaf, const X509 *issuer, char ret_url[OCSP_URL_BYTES],
 static OCSP_BASICRESP *basic_read(struct span bytes)
 {
 	const uint8_t *at = bytes.at;
-	CLEANUP(response_drop)
 	OCSP_RESPONSE *response =
 		bytes.len <= OCSP_MAX_BYTES ? d2i_OCSP_RESPONSE(NULL, &at, (long)bytes.len) : NULL;
+	bool ok = response && at == bytes.at + bytes.len &&
+		  OCSP_response_status(response) == OCSP_RESPONSE_STATUS_SUCCESSFUL;
+	OCSP_BASICRESP *basic = ok ? OCSP_response_get1_basic(response) : NULL;
 
-	if (!response || at != bytes.at + bytes.len ||
-	    OCSP_response_status(response) != OCSP_RESPONSE_STATUS_SUCCESSFUL)
-		return NULL;
-	return OCSP_response_get1_basic(response);
+	OCSP_RESPONSE_free(response);
+	return basic;
 }
 
 static bool signed_for(OCSP_BASICRESP *basic, X509 *issuer, int64_t now_s)
@@ -166,10 +156,11 @@ enum ocsp_outcome ocsp_judge(X509 *leaf, X509 *issuer, struct span response, int
 			     struct ocsp_validity *ret_validity)
 {
 	struct ocsp_validity validity = { 0 };
-	CLEANUP(basic_drop) OCSP_BASICRESP *basic = basic_read(response);
+	OCSP_BASICRESP *basic = basic_read(response);
 	enum ocsp_outcome outcome =
 		basic ? judge(basic, leaf, issuer, now_s, &validity) : OCSP_USELESS;
 
+	OCSP_BASICRESP_free(basic);
 	ERR_clear_error();
 	if (outcome != OCSP_USELESS)
 		*ret_validity = validity;
