@@ -11,7 +11,7 @@
 #include "edge/cache/body.h"
 #include "edge/exchange/cache/fill.h"
 #include "edge/exchange/cache/inflight_wakeup.h"
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 
 #define FILL_KIND OBJ_KIND('f', 'i', 'l', 'l')
 

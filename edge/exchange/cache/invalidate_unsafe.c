@@ -6,7 +6,7 @@
 #include "core/base/obj.h"
 #include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/lookup.h"
-#include "edge/exchange/rewrite_stage.h"
+#include "edge/exchange/route/rewrite_stage.h"
 
 /* Whose requests is it stored for? Our own route may be one for this method, or this URL, alone.
  * NULL: it is not. */

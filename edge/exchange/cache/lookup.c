@@ -12,10 +12,10 @@
 #include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/serve.h"
 #include "edge/exchange/cache/slices.h"
-#include "edge/exchange/outcome_sample.h"
 #include "edge/exchange/rescue/rescue_out.h"
-#include "edge/exchange/rewrite_stage.h"
-#include "edge/exchange/sticky.h"
+#include "edge/exchange/route/rewrite_stage.h"
+#include "edge/exchange/route/sticky.h"
+#include "edge/exchange/telemetry/outcome_sample.h"
 #include "edge/http/accept_encoding.h"
 #include "edge/http/edge_metrics.h"
 

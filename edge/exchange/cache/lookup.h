@@ -10,7 +10,7 @@
 #include "edge/cache/store.h"
 #include "edge/exchange/cache/fill.h"
 #include "edge/exchange/cache/inflight_wakeup.h"
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 
 /* How the cache was of use, for Cache-Status (RFC 9211), the log and the counters. */
 /* clang-format off */

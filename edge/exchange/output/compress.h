@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 
 struct send_coded;
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 
 /* When the response's head was sent and the route wants it. Without memory nothing is held. */
 void hold_begin(struct exchange *x);

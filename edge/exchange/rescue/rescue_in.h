@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 #include "edge/rescue/rescue_header.h"
 
 /* Finds client and service, and puts the client's connection in the place of the edge's.

@@ -6,7 +6,7 @@
 #include "edge/exchange/rescue/rescue_out.h"
 
 #include "core/base/obj.h"
-#include "edge/exchange/guard_stage.h"
+#include "edge/exchange/guard/guard_stage.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/rescue/rescue_header.h"
 

@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 #include "edge/rescue/targets.h"
 
 /* In the order of their counters. */

@@ -5,7 +5,7 @@
  */
 #include "tests/unit/edge/exchange/stage.h"
 
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 #include "tests/unit/edge/filter/decoder.h"
 
 enum { BODY_BYTES = 400000, FEW_BLOCKS = 2 };

@@ -3,11 +3,11 @@
  * auth_request: the answer's body is read and thrown away, so that its connection can be kept. It
  * ends by a task of its own, and not while its fetch is at work.
  */
-#include "edge/exchange/auth_request.h"
+#include "edge/exchange/guard/auth_request.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/exchange/sticky.h"
+#include "edge/exchange/route/sticky.h"
 
 #define INQUIRY_KIND OBJ_KIND('i', 'n', 'q', 'u')
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 
 /* An authority asks for a challenge that we know: true, it has its answer. No route or guard has a
  * say, and the host need not be a service's. */

@@ -6,11 +6,11 @@
  * It begins to send and ends by a task of its own: neither happens while the exchange, or its
  * fetch, is at work.
  */
-#include "edge/exchange/mirror.h"
+#include "edge/exchange/proxy/mirror.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/exchange/sticky.h"
+#include "edge/exchange/route/sticky.h"
 #include "edge/http/edge_metrics.h"
 
 #define MIRROR_KIND OBJ_KIND('m', 'i', 'r', 'r')

@@ -2,11 +2,11 @@
  *
  * rewrite_stage: first the service's changes, then the route's.
  */
-#include "edge/exchange/rewrite_stage.h"
+#include "edge/exchange/route/rewrite_stage.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/exchange/sticky.h"
+#include "edge/exchange/route/sticky.h"
 #include "edge/http/host.h"
 #include "edge/route/location_rewrite.h"
 

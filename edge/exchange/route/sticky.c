@@ -4,12 +4,12 @@
  * the number that a view has for the origin, in hexadecimal digits; what is no such number is as if
  * it were not there.
  */
-#include "edge/exchange/sticky.h"
+#include "edge/exchange/route/sticky.h"
 
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 #include "edge/http/query_cookies.h"
 
 enum { STICKY_DIGITS = 16, COOKIE_BYTES = 512 };

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 
 /* Of one service. The control thread writes, workers read; relaxed. */
 struct brownout {

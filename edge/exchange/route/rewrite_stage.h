@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 
 enum alter_outcome {
 	ALTER_DONE = 0,

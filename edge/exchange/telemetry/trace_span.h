@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 #include "edge/trace/traceparent.h"
 
 /* In a world with a tracer, once the client is known. Sets x->trace, if the arena has room. */

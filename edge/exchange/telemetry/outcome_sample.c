@@ -5,13 +5,13 @@
  * header; if that announces a length, with the first byte of the body. Uploads, streams and tunnels
  * therefore never stall.
  */
-#include "edge/exchange/outcome_sample.h"
+#include "edge/exchange/telemetry/outcome_sample.h"
 
 #include "cluster/latency/rtt_digest.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "edge/exchange/drill_brownout.h"
 #include "edge/exchange/rescue/rescue_out.h"
+#include "edge/exchange/route/drill_brownout.h"
 #include "edge/http/grpc_status.h"
 #include "edge/outcome/recorder.h"
 

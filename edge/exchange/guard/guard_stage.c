@@ -2,11 +2,11 @@
  *
  * guard_stage: a visit to a chain of rules, for as long as the exchange lives.
  */
-#include "edge/exchange/guard_stage.h"
+#include "edge/exchange/guard/guard_stage.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/exchange/auth_request.h"
+#include "edge/exchange/guard/auth_request.h"
 #include "edge/exchange/output/bandwidth_limit.h"
 #include "edge/rescue/rescue_header.h"
 

@@ -6,10 +6,10 @@
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/exchange/outcome_sample.h"
 #include "edge/exchange/output/bandwidth_limit.h"
 #include "edge/exchange/output/compress.h"
 #include "edge/exchange/rescue/rescue_out.h"
+#include "edge/exchange/telemetry/outcome_sample.h"
 
 int exchange_send_head(struct exchange *x, struct http_head *head, bool end)
 {

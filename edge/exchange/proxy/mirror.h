@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "edge/exchange/exchange_priv.h"
+#include "edge/exchange/machine/api.h"
 
 /* Of one worker; what would be more is not copied. */
 enum { MIRROR_MAX_OPEN = 1024 };

@@ -2,7 +2,7 @@
  *
  * trace_span: see the header.
  */
-#include "edge/exchange/trace_span.h"
+#include "edge/exchange/telemetry/trace_span.h"
 
 #include "edge/http/edge_metrics.h"
 #include "edge/trace/span_ring.h"

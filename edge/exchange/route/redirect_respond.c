@@ -2,7 +2,7 @@
  *
  * local_reply: the route's templates, filled in with what is known of the exchange.
  */
-#include "edge/exchange/local_reply.h"
+#include "edge/exchange/route/redirect_respond.h"
 
 #include <ctype.h>
 

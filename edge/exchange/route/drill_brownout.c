@@ -3,7 +3,7 @@
  * drill_brownout: see the header. It comes before guards and the cache: it is the edge that is
  * unwell.
  */
-#include "edge/exchange/drill_brownout.h"
+#include "edge/exchange/route/drill_brownout.h"
 
 #include "core/base/error.h"
 #include "core/base/hash.h"

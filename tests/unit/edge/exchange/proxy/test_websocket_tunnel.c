@@ -2,7 +2,7 @@
  *
  * test_tunnel: what is asked for, and what counts as an answer to it.
  */
-#include "edge/exchange/websocket_tunnel.h"
+#include "edge/exchange/proxy/websocket_tunnel.h"
 
 #include "core/base/obj.h"
 #include "tests/unit/edge/edge_test.h"

@@ -3,7 +3,7 @@
  * websocket_tunnel: the handshakes. The bytes that follow move by the pumps of exchange.c and
  * relay.c.
  */
-#include "edge/exchange/websocket_tunnel.h"
+#include "edge/exchange/proxy/websocket_tunnel.h"
 
 #include "core/base/crypto.h"
 #include "core/base/error.h"
