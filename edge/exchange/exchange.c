@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * exchange: the states, what the client's side tells us, and the end. The way back to the client is
- * in relay.c.
+ * exchange: the order of the stages, routing, the client's events, and the start and end of an
+ * exchange. The response's path is in output_filters.c and machine/send.c.
  */
 #include "edge/exchange/exchange.h"
 
@@ -10,115 +10,45 @@
 #include "edge/exchange/cache/lookup.h"
 #include "edge/exchange/files/file_send.h"
 #include "edge/exchange/guard/guard_stage.h"
-#include "edge/exchange/machine/api.h"
-#include "edge/exchange/output/bandwidth_limit.h"
-#include "edge/exchange/output/compress.h"
-#include "edge/exchange/output/response_buffer.h"
+#include "edge/exchange/machine/machine.h"
+#include "edge/exchange/output_filters.h"
 #include "edge/exchange/proxy/mirror.h"
+#include "edge/exchange/proxy/relay.h"
 #include "edge/exchange/proxy/websocket_tunnel.h"
 #include "edge/exchange/rescue/rescue_in.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/drill_brownout.h"
 #include "edge/exchange/route/redirect_respond.h"
 #include "edge/exchange/route/rewrite_stage.h"
-#include "edge/exchange/route/sticky.h"
 #include "edge/exchange/telemetry/outcome_sample.h"
 #include "edge/exchange/telemetry/trace_span.h"
-#include "edge/http/connection_auth.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/http/path.h"
 
 enum { MAX_STOCKED = 256 };
 
-/* ---- states ------------------------------------------------------------------------------------
- */
+/* ---- which stage comes next ------------------------------------------------------------------ */
 
-#define TO(NAME) (1u << EXCHANGE_##NAME)
-/* clang-format off */
-const unsigned exchange_may_follow[EXCHANGE_N_STATES] = {
-	[EXCHANGE_ROUTE]   = TO(STALL) | TO(GUARD) | TO(FILE) | TO(LOOKUP) | TO(BUFFER) | TO(FETCH) | TO(DELIVER),
-	[EXCHANGE_STALL]   = TO(ROUTE) | TO(DELIVER) | TO(FINISH),
-	[EXCHANGE_GUARD]   = TO(FILE) | TO(LOOKUP) | TO(BUFFER) | TO(FETCH) | TO(DELIVER) | TO(FINISH),
-	[EXCHANGE_FILE]    = TO(LOOKUP) | TO(BUFFER) | TO(FETCH) | TO(DELIVER) | TO(FINISH),
-	[EXCHANGE_LOOKUP]  = TO(FETCH) | TO(DELIVER) | TO(FINISH),
-	[EXCHANGE_BUFFER]  = TO(GUARD) | TO(FETCH) | TO(DELIVER) | TO(FINISH),
-	[EXCHANGE_FETCH]   = TO(DELIVER) | TO(TUNNEL) | TO(FINISH),
-	[EXCHANGE_DELIVER] = TO(FINISH),
-	[EXCHANGE_TUNNEL]  = TO(FINISH),
-	[EXCHANGE_FINISH]  = 0,
-};
-/* clang-format on */
-#undef TO
-
-const char *exchange_state_name(enum exchange_state state)
+static enum exchange_step enter_state(struct exchange *x, enum exchange_state state)
 {
-	static const char *const names[] = {
-#define X(NAME, step) #NAME,
-		EXCHANGE_STATES(X)
-#undef X
-	};
-
-	MUST((size_t)state < ARRAY_LEN(names));
-	return names[state];
+	machine_goto(x, state);
+	return STEP_AGAIN;
 }
 
-void exchange_goto(struct exchange *x, enum exchange_state next)
+static enum exchange_step bypass_cache(struct exchange *x)
 {
-	MUST(exchange_may_follow[x->state] & (1u << next));
-	x->state = next;
+	return enter_state(x, EXCHANGE_FETCH);
 }
 
-/* ---- ROUTE -------------------------------------------------------------------------------------
- */
-
-enum exchange_step exchange_hold_body(struct exchange *x, uint64_t max_bytes)
-{
-	if (x->request->has_length && x->request->body_length > max_bytes) {
-		exchange_refuse(x, REASON_CLIENT_BODY_LARGE);
-		return STEP_WAIT;
-	}
-	if (!x->buffer) {
-		x->buffer = ARENA_NEW(x->arena, struct body_buffer);
-		if (!x->buffer) {
-			exchange_refuse(x, REASON_MEMORY);
-			return STEP_WAIT;
-		}
-		body_buffer_init(x->buffer, x->env->slab, max_bytes);
-	}
-	x->buffer->max_bytes = MAX(x->buffer->max_bytes, max_bytes);
-	exchange_goto(x, EXCHANGE_BUFFER);
-	loop_defer_soon(x->env->loop,
-			&x->task); /* the responder is not called from exchange_begin() */
-	return STEP_WAIT;
-}
-
-bool exchange_has_connection_auth(const struct exchange *x)
-{
-	const struct pin_client client = exchange_pin_client(x);
-
-	return pins_exist(&client) || connection_auth_in_request(x->asked);
-}
-
-bool exchange_is_probe(const struct exchange *x)
-{
-	for (size_t i = 0; i < x->request->n_fields; i++) {
-		if (span_ieq(x->request->fields[i].name, SPAN_LIT("Meridian-Probe")))
-			return true;
-	}
-	return false;
-}
-
-enum exchange_step exchange_proxy(struct exchange *x)
+static enum exchange_step proxy_request(struct exchange *x)
 {
 	const struct route_proxy_conf *proxy = &x->route->conf->proxy;
 
 	if (x->request->upgrade.len) {
 		x->upgrade = tunnel_choose(proxy, x->request);
 		/* In HTTP/1.1 it is an offer, in HTTP/2 the request itself. */
-		if (!x->upgrade.len && x->request->version_major > 1) {
-			exchange_refuse(x, REASON_UPGRADE_REFUSED);
-			return STEP_WAIT;
-		}
+		if (!x->upgrade.len && x->request->version_major > 1)
+			return exchange_refuse(x, REASON_UPGRADE_REFUSED);
 	}
 	if (x->route->conf->mirror.set && !x->guest)
 		mirror_begin(x);
@@ -128,50 +58,61 @@ enum exchange_step exchange_proxy(struct exchange *x)
 	}
 	/* After a login on the connection, no header shows the cache that a response is personal.
 	 */
-	if (x->route->cache && lookup_applies(x->request) && !carry_is_away(x) &&
-	    !exchange_has_connection_auth(x)) {
-		exchange_goto(x, EXCHANGE_LOOKUP);
-		return STEP_AGAIN;
-	}
+	if (x->route->cache && lookup_applies(x->request) && !x->is_rescued_out &&
+	    !exchange_has_connection_auth(x))
+		return enter_state(x, EXCHANGE_LOOKUP);
 	if (proxy->buffer_request_bytes && x->request->body != HTTP_BODY_NONE && !x->is_held)
 		return exchange_hold_body(x, proxy->buffer_request_bytes);
-	exchange_goto(x, EXCHANGE_FETCH);
-	return STEP_AGAIN;
+	return enter_state(x, EXCHANGE_FETCH);
 }
 
-static enum exchange_step route_act(struct exchange *x)
+static enum exchange_step act_on_route(struct exchange *x)
 {
-	int r = alter_begin(x);
-
-	if (r != ALTER_DONE) {
-		exchange_refuse(x, r < 0 ? REASON_CLIENT_HEAD_LARGE : REASON_CLIENT_MALFORMED);
+	if (reply_as_last(x))
 		return STEP_WAIT;
-	}
+	int r = alter_begin(x);
+	if (r != ALTER_DONE)
+		return exchange_refuse(x,
+				       r < 0 ? REASON_CLIENT_HEAD_LARGE : REASON_CLIENT_MALFORMED);
 	switch (x->route->action) {
 	case ROUTE_RESPOND:
-		reply_text(x);
-		return STEP_WAIT;
+		return reply_text(x);
 	case ROUTE_REDIRECT:
-		reply_elsewhere(x);
-		return STEP_WAIT;
+		return reply_elsewhere(x);
 	case ROUTE_PROXY:
-		return exchange_proxy(x);
+		return proxy_request(x);
 	case ROUTE_FILES:
-		exchange_goto(x, EXCHANGE_FILE);
-		return STEP_AGAIN;
+		return enter_state(x, EXCHANGE_FILE);
 	}
 	UNREACHABLE();
 }
+
+static enum exchange_step admit_request(struct exchange *x)
+{
+	if (!x->route->guards)
+		return act_on_route(x);
+	if (admission_begin(x) < 0)
+		return exchange_refuse(x, REASON_MEMORY);
+	return enter_state(x, EXCHANGE_GUARD);
+}
+
+static enum exchange_step leave_stall(struct exchange *x)
+{
+	machine_goto(x, EXCHANGE_ROUTE);
+	return admit_request(x);
+}
+
+/* ---- ROUTE ----------------------------------------------------------------------------------- */
 
 /* What is known of the size of the request's body is within the limit. */
 static bool body_fits(struct exchange *x)
 {
 	uint64_t of_route = x->route->conf->max_body_bytes;
 	bool overrides = of_route || x->route->conf->max_body_set;
+	uint64_t max_bytes = overrides ? of_route : x->service->conf->max_body_bytes;
 
-	x->max_body_bytes = overrides ? of_route : x->service->conf->max_body_bytes;
-	return !x->max_body_bytes || !x->request->has_length ||
-	       x->request->body_length <= x->max_body_bytes;
+	machine_of(x)->max_body_bytes = max_bytes;
+	return !max_bytes || !x->request->has_length || x->request->body_length <= max_bytes;
 }
 
 static bool has_same_guards(const struct route_conf *a, const struct route_conf *b)
@@ -202,21 +143,6 @@ static bool evades_guards(const struct exchange *x, struct match_request *reques
 	return r < 0 || (r == ROUTE_FOUND && !has_same_guards(x->route->conf, other->conf));
 }
 
-struct match_request exchange_match_request(const struct exchange *x)
-{
-	/* "OPTIONS *" asks about the whole server. */
-	bool has_path = span_starts(x->request->path, SPAN_LIT("/"));
-
-	return (struct match_request){
-		.head = x->request,
-		.path = has_path ? x->request->path : SPAN_LIT("/"),
-		.client = x->client.addr,
-		.secure = x->client.secure,
-		.scratch = x->world->scratch,
-		.arena = x->arena,
-	};
-}
-
 /* False: the request was refused. */
 static bool route_choose(struct exchange *x)
 {
@@ -226,10 +152,12 @@ static bool route_choose(struct exchange *x)
 	if (r == ROUTE_NONE && reply_with_slash(x))
 		return false;
 	if (r == ROUTE_FOUND && x->route->files) {
-		r = file_path_find(x);
+		struct span path;
+
+		r = file_path_find(x, &path);
 		/* %61 is an `a` there: the route is that of the file. */
-		if (r == 0 && x->file->path.len && !span_eq(x->file->path, request.path)) {
-			request.path = x->file->path;
+		if (r == 0 && path.len && !span_eq(path, request.path)) {
+			request.path = path;
 			r = route_find(&x->service->routes, &request, &x->route, &x->captures);
 		}
 	}
@@ -251,11 +179,6 @@ static bool is_let_in(struct exchange *x)
 	return !x->world->max_lag_us ||
 	       overload_admits(&env->overload, priority, loop_lag_us(env->loop),
 			       x->world->max_lag_us, loop_now(env->loop), &env->rng);
-}
-
-enum exchange_step exchange_act(struct exchange *x)
-{
-	return reply_as_last(x) ? STEP_WAIT : route_act(x);
 }
 
 /* Finds client and service. REASON_DONE: it is served. */
@@ -280,8 +203,7 @@ static enum exchange_step step_route(struct exchange *x)
 {
 	if (x->reason != REASON_DONE) { /* of its head we know what could be read */
 		x->client.addr = conn_from(x->conn);
-		exchange_refuse(x, x->reason);
-		return STEP_WAIT;
+		return exchange_refuse(x, x->reason);
 	}
 	enum close_reason reason = x->guest ? guest_arrive(x) : client_arrive(x);
 	if (x->world->tracer)
@@ -289,52 +211,28 @@ static enum exchange_step step_route(struct exchange *x)
 	if (x->env->acme_tokens && (reason == REASON_DONE || reason == REASON_NO_SERVICE) &&
 	    reply_to_challenge(x))
 		return STEP_WAIT;
-	if (reason != REASON_DONE) {
-		exchange_refuse(x, reason);
-		return STEP_WAIT;
-	}
+	if (reason != REASON_DONE)
+		return exchange_refuse(x, reason);
 	if (reply_by_https(x) || !route_choose(x))
 		return STEP_WAIT;
-	if (!is_let_in(x)) {
-		exchange_refuse(x, REASON_OVERLOADED);
-		return STEP_WAIT;
-	}
-	if (x->request->method == HTTP_METHOD_TRACE && !x->service->conf->trace) {
-		exchange_refuse(x, REASON_METHOD_REFUSED);
-		return STEP_WAIT;
-	}
-	if (polish_answers(x->route->polish, x->request)) {
-		exchange_answer(x, 204, SPAN_NONE, SPAN_NONE);
-		return STEP_WAIT;
-	}
-	if (!body_fits(x)) {
-		exchange_refuse(x, REASON_CLIENT_BODY_LARGE);
-		return STEP_WAIT;
-	}
+	if (!is_let_in(x))
+		return exchange_refuse(x, REASON_OVERLOADED);
+	if (x->request->method == HTTP_METHOD_TRACE && !x->service->conf->trace)
+		return exchange_refuse(x, REASON_METHOD_REFUSED);
+	if (polish_answers(x->route->polish, x->request))
+		return exchange_answer(x, 204, SPAN_NONE, SPAN_NONE);
+	if (!body_fits(x))
+		return exchange_refuse(x, REASON_CLIENT_BODY_LARGE);
 	if (!brownout_is_on(x))
-		return exchange_admit(x);
-	exchange_goto(x, EXCHANGE_STALL);
-	return STEP_AGAIN;
+		return admit_request(x);
+	return enter_state(x, EXCHANGE_STALL);
 }
 
-enum exchange_step exchange_admit(struct exchange *x)
-{
-	if (!x->route->guards)
-		return exchange_act(x);
-	if (admission_begin(x) < 0) {
-		exchange_refuse(x, REASON_MEMORY);
-		return STEP_WAIT;
-	}
-	exchange_goto(x, EXCHANGE_GUARD);
-	return STEP_AGAIN;
-}
-
-/* ---- BUFFER ------------------------------------------------------------------------------------
- */
+/* ---- BUFFER ---------------------------------------------------------------------------------- */
 
 static enum exchange_step step_buffer(struct exchange *x)
 {
-	x->responder->ops->want_body(x->responder);
+	exchange_want_body(x);
 	return STEP_WAIT;
 }
 
@@ -344,171 +242,40 @@ static void buffer_take(struct exchange *x, struct chain *body, bool end)
 	int r = body_buffer_take(x->buffer, body);
 
 	if (r == BODY_BUFFER_FULL && admission_takes_large(x)) {
-		exchange_goto(x, EXCHANGE_GUARD); /* the rest stays with the responder */
-		exchange_run(x);
+		exchange_resume(
+			x, enter_state(x, EXCHANGE_GUARD)); /* the rest stays with the responder */
 		return;
 	}
-	x->request_bytes += n_bytes;
+	machine_of(x)->request_bytes += n_bytes;
 	if (r != BODY_BUFFER_OK) {
 		chain_clear(body);
 		exchange_fail(x, r < 0 ? REASON_MEMORY : REASON_CLIENT_BODY_LARGE);
 	} else if (end) {
 		x->is_held = true;
-		exchange_goto(x, admission_is_open(x) ? EXCHANGE_GUARD : EXCHANGE_FETCH);
-		exchange_run(x);
+		exchange_resume(
+			x, enter_state(x, admission_is_open(x) ? EXCHANGE_GUARD : EXCHANGE_FETCH));
 	}
 }
 
-/* The whole of it is here: an origin need not decode chunks. */
-static void buffer_frame(const struct exchange *x, struct http_head *upstream)
-{
-	if (x->trailers)
-		return;
-	upstream->body_length = x->buffer->n_bytes;
-	upstream->body = x->buffer->n_bytes ? HTTP_BODY_LENGTH : HTTP_BODY_NONE;
-	upstream->has_length = true;
-}
-
-/* ---- FETCH -------------------------------------------------------------------------------------
- */
-
-int exchange_forwarded_make(struct exchange *x, struct http_head *ret_head)
-{
-	int r = forward_request(x->world->forward, x->request, &x->client, x->conn, x->arena,
-				ret_head);
-
-	if (r < 0)
-		return err_pass(r);
-	alter_url(x, ret_head);
-	return err_pass(alter_request(x, ret_head));
-}
-
-int exchange_upstream_make(struct exchange *x)
-{
-	x->upstream = ARENA_NEW(x->arena, struct http_head);
-	if (!x->upstream)
-		return err_new(-ENOBUFS);
-	int r = exchange_forwarded_make(x, x->upstream);
-	if (r == 0 && x->is_held)
-		buffer_frame(x, x->upstream);
-	if (r == 0 && x->upgrade.len)
-		r = tunnel_ask(x->upstream, x->upgrade, x->arena);
-	return err_pass(r);
-}
-
-static enum exchange_step step_fetch(struct exchange *x)
-{
-	int r = x->upstream ? 0 : exchange_upstream_make(x);
-
-	if (r < 0) {
-		exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
-		return STEP_WAIT;
-	}
-	if (x->world->havens)
-		carry_if_excess(x);
-	outcome_on_origin(x);
-	bool introduced = x->world->pools[x->pool].conf->proxy_protocol;
-	const struct fetch_setup setup = {
-		.env = x->env,
-		.world = x->world,
-		.pool = x->pool,
-		.choice = choice_make(x, x->pool),
-		.request = x->upstream,
-		.events = &exchange_fetch_events,
-		.subscriber = x,
-		.from = x->client.addr,
-		.to = introduced ? conn_local(x->conn) : NULL,
-		.client = exchange_pin_client(x),
-		.body = x->buffer,
-		.body_goes_on = !x->is_held,
-		.trailers = x->trailers,
-		.detour = carry_is_away(x) ? &x->carry->detour : NULL,
-	};
-	r = fetch_begin(&setup, &x->fetch);
-	if (r < 0)
-		exchange_refuse(x, REASON_MEMORY);
-	return STEP_WAIT;
-}
-
-/* ---- TUNNEL ------------------------------------------------------------------------------------
- */
-
-static enum exchange_step step_tunnel(struct exchange *x)
-{
-	(void)x;
-	UNREACHABLE(); /* the pumps run it */
-}
-
-/* ---- FINISH ------------------------------------------------------------------------------------
- */
+/* ---- FINISH ---------------------------------------------------------------------------------- */
 
 static void count(const struct exchange *x, int64_t duration_us)
 {
+	const struct exchange_machine *m = machine_of_const(x);
 	struct metric_block *metrics = x->env->metrics, *of_service = exchange_service_metrics(x);
-	unsigned status = x->begun ? x->response->status : 0;
+	unsigned status = x->begun ? m->response->status : 0;
 
 	if (status >= 200 && status < 600 && !x->guest)
 		metric_add(of_service, (size_t)EDGE_METRIC_RESPONSES_2XX + status / 100 - 2, 1);
 	metric_move(metrics, EDGE_METRIC_REQUESTS_OPEN, -1);
-	metric_add(metrics, EDGE_METRIC_REQUEST_BODY_BYTES, x->request_bytes);
+	metric_add(metrics, EDGE_METRIC_REQUEST_BODY_BYTES, m->request_bytes);
 	metric_add(metrics, EDGE_METRIC_RESPONSE_BODY_BYTES, x->response_bytes);
-	metric_add(metrics, EDGE_METRIC_SPLICED_BYTES, x->piped_bytes);
+	metric_add(metrics, EDGE_METRIC_SPLICED_BYTES, m->piped_bytes);
 	if (status == 101) /* how long it stood says nothing of how fast we are */
 		metric_move(metrics, EDGE_METRIC_TUNNELS_OPEN, -1);
 	else
 		metric_observe_us(of_service, EDGE_METRIC_REQUEST_TIME, (uint64_t)duration_us);
 	edge_metrics_ended(metrics, x->reason);
-	if (x->guest)
-		guest_count(x);
-	if (x->carry)
-		carry_count(x);
-	if (x->lookup)
-		metric_add(metrics, (size_t)EDGE_METRIC_CACHE_NONE + x->lookup->outcome, 1);
-}
-
-void exchange_facts(const struct exchange *x, struct facts *ret_facts)
-{
-	const struct lookup *lookup = x->lookup;
-	bool asked = lookup && lookup->origin.len;
-	bool proxied = (x->fetch || asked) && x->route;
-	const struct origin *origin = x->fetch ? fetch_origin(x->fetch) : NULL;
-
-	*ret_facts = (struct facts){
-		.request = x->request,
-		.response = x->begun ? x->response : NULL,
-		.conn = x->conn,
-		.client = x->client.addr ? x->client.addr : conn_from(x->conn),
-		.request_id = x->client.id,
-		.node = x->env->node,
-		.region = x->env->region,
-		.service = x->service ? x->service->conf->name : NULL,
-		.captures = &x->captures,
-		.maps = x->maps ? &x->maps->maps : NULL,
-		.pool = proxied ? x->world->pools[x->pool].conf->name : NULL,
-		.origin = origin  ? origin_addr(origin)
-			  : asked ? &lookup->origin
-				  : NULL,
-		.cache = lookup ? lookup_outcome_name(lookup->outcome) : NULL,
-		.status = x->begun ? x->response->status : 0,
-		.request_body_bytes = x->request_bytes,
-		.response_body_bytes = x->response_bytes,
-		.wall_s = loop_wall_s(x->env->loop),
-		.first_byte_us = x->first_byte_us,
-		.n_tries = x->fetch ? fetch_n_tries(x->fetch)
-			   : lookup ? lookup->n_tries
-				    : 0,
-		.reason = x->reason,
-		.identity = admission_identity(x),
-		.guard = admission_mark(x),
-		.rescue = x->guest ? "from" : NULL,
-		.rescue_with = x->guest ? x->guest->name : NULL,
-	};
-	if (x->trace) {
-		ret_facts->trace_id = trace_context_trace_id(x->trace);
-		ret_facts->span_id = trace_context_span_id(x->trace);
-	}
-	if (x->carry)
-		carry_facts(x, ret_facts);
 }
 
 /* A route says it, or else its service. */
@@ -532,94 +299,91 @@ static void write_log(const struct exchange *x, int64_t duration_us)
 	access_logs_add(x->world->logs, &facts);
 }
 
-static void exchange_free(struct exchange *x)
+static void exchange_free(struct exchange_machine *m)
 {
-	struct exchange_env *env = x->env;
+	struct exchange_env *env = m->x.env;
 
-	x->kind = 0;
+	m->x.kind = 0;
 	if (env->n_stocked_exchanges >= MAX_STOCKED) {
-		free(x);
+		free(m);
 		return;
 	}
-	SLIST_INSERT_HEAD(&env->exchanges, x, stocked);
+	SLIST_INSERT_HEAD(&env->exchanges, m, stocked);
 	env->n_stocked_exchanges++;
 }
 
 static enum exchange_step step_finish(struct exchange *x)
 {
-	int64_t duration_us = mono_diff_us(loop_now(x->env->loop), x->began_at);
+	struct exchange_machine *m = machine_of(x);
+	int64_t duration_us = exchange_elapsed_us(x);
 
-	loop_undefer(x->env->loop, &x->task);
-	loop_timer_stop(&x->total);
-	if (x->stall)
-		loop_timer_stop(x->stall);
-	exchange_pipe_drop(x);
-	send_coded_fini(x);
-	outcome_on_finish(x);
+	loop_undefer(x->env->loop, &m->task);
+	loop_timer_stop(&m->total);
+	machine_drop_pipe(x);
+	output_filters_finish(x);
 	count(x, duration_us);
 	write_log(x, duration_us);
-	if (x->trace)
-		traced_end(x, duration_us);
-	admission_leave(x);
-	mirror_leave(x);
-	fetch_leave(x->fetch); /* after the log: the response's head is the fetch's */
-	lookup_fini(x);
-	file_send_fini(x);
+	machine_run_cleanups(x);
+	fetch_leave(x->fetch); /* after the log, which reads the fetch's response head */
 	if (x->buffer)
-		body_buffer_fini(x->buffer);
-	hold_end(x);
-	pace_end(x);
+		body_buffer_fini(x->buffer); /* after the fetch, which borrows it */
 	exchange_world_unref(x->world);
-	exchange_free(x);
+	exchange_free(m);
 	return STEP_WAIT;
 }
 
-/* ---- the driver --------------------------------------------------------------------------------
- */
+/* ---- the pipeline ---------------------------------------------------------------------------- */
 
-void exchange_run(struct exchange *x)
-{
-	typedef enum exchange_step (*step_fn)(struct exchange * x);
-	static const step_fn steps[] = {
-#define X(NAME, step) step_##step,
-		EXCHANGE_STATES(X)
-#undef X
-	};
-
-	while (steps[x->state](x) == STEP_AGAIN)
-		;
-}
+/* clang-format off */
+static const struct exchange_pipeline pipeline = {
+	.stages = { /*                 run              next */
+		[EXCHANGE_ROUTE]   = { step_route,      NULL },
+		[EXCHANGE_STALL]   = { step_stall,      leave_stall },
+		[EXCHANGE_GUARD]   = { step_guard,      act_on_route },
+		[EXCHANGE_FILE]    = { step_file,       proxy_request },
+		[EXCHANGE_LOOKUP]  = { step_lookup,     bypass_cache },
+		[EXCHANGE_BUFFER]  = { step_buffer,     NULL },
+		[EXCHANGE_FETCH]   = { step_fetch,      NULL },
+		[EXCHANGE_DELIVER] = { machine_deliver, NULL },
+		[EXCHANGE_TUNNEL]  = { NULL,            NULL }, /* only events drive it */
+		[EXCHANGE_FINISH]  = { step_finish,     NULL },
+	},
+	.filter_head = output_filters_head,
+	.describe = output_filters_describe,
+};
+/* clang-format on */
 
 static void on_task(void *arg)
 {
-	exchange_run(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND));
+	exchange_resume(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND), STEP_AGAIN);
 }
 
 static void on_total_timeout(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	exchange_fail(x, x->state == EXCHANGE_TUNNEL ? REASON_TUNNEL_IDLE : REASON_TOTAL_TIMEOUT);
+	exchange_fail(x, machine_of(x)->state == EXCHANGE_TUNNEL ? REASON_TUNNEL_IDLE
+								 : REASON_TOTAL_TIMEOUT);
 }
 
-/* ---- what the client's side says ---------------------------------------------------------------
- */
+/* ---- what the client's side says ------------------------------------------------------------- */
 
 static void on_body(void *arg, struct chain *body, bool end)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
+	struct exchange_machine *m = machine_of(x);
 	size_t before = body->bytes;
 	int r = 0;
 
-	if (x->max_body_bytes && x->state != EXCHANGE_TUNNEL && !x->own &&
-	    before > x->max_body_bytes - MIN(x->max_body_bytes, x->request_bytes)) {
+	if (m->max_body_bytes && m->state != EXCHANGE_TUNNEL && !x->own &&
+	    before > m->max_body_bytes - MIN(m->max_body_bytes, m->request_bytes)) {
 		chain_clear(body);
 		exchange_fail(x, REASON_CLIENT_BODY_LARGE);
 		return;
 	}
 	if (x->mirror)
-		mirror_body(x, body, x->request_bytes, end);
-	if (x->state == EXCHANGE_BUFFER) {
+		mirror_body(x, body, m->request_bytes, end);
+	if (m->state == EXCHANGE_BUFFER) {
 		buffer_take(x, body, end);
 		return;
 	}
@@ -627,10 +391,10 @@ static void on_body(void *arg, struct chain *body, bool end)
 		r = fetch_send_body(x->fetch, body, end);
 	else
 		chain_clear(body); /* the answer did not wait for it */
-	x->request_bytes += before - body->bytes;
+	m->request_bytes += before - body->bytes;
 	if (end)
 		outcome_on_request_end(x);
-	exchange_stir(x);
+	machine_touch_tunnel(x);
 	if (r < 0)
 		exchange_fail(x, REASON_MEMORY);
 }
@@ -639,7 +403,7 @@ static void on_trailers(void *arg, const struct http_head *trailers)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	if (x->state == EXCHANGE_BUFFER)
+	if (machine_of(x)->state == EXCHANGE_BUFFER)
 		x->trailers = trailers;
 	else if (!x->own && x->fetch && fetch_takes_body(x->fetch))
 		fetch_set_trailers(x->fetch, trailers);
@@ -665,29 +429,29 @@ static void on_gone(void *arg, enum close_reason reason)
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
 	x->reason = reason;
-	exchange_goto(x, EXCHANGE_FINISH);
-	exchange_run(x);
+	exchange_resume(x, enter_state(x, EXCHANGE_FINISH));
 }
 
 static void on_sent(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	exchange_goto(x, EXCHANGE_FINISH);
-	exchange_run(x);
+	exchange_resume(x, enter_state(x, EXCHANGE_FINISH));
 }
 
 /* Does the client wait for an origin, or is it about to? A cache fill goes on without it. */
 static bool waits_for_origin(const struct exchange *x)
 {
-	if (x->own || x->state == EXCHANGE_TUNNEL)
+	const struct exchange_machine *m = machine_of_const(x);
+
+	if (x->own || m->state == EXCHANGE_TUNNEL)
 		return false;
-	if (x->begun && x->response->has_length && x->response_bytes >= x->response->body_length)
+	if (x->begun && m->response->has_length && x->response_bytes >= m->response->body_length)
 		return false; /* it has the whole body; only an HTTP/2 stream's end is missing */
 	if (x->fetch)
 		return !fetch_has_ended(x->fetch);
 	if (x->lookup)
-		return x->state == EXCHANGE_LOOKUP && x->lookup->outcome != LOOKUP_HIT;
+		return m->state == EXCHANGE_LOOKUP && !lookup_is_hit(x);
 	return x->route && x->route->action == ROUTE_PROXY;
 }
 
@@ -710,18 +474,17 @@ static const struct request_events request_events = {
 	.on_finished = on_finished,
 };
 
-/* ---- birth -------------------------------------------------------------------------------------
- */
+/* ---- birth ----------------------------------------------------------------------------------- */
 
-static struct exchange *exchange_new(struct exchange_env *env)
+static struct exchange_machine *exchange_new(struct exchange_env *env)
 {
-	struct exchange *x = SLIST_FIRST(&env->exchanges);
+	struct exchange_machine *m = SLIST_FIRST(&env->exchanges);
 
-	if (!x)
-		return malloc(sizeof(*x));
+	if (!m)
+		return malloc(sizeof(*m));
 	SLIST_REMOVE_HEAD(&env->exchanges, stocked);
 	env->n_stocked_exchanges--;
-	return x;
+	return m;
 }
 
 void *exchange_begin(void *arg, struct responder *responder, struct http_head *head,
@@ -729,45 +492,47 @@ void *exchange_begin(void *arg, struct responder *responder, struct http_head *h
 		     const struct request_events **ret_events)
 {
 	struct exchange_env *env = arg;
-	struct exchange *x = exchange_new(env);
+	struct exchange_machine *m = exchange_new(env);
 
-	if (!x)
+	if (!m)
 		return NULL;
-	*x = (struct exchange){
-		.kind = EXCHANGE_KIND,
+	struct exchange *x = &m->x;
+	*m = (struct exchange_machine){
+		.x.kind = EXCHANGE_KIND,
+		.x.reason = fault,
+		.x.env = env,
+		.x.world = exchange_world_ref(env->world),
+		.x.request = head,
+		.x.asked = head,
+		.x.arena = arena,
+		.x.conn = responder->ops->conn(responder),
+		.x.began_at = loop_now(env->loop),
+		.x.first_byte_us = -1,
 		.state = EXCHANGE_ROUTE,
-		.reason = fault,
-		.env = env,
-		.world = exchange_world_ref(env->world),
+		.pipeline = &pipeline,
 		.responder = responder,
-		.request = head,
-		.asked = head,
-		.arena = arena,
-		.conn = responder->ops->conn(responder),
 		.task = { .fn = on_task, .arg = x },
-		.began_at = loop_now(env->loop),
-		.first_byte_us = -1,
 	};
 	if (x->world->maps && (x->maps = ARENA_NEW(arena, struct map_view)))
 		*x->maps = map_view_of(x->world->maps, x->world->scratch, env->metrics, arena);
-	loop_timer_init(&x->total, env->loop, on_total_timeout, x);
+	loop_timer_init(&m->total, env->loop, on_total_timeout, x);
 	if (x->world->total_timeout_ms)
-		loop_timer_set(&x->total, mono_add_ms(x->began_at, x->world->total_timeout_ms));
+		loop_timer_set(&m->total, mono_add_ms(x->began_at, x->world->total_timeout_ms));
 	x->guest = conn_vouched(x->conn);
 	metric_add(env->metrics, EDGE_METRIC_REQUESTS, !x->guest);
 	metric_move(env->metrics, EDGE_METRIC_REQUESTS_OPEN, 1);
 	*ret_events = &request_events;
-	exchange_run(x);
+	exchange_resume(x, STEP_AGAIN);
 	return x;
 }
 
 void exchange_env_fini(struct exchange_env *env)
 {
-	struct exchange *x;
+	struct exchange_machine *m;
 
-	while ((x = SLIST_FIRST(&env->exchanges))) {
+	while ((m = SLIST_FIRST(&env->exchanges))) {
 		SLIST_REMOVE_HEAD(&env->exchanges, stocked);
-		free(x);
+		free(m);
 	}
 	env->n_stocked_exchanges = 0;
 	errands_free(TAKE(env->errands));

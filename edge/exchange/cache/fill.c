@@ -14,8 +14,7 @@
 #include "edge/exchange/cache/fill_priv.h"
 #include "edge/exchange/cache/lookup.h"
 
-/* ---- life --------------------------------------------------------------------------------------
- */
+/* ---- life ------------------------------------------------------------------------------------ */
 
 static void fill_free(struct fill *fill)
 {
@@ -76,15 +75,14 @@ void fill_leave(struct fill *fill)
 		fill->leader = NULL;
 }
 
-/* ---- what the fetch says -----------------------------------------------------------------------
- */
+/* ---- what the fetch says --------------------------------------------------------------------- */
 
 static void on_interim(void *arg, const struct http_head *head)
 {
 	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
 
 	if (fill->leader && !fill->leader->begun)
-		exchange_fetch_events.on_interim(fill->leader, head);
+		exchange_send_interim(fill->leader, head);
 }
 
 static void on_failed(void *arg, enum close_reason reason)
@@ -120,8 +118,7 @@ static const struct fetch_events fill_events = {
 	.on_failed = on_failed,
 };
 
-/* ---- birth -------------------------------------------------------------------------------------
- */
+/* ---- birth ----------------------------------------------------------------------------------- */
 
 static int condition_add(struct fill *fill)
 {

@@ -9,8 +9,7 @@
 #include "edge/exchange/cache/fill_priv.h"
 #include "edge/exchange/cache/lookup.h"
 
-/* ---- how it ends without an object -------------------------------------------------------------
- */
+/* ---- how it ends without an object ----------------------------------------------------------- */
 
 /* What the request says of it that began this, if it has a say. Who follows is asked for himself:
  * lookup_outlives(). */
@@ -42,7 +41,7 @@ static bool stored_serves(struct fill *fill)
 static bool answers_leader(const struct fill *fill, const struct http_head *head)
 {
 	return !fill->slice.bytes || (head->status != 206 && head->status != 416 && fill->leader &&
-				      fill->leader->state == EXCHANGE_LOOKUP);
+				      !fill->leader->lookup->served);
 }
 
 /* What comes is the leader's alone, and everybody else asks for himself; the leader, too, where it
@@ -64,8 +63,7 @@ static void pass(struct fill *fill, struct http_head *head, bool end, bool lasts
 		lookup_fill_ended(leader);
 }
 
-/* ---- the object --------------------------------------------------------------------------------
- */
+/* ---- the object ------------------------------------------------------------------------------ */
 
 /* The fields that responses of this URL vary by; the key goes on to the variant's. */
 static int vary_learn(struct fill *fill, const struct http_head *head, struct span *ret_vary)
@@ -132,8 +130,7 @@ static int object_begin(struct fill *fill, struct http_head *head, const struct 
 	return 0;
 }
 
-/* ---- 304 ---------------------------------------------------------------------------------------
- */
+/* ---- 304 ------------------------------------------------------------------------------------- */
 
 /* The edge adds these headers after the cache lookup, so a variant's key cannot hold their values.
  */
@@ -226,8 +223,7 @@ static int freshen(struct fill *fill, const struct http_head *news)
 	return 0;
 }
 
-/* ---- what the fetch says -----------------------------------------------------------------------
- */
+/* ---- what the fetch says --------------------------------------------------------------------- */
 
 static bool is_failure(unsigned status) /* RFC 5861 4 */
 {

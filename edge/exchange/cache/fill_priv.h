@@ -55,8 +55,7 @@ static inline bool fill_is_slice(const struct fill *fill, const struct http_head
 /* The flight is over, in whatever way: nobody hears of us any more. */
 void fill_drop_flight(struct fill *fill);
 
-/* ---- fill_head.c -------------------------------------------------------------------------------
- */
+/* ---- fill_head.c ----------------------------------------------------------------------------- */
 
 /* What the fetch's events call. The head decides all: what is stored is as good as new, or a
  * failure is hidden, or it is passed on, or an object begins. */
@@ -64,8 +63,7 @@ void fill_on_head(void *arg, struct http_head *head, bool end);
 /* There is no response; what is stored may serve. */
 void fill_failed(struct fill *fill, enum close_reason reason);
 
-/* ---- fill_body.c -------------------------------------------------------------------------------
- */
+/* ---- fill_body.c ----------------------------------------------------------------------------- */
 
 /* Is the object's size one that we keep? One that is not known is found out. The memory of those on
  * their way is reserved. May say of the head that nobody knows its length. */

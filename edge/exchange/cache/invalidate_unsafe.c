@@ -103,18 +103,21 @@ static bool head_differs(struct exchange *x, const struct http_head *response)
 			value_of(&head, HTTP_NAME_LAST_MODIFIED));
 }
 
-void lookup_heard(struct exchange *x, const struct http_head *response)
+int lookup_heard(struct exchange *x, const struct http_head *response)
 {
-	struct span location = value_of(response, HTTP_NAME_LOCATION);
-	struct span content = value_of(response, HTTP_NAME_CONTENT_LOCATION);
-
+	if (!x->service->routes.caches)
+		return 0;
 	if (x->request->method == HTTP_METHOD_HEAD && head_differs(x, response))
 		url_invalidate(x, x->asked);
 	if (http_method_is_safe(x->request->method) || response->status >= 400)
-		return;
+		return 0;
+	struct span location = value_of(response, HTTP_NAME_LOCATION);
+	struct span content = value_of(response, HTTP_NAME_CONTENT_LOCATION);
+
 	url_invalidate(x, x->asked);
 	if (location.len)
 		named_invalidate(x, location);
 	if (content.len)
 		named_invalidate(x, content);
+	return 0;
 }

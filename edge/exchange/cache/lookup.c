@@ -12,6 +12,7 @@
 #include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/serve.h"
 #include "edge/exchange/cache/slices.h"
+#include "edge/exchange/proxy/relay.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/route/sticky.h"
@@ -28,25 +29,12 @@ bool lookup_applies(const struct http_head *request)
 	       request->body == HTTP_BODY_NONE && !request->upgrade.len;
 }
 
-const char *lookup_outcome_name(enum lookup_outcome outcome)
-{
-	static const char *const names[] = {
-#define X(ID, word) word,
-		LOOKUP_OUTCOMES(X)
-#undef X
-	};
-
-	MUST((size_t)outcome < ARRAY_LEN(names));
-	return names[outcome];
-}
-
 static int64_t now_s(const struct exchange *x)
 {
 	return loop_wall_s(x->env->loop);
 }
 
-/* ---- what a client may receive -----------------------------------------------------------------
- */
+/* ---- what a client may receive --------------------------------------------------------------- */
 
 /* Such an object was stored under `set_cookie: explicit`: by another route, or before a reload or a
  * restart. */
@@ -81,12 +69,11 @@ bool lookup_may_reuse(const struct exchange *x, const struct cache_object *objec
 	return reuse_judge(&life, now_s(x), lookup->say) != REUSE_ASK;
 }
 
-/* ---- waiting -----------------------------------------------------------------------------------
- */
+/* ---- waiting --------------------------------------------------------------------------------- */
 
 static void on_wake(void *arg)
 {
-	exchange_run(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND));
+	exchange_resume(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND), STEP_AGAIN);
 }
 
 int lookup_wait(struct exchange *x, enum flight_state state, uint64_t filled)
@@ -108,14 +95,13 @@ int lookup_wait(struct exchange *x, enum flight_state state, uint64_t filled)
 	return LOOKUP_CHANGED;
 }
 
-/* ---- leaving -----------------------------------------------------------------------------------
- */
+/* ---- leaving --------------------------------------------------------------------------------- */
 
 void lookup_leave(struct exchange *x)
 {
 	struct lookup *lookup = x->lookup;
 
-	if (!lookup || !lookup->flight)
+	if (!lookup->flight)
 		return;
 	if (lookup->wake)
 		wake_drop(lookup->wake, cache_flight_unwait(lookup->flight, &lookup->wake->waiter));
@@ -128,12 +114,16 @@ void lookup_leave(struct exchange *x)
 	lookup->leads = false;
 }
 
-void lookup_fini(struct exchange *x)
+static void lookup_cancel(void *x)
 {
+	lookup_leave(x);
+}
+
+static void lookup_fini(void *arg)
+{
+	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 	struct lookup *lookup = x->lookup;
 
-	if (!lookup)
-		return;
 	lookup_leave(x);
 	slices_fini(TAKE(lookup->slices));
 	cache_reader_fini(&lookup->reader);
@@ -141,15 +131,13 @@ void lookup_fini(struct exchange *x)
 	cache_object_unref(TAKE(lookup->stored));
 }
 
-/* ---- asking an origin --------------------------------------------------------------------------
- */
+/* ---- asking an origin ------------------------------------------------------------------------ */
 
 enum exchange_step lookup_ask_alone(struct exchange *x, enum lookup_outcome outcome)
 {
 	lookup_leave(x);
 	x->lookup->outcome = outcome;
-	exchange_goto(x, EXCHANGE_FETCH);
-	return STEP_AGAIN;
+	return STEP_NEXT;
 }
 
 /* What a shared response must not depend on, for no key holds it: a part, a condition, a claim of
@@ -240,7 +228,7 @@ static int request_share(struct exchange *x, struct http_head *upstream, struct 
 static int shared_make(struct exchange *x, struct arena *arena, struct http_head *ret_upstream)
 {
 	struct http_head asked = *x->request;
-	int r = x->upstream ? 0 : exchange_upstream_make(x);
+	int r = x->upstream ? 0 : relay_make_upstream(x);
 
 	asked.arena = arena;
 	alter_url(x, &asked);
@@ -292,8 +280,7 @@ int lookup_fill_start(struct exchange *x, struct cache_flight *flight, bool lead
 	return err_pass(r);
 }
 
-/* ---- the first look ----------------------------------------------------------------------------
- */
+/* ---- the first look -------------------------------------------------------------------------- */
 
 static int lookup_make(struct exchange *x)
 {
@@ -304,6 +291,10 @@ static int lookup_make(struct exchange *x)
 	if (!lookup)
 		return err_new(-ENOBUFS);
 	x->lookup = lookup;
+	lookup->cleanup = (struct exchange_cleanup){ .release = lookup_fini,
+						     .cancel = lookup_cancel,
+						     .arg = x };
+	exchange_add_cleanup(x, &lookup->cleanup);
 	lookup->rules = rules;
 	if (cache_rules_conf(rules)->requests) {
 		reuse_read_request(x->asked, &lookup->control);
@@ -342,9 +333,7 @@ enum exchange_step lookup_serve(struct exchange *x, struct cache_object *object,
 	if (!serve_begin(x, object)) /* its beginning has gone */
 		return lookup_ask_alone(x, LOOKUP_PASS);
 	x->lookup->outcome = outcome;
-	exchange_goto(x, EXCHANGE_DELIVER);
-	loop_defer_soon(x->env->loop, &x->task); /* the responder is not called from inside begin */
-	return STEP_WAIT;
+	return exchange_deliver(x, &cache_source);
 }
 
 /* Stale, and good enough for now: one of those who find it so, and whose response may be stored,
@@ -411,8 +400,7 @@ static enum exchange_step ask(struct exchange *x, bool pass)
 	bool on_disk = !lookup->stored && !solo && cache_load_can(store, &lookup->key);
 
 	if (only_if_cached(lookup) && !on_disk) { /* RFC 9111 5.2.1.7 */
-		exchange_refuse(x, REASON_NOT_CACHED);
-		return STEP_WAIT;
+		return exchange_refuse(x, REASON_NOT_CACHED);
 	}
 	if (!may_share(x) || lookup->n_rounds > MAX_ROUNDS)
 		return lookup_ask_alone(x, LOOKUP_PASS);
@@ -438,9 +426,8 @@ static enum exchange_step ask(struct exchange *x, bool pass)
 		r = lookup_fill_start(x, flight, true, lookup->stored, NULL);
 		if (r < 0) {
 			lookup_leave(x);
-			exchange_refuse(x,
-					r == -ENOBUFS ? REASON_CLIENT_HEAD_LARGE : REASON_MEMORY);
-			return STEP_WAIT;
+			return exchange_refuse(x, r == -ENOBUFS ? REASON_CLIENT_HEAD_LARGE
+								: REASON_MEMORY);
 		}
 	}
 	return lookup_watch(x);
@@ -454,10 +441,8 @@ static enum exchange_step look(struct exchange *x)
 
 	lookup->n_rounds++;
 	cache_object_unref(TAKE(lookup->stored));
-	if (lookup_find(x, &lookup->key, x->arena, &found) < 0) {
-		exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
-		return STEP_WAIT;
-	}
+	if (lookup_find(x, &lookup->key, x->arena, &found) < 0)
+		return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
 	lookup->stored = found.object;
 	if (!found.object || lookup->bypass)
 		return ask(x, found.pass);
@@ -473,8 +458,7 @@ static enum exchange_step look(struct exchange *x)
 	UNREACHABLE();
 }
 
-/* ---- what the flight brings --------------------------------------------------------------------
- */
+/* ---- what the flight brings ------------------------------------------------------------------ */
 
 /* Is it the variant that we asked for? What the URL's responses vary by may have become known with
  * it. */
@@ -512,8 +496,7 @@ static enum exchange_step flight_failed(struct exchange *x, enum close_reason re
 		return STEP_WAIT;
 	if (carry_if_failed(x, reason, x->lookup->outcome == LOOKUP_COLLAPSED))
 		return lookup_ask_alone(x, LOOKUP_PASS);
-	exchange_fail(x, reason);
-	return STEP_WAIT;
+	return exchange_fail(x, reason);
 }
 
 /* Each waiter that cannot use the flight's object starts a flight that nobody joins, so they all
@@ -579,25 +562,22 @@ enum exchange_step lookup_watch(struct exchange *x)
 
 enum exchange_step step_lookup(struct exchange *x)
 {
-	if (!x->lookup && lookup_make(x) < 0) {
-		exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
-		return STEP_WAIT;
-	}
+	if (!x->lookup && lookup_make(x) < 0)
+		return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
 	MUST(x->lookup);
 	if (x->lookup->slices)
 		return slices_step(x);
 	return x->lookup->flight ? lookup_watch(x) : look(x);
 }
 
-/* ---- what its fill says ------------------------------------------------------------------------
- */
+/* ---- what its fill says ---------------------------------------------------------------------- */
 
 void lookup_asked(struct exchange *x, const struct fetch *fetch)
 {
 	const struct origin *origin = fetch_origin(fetch);
 
 	if (!x->begun)
-		x->first_byte_us = mono_diff_us(loop_now(x->env->loop), x->began_at);
+		x->first_byte_us = exchange_elapsed_us(x);
 	x->lookup->n_tries = fetch_n_tries(fetch);
 	if (origin)
 		x->lookup->origin = *origin_addr(origin);
@@ -612,17 +592,45 @@ int lookup_own_fields(struct exchange *x, const struct http_head *own)
 
 void lookup_hand_over(struct exchange *x, struct fetch *fetch, struct http_head *head, bool end)
 {
-	MUST(x->state == EXCHANGE_LOOKUP && !x->fetch);
 	lookup_leave(x);
 	x->lookup->outcome = LOOKUP_PASS;
-	x->fetch = fetch;
-	exchange_goto(x, EXCHANGE_FETCH);
-	fetch_hand_over(fetch, x->upstream, &exchange_fetch_events, x);
-	loop_undefer(x->env->loop, &x->task);
-	exchange_fetch_events.on_head(x, head, end);
+	relay_adopt(x, fetch, head, end);
 }
 
 void lookup_fill_ended(struct exchange *x)
 {
 	x->lookup->fill = NULL;
+}
+
+/* ---- reporting ------------------------------------------------------------------------------- */
+
+bool lookup_is_hit(const struct exchange *x)
+{
+	return x->lookup->outcome == LOOKUP_HIT;
+}
+
+void lookup_count(const struct exchange *x)
+{
+	if (x->lookup)
+		metric_add(x->env->metrics, (size_t)EDGE_METRIC_CACHE_NONE + x->lookup->outcome, 1);
+}
+
+void lookup_describe(const struct exchange *x, struct facts *facts)
+{
+	static const char *const names[] = {
+#define X(ID, word) word,
+		LOOKUP_OUTCOMES(X)
+#undef X
+	};
+	const struct lookup *lookup = x->lookup;
+
+	if (!lookup)
+		return;
+	facts->cache = names[lookup->outcome];
+	if (!x->fetch)
+		facts->n_tries = lookup->n_tries;
+	if (lookup->origin.len)
+		facts->pool = x->world->pools[x->pool].conf->name;
+	if (lookup->origin.len && !facts->origin)
+		facts->origin = &lookup->origin;
 }

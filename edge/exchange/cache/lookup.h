@@ -58,12 +58,15 @@ struct lookup {
 	struct addr origin;           /* that the fill asked; len 0: none */
 	uint32_t n_tries;
 	unsigned n_rounds;
+	struct exchange_cleanup cleanup;
 };
 
 /* Is this request one that a cache may answer? What changes something goes to the origin, and makes
  * what is stored of it untrue. */
 bool lookup_applies(const struct http_head *request);
-const char *lookup_outcome_name(enum lookup_outcome outcome);
+bool lookup_is_hit(const struct exchange *x); /* needs x->lookup */
+void lookup_count(const struct exchange *x);
+void lookup_describe(const struct exchange *x, struct facts *facts);
 
 enum exchange_step step_lookup(struct exchange *x);
 /* cache_find() for `key`, without an object that this route must not serve. Errors: -ENOBUFS. */
@@ -92,11 +95,8 @@ int lookup_fill_start(struct exchange *x, struct cache_flight *flight, bool lead
 bool lookup_load_start(struct exchange *x, struct cache_flight *flight);
 /* It waits for nobody any more. */
 void lookup_leave(struct exchange *x);
-/* All is given back. Nothing when there is none. */
-void lookup_fini(struct exchange *x);
 
-/* ---- what its fill says -------------------------------------------------------------------------
- */
+/* ---- what its fill says ---------------------------------------------------------------------- */
 
 /* An origin has answered. */
 void lookup_asked(struct exchange *x, const struct fetch *fetch);
@@ -111,4 +111,4 @@ bool lookup_outlives(struct exchange *x);
 
 /* An origin has answered this client alone. An unsafe request that has succeeded makes what is
  * stored of its URL untrue (RFC 9111 4.4), as does a HEAD that speaks of something else (4.3.5). */
-void lookup_heard(struct exchange *x, const struct http_head *response);
+int lookup_heard(struct exchange *x, const struct http_head *response);

@@ -7,6 +7,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/cache/encoder_thread.h"
 #include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/slices.h"
 
@@ -24,8 +25,7 @@ bool serve_begin(struct exchange *x, struct cache_object *object)
 	return true;
 }
 
-/* ---- the head ----------------------------------------------------------------------------------
- */
+/* ---- the head -------------------------------------------------------------------------------- */
 
 enum { MAX_DIGITS = 20 };
 
@@ -126,8 +126,7 @@ int serve_compose(struct exchange *x, const struct cache_object *object,
 	return err_pass(r);
 }
 
-/* ---- the body ----------------------------------------------------------------------------------
- */
+/* ---- the body -------------------------------------------------------------------------------- */
 
 /* RFC 9110 6.5.1: who has not said so may not expect any. */
 static bool takes_trailers(const struct http_head *request)
@@ -153,7 +152,7 @@ static int trailers_give(struct exchange *x)
 	if (r == 0)
 		r = packed_read(span_of(kept->bytes, kept->len), trailers);
 	if (r == 0)
-		x->responder->ops->set_trailers(x->responder, trailers);
+		exchange_send_trailers(x, trailers);
 	return err_pass(r);
 }
 
@@ -161,11 +160,7 @@ bool serve_push(struct exchange *x, bool end)
 {
 	struct chain *body = &x->lookup->body;
 
-	if (end && trailers_give(x) < 0) {
-		exchange_fail(x, REASON_MEMORY);
-		return false;
-	}
-	if (exchange_send_body(x, body, end) < 0) {
+	if ((end && trailers_give(x) < 0) || exchange_send_body(x, body, end) < 0) {
 		exchange_fail(x, REASON_MEMORY);
 		return false;
 	}
@@ -181,7 +176,7 @@ bool serve_wait(struct exchange *x, uint64_t seen)
 	return r != LOOKUP_CHANGED;
 }
 
-static enum exchange_step body_pump(struct exchange *x)
+static void body_pump(struct exchange *x)
 {
 	struct lookup *lookup = x->lookup;
 
@@ -190,48 +185,78 @@ static enum exchange_step body_pump(struct exchange *x)
 		switch (cache_reader_take(&lookup->reader, &lookup->body)) {
 		case CACHE_READ_FULL:
 			if (!serve_push(x, false))
-				return STEP_WAIT;
+				return;
 			break;
 		case CACHE_READ_WAIT:
 			if (!chain_empty(&lookup->body) && !serve_push(x, false))
-				return STEP_WAIT;
+				return;
 			if (serve_wait(x, seen))
-				return STEP_WAIT;
+				return;
 			break;
 		case CACHE_READ_END:
 			if (lookup->parts && chain_full(&lookup->body) && !serve_push(x, false))
-				return STEP_WAIT;
+				return;
 			if (serve_next_part(x))
 				break;
 			serve_push(x, true);
-			return STEP_WAIT;
+			return;
 		case CACHE_READ_BROKEN:
 			exchange_fail(x, REASON_ORIGIN_CLOSED);
-			return STEP_WAIT;
+			return;
 		}
 	}
 }
 
-enum exchange_step serve_step(struct exchange *x)
+/* Returns false if no body follows, or if the exchange has ended. */
+static bool send_cached_head(struct exchange *x)
 {
 	struct slices *slices = x->lookup->slices;
 	struct http_head *head = slices ? slices_head(slices) : NULL;
 
-	if (x->begun)
-		return slices ? slices_pump(x) : body_pump(x);
-	if ((!slices && serve_compose(x, x->lookup->reader.object, &head) < 0) ||
-	    exchange_head_finish(x, head) < 0) {
-		exchange_fail(x, REASON_MEMORY);
-		return STEP_WAIT;
+	if (slices || serve_compose(x, x->lookup->reader.object, &head) == 0) {
+		MUST(head);
+		bool end = head->body == HTTP_BODY_NONE ||
+			   (head->body == HTTP_BODY_LENGTH && head->body_length == 0);
+		if (exchange_send_head(x, head, end) == 0)
+			return !end;
 	}
-	MUST(head);
-	bool end = head->body == HTTP_BODY_NONE ||
-		   (head->body == HTTP_BODY_LENGTH && head->body_length == 0);
-	if (exchange_send_head(x, head, end) < 0) {
-		exchange_fail(x, REASON_MEMORY);
-		return STEP_WAIT;
-	}
-	if (end)
-		return STEP_WAIT;
-	return slices ? slices_pump(x) : body_pump(x);
+	exchange_fail(x, REASON_MEMORY);
+	return false;
 }
+
+static void pump_cached(struct exchange *x)
+{
+	if (!x->begun && !send_cached_head(x))
+		return;
+	if (x->lookup->slices)
+		slices_pump(x);
+	else
+		body_pump(x);
+}
+
+/* Selects the compressed copy of a complete cached body, which is made only once. */
+static enum serve_coded serve_coded(struct exchange *x, enum coding coding, struct http_head *head)
+{
+	struct lookup *lookup = x->lookup;
+	struct cache_coded *coded = NULL;
+
+	if (lookup->slices)
+		return SERVE_CODED_NONE;
+	struct cache_object *object = lookup->reader.object;
+	if (cache_object_body(object) != CACHE_BODY_WHOLE || object->trailers)
+		return SERVE_CODED_NONE;
+	switch (cache_coded_get(cache_rules_store(lookup->rules), object, coding, &coded)) {
+	case CACHE_CODED_NONE:
+		return SERVE_CODED_NONE;
+	case CACHE_CODED_USELESS:
+		return SERVE_CODED_USELESS;
+	case CACHE_CODED_READY:
+		break;
+	}
+	cache_reader_set_coded(&lookup->reader, coded);
+	head->has_length = true;
+	head->body_length = coded->length;
+	return SERVE_CODED_READY;
+}
+
+const struct response_source cache_source = { .pump = pump_cached, .use_encoded = serve_coded };

@@ -9,8 +9,7 @@
 /* From now on the exchange reads this object, which may still fill: then it is its flight's. False:
  * its beginning has gone. */
 bool serve_begin(struct exchange *x, struct cache_object *object);
-/* Head and body, as far as there is room and the body is there; again when more is. */
-enum exchange_step serve_step(struct exchange *x);
+extern const struct response_source cache_source;
 /* The head of what answers, out of this object's. Errors: -ENOBUFS. */
 int serve_compose(struct exchange *x, const struct cache_object *object,
 		  struct http_head **ret_head);
@@ -20,21 +19,7 @@ bool serve_push(struct exchange *x, bool end);
 /* More is to come than `seen`. False: it is there by now. */
 bool serve_wait(struct exchange *x, uint64_t seen);
 
-/* ---- serve_encoded.c: in which coding
- * ------------------------------------------------------------
- */
-
-enum serve_coded {
-	SERVE_CODED_NONE,    /* nothing that is stored and whole is served; or not yet */
-	SERVE_CODED_READY,   /* the reader reads it, and the head has its length */
-	SERVE_CODED_USELESS, /* it would not be smaller */
-};
-/* Is there a compressed form of the whole body that is about to be served? */
-enum serve_coded serve_coded(struct exchange *x, enum coding coding, struct http_head *head);
-
-/* ---- serve_range.c: which part of it
- * -------------------------------------------------------------
- */
+/* ---- serve_range.c: which part of it --------------------------------------------------------- */
 
 /* The whole response's head becomes that of what the client asked for: 304, 412, 206, 416, or stays
  * as it is; the reader is set to it. Errors: -ENOBUFS. */

@@ -32,8 +32,7 @@ static uint64_t first_index(const struct exchange *x)
 	return ranges.ranges[0].first / x->lookup->slices->bytes;
 }
 
-/* ---- LOOKUP ------------------------------------------------------------------------------------
- */
+/* ---- LOOKUP ---------------------------------------------------------------------------------- */
 
 int slices_begin(struct exchange *x)
 {
@@ -134,9 +133,7 @@ static enum round round_begin(struct exchange *x)
 static enum exchange_step deliver(struct exchange *x)
 {
 	x->lookup->served = true;
-	exchange_goto(x, EXCHANGE_DELIVER);
-	loop_defer_soon(x->env->loop, &x->task); /* the responder is not called from inside begin */
-	return STEP_WAIT;
+	return exchange_deliver(x, &cache_source);
 }
 
 /* The first slice that was found says what the head is. Errors: -ENOBUFS. */
@@ -169,10 +166,8 @@ static enum exchange_step slice_got(struct exchange *x, struct cache_object *obj
 	bool is_in_doubt = false;
 
 	if (!slices->of) {
-		if (head_prepare(x, object) < 0) {
-			exchange_fail(x, REASON_MEMORY);
-			return STEP_WAIT;
-		}
+		if (head_prepare(x, object) < 0)
+			return exchange_fail(x, REASON_MEMORY);
 		MUST(slices->head);
 		if (slices->head->body == HTTP_BODY_NONE) {
 			lookup_leave(x);
@@ -249,8 +244,7 @@ enum exchange_step slices_step(struct exchange *x)
 			slices->outcome = LOOKUP_PASS;
 			return slices_pass(x);
 		}
-		exchange_fail(x, slices->reason);
-		return STEP_WAIT;
+		return exchange_fail(x, slices->reason);
 	case GOT_WAIT:
 	case GOT_AGAIN:
 		break;
@@ -259,8 +253,7 @@ enum exchange_step slices_step(struct exchange *x)
 	return step;
 }
 
-/* ---- the head ----------------------------------------------------------------------------------
- */
+/* ---- the head -------------------------------------------------------------------------------- */
 
 struct http_head *slices_head(const struct slices *slices)
 {
@@ -295,8 +288,7 @@ void slices_widen(struct slices *slices, struct http_head *head)
 	slices_run(slices, &all);
 }
 
-/* ---- DELIVER -----------------------------------------------------------------------------------
- */
+/* ---- DELIVER --------------------------------------------------------------------------------- */
 
 /* The next slice is there, and is read. False: it is waited for, or the exchange has ended. */
 static bool slice_begin(struct exchange *x)
@@ -385,7 +377,7 @@ static bool slice_read(struct exchange *x)
 	UNREACHABLE();
 }
 
-enum exchange_step slices_pump(struct exchange *x)
+void slices_pump(struct exchange *x)
 {
 	struct lookup *lookup = x->lookup;
 	struct slices *slices = lookup->slices;
@@ -393,19 +385,19 @@ enum exchange_step slices_pump(struct exchange *x)
 	for (;;) {
 		if (slices->reads) {
 			if (!slice_read(x))
-				return STEP_WAIT;
+				return;
 		} else if (slices->at < slices->end) {
 			/* What is there goes out before anything is waited for. */
 			if (!chain_empty(&lookup->body) && !serve_push(x, false))
-				return STEP_WAIT;
+				return;
 			if (!slice_begin(x))
-				return STEP_WAIT;
+				return;
 		} else {
 			if (chain_full(&lookup->body) && !serve_push(x, false))
-				return STEP_WAIT;
+				return;
 			if (!serve_next_part(x)) {
 				serve_push(x, true);
-				return STEP_WAIT;
+				return;
 			}
 		}
 	}

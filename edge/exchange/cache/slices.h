@@ -20,7 +20,7 @@ struct slices;
 int slices_begin(struct exchange *x);
 enum exchange_step slices_step(struct exchange *x);
 /* Head and body, as far as there is room and slices are there; again when more is. */
-enum exchange_step slices_pump(struct exchange *x);
+void slices_pump(struct exchange *x);
 /* The head to be sent. */
 struct http_head *slices_head(const struct slices *slices);
 /* The head of one of the slices becomes that of the whole. */

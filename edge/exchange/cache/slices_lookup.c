@@ -21,8 +21,7 @@ bool slices_are_alone(const struct lookup *lookup)
 	return lookup->bypass || (lookup->say && cache_control_says(lookup->say, CACHE_NO_CACHE));
 }
 
-/* ---- which slice of what -----------------------------------------------------------------------
- */
+/* ---- which slice of what --------------------------------------------------------------------- */
 
 bool slices_part(const struct slices *slices, uint64_t index, const struct cache_object *object,
 		 struct cache_part *ret_part)
@@ -55,8 +54,7 @@ static bool serves(const struct slices *slices, uint64_t index, const struct cac
 	return slices_part(slices, index, object, &part) && is_current(slices, &part);
 }
 
-/* ---- one slice ---------------------------------------------------------------------------------
- */
+/* ---- one slice ------------------------------------------------------------------------------- */
 
 /* The key of the slice `index`, and what is known of it. */
 static int slice_find(struct exchange *x, uint64_t index, struct cache_found *ret_found)
@@ -184,8 +182,7 @@ static enum slices_got slice_look(struct exchange *x, struct cache_object **ret_
 	return GOT_SLICE;
 }
 
-/* ---- its flight --------------------------------------------------------------------------------
- */
+/* ---- its flight ------------------------------------------------------------------------------ */
 
 static enum slices_got look_again(struct exchange *x)
 {
@@ -344,8 +341,7 @@ enum slices_got slices_get(struct exchange *x, struct cache_object **ret_object)
 	return got;
 }
 
-/* ---- the next one ------------------------------------------------------------------------------
- */
+/* ---- the next one ---------------------------------------------------------------------------- */
 
 static bool needs_origin(struct exchange *x, uint64_t index)
 {

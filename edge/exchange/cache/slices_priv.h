@@ -40,9 +40,7 @@ enum slices_got {
 	GOT_FAILED,  /* `reason` */
 };
 
-/* ---- slices_lookup.c
- * ------------------------------------------------------------------------------
- */
+/* ---- slices_lookup.c ------------------------------------------------------------------------- */
 
 static inline struct cache *slices_store(const struct exchange *x)
 {

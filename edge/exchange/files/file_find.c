@@ -10,17 +10,31 @@
 #include "edge/http/path.h"
 #include "edge/http/uri_escape.h"
 
-int file_path_find(struct exchange *x)
+static void release_file_send(void *arg)
+{
+	struct file_send *sending = arg;
+
+	if (sending->errand)
+		sending->errand->x = NULL;
+	loop_timer_stop(&sending->retry);
+	chain_clear(&sending->body);
+	file_unref(sending->file);
+}
+
+int file_path_find(struct exchange *x, struct span *ret_path)
 {
 	x->file = ARENA_NEW(x->arena, struct file_send);
 	if (!x->file)
 		return err_new(-ENOBUFS);
+	x->file->cleanup =
+		(struct exchange_cleanup){ .release = release_file_send, .arg = x->file };
+	exchange_add_cleanup(x, &x->file->cleanup);
 	int r = path_normalize(x->request->path, x->arena, &x->file->path);
+	*ret_path = x->file->path;
 	return r < 0 ? err_pass(r) : 0;
 }
 
-/* ---- errands -----------------------------------------------------------------------------------
- */
+/* ---- errands --------------------------------------------------------------------------------- */
 
 static void on_errand_mail(struct mail *mail, bool dropped)
 {
@@ -45,11 +59,10 @@ int file_errand_send(struct exchange *x, struct file_errand *errand)
 	return err_pass(r);
 }
 
-/* ---- what was found ----------------------------------------------------------------------------
- */
+/* ---- what was found -------------------------------------------------------------------------- */
 
 /* Without the slash the page's own links would lead elsewhere. */
-static void slash_add(struct exchange *x)
+static enum exchange_step slash_add(struct exchange *x)
 {
 	struct span path = uri_encode(x->file->path, URI_NAMES, x->arena),
 		    query = x->request->query;
@@ -58,9 +71,8 @@ static void slash_add(struct exchange *x)
 				       : NULL;
 
 	if (location)
-		exchange_redirect(x, 301, span_str(location));
-	else
-		exchange_refuse(x, REASON_MEMORY);
+		return exchange_redirect(x, 301, span_str(location));
+	return exchange_refuse(x, REASON_MEMORY);
 }
 
 /* `r`: of files_find(). */
@@ -72,36 +84,28 @@ static enum exchange_step outcome_take(struct exchange *x, int r, const struct f
 		if (r == -EMFILE || r == -ENFILE)
 			file_shelf_empty(x->env->shelf);
 		LOG_WARN("files.open", kv_str("root", x->route->conf->files.root), kv_err(r));
-		exchange_refuse(x, REASON_FILE_FAILED);
-		return STEP_WAIT;
+		return exchange_refuse(x, REASON_FILE_FAILED);
 	}
 	switch ((enum files_outcome)r) {
 	case FILES_FOUND:
 		x->file->file = found->file;
-		exchange_goto(x, EXCHANGE_DELIVER);
-		/* The responder is not called from inside begin. */
-		loop_defer_soon(x->env->loop, &x->task);
-		return STEP_WAIT;
+		return exchange_deliver(x, &file_source);
 	case FILES_SLASH:
-		slash_add(x);
-		return STEP_WAIT;
+		return slash_add(x);
 	case FILES_NONE:
 	case FILES_REFUSED:
 		if (proxied)
-			return exchange_proxy(x);
+			return STEP_NEXT;
 		if (r == FILES_REFUSED)
-			exchange_refuse(x, REASON_FILE_REFUSED);
-		else
-			exchange_refuse_as(x, REASON_FILE_NONE, found->status);
-		return STEP_WAIT;
+			return exchange_refuse(x, REASON_FILE_REFUSED);
+		return exchange_refuse_as(x, REASON_FILE_NONE, found->status);
 	case FILES_LATER:
 		break;
 	}
 	UNREACHABLE();
 }
 
-/* ---- on another thread -------------------------------------------------------------------------
- */
+/* ---- on another thread ----------------------------------------------------------------------- */
 
 struct find_errand {
 	struct file_errand base;
@@ -128,12 +132,10 @@ static void find_done(struct file_errand *errand, struct exchange *x)
 
 	if (x && file)
 		file_shelf_put(x->env->shelf, file);
-	if (x) {
-		if (outcome_take(x, find->outcome, &find->found) == STEP_AGAIN)
-			exchange_run(x);
-	} else {
+	if (x)
+		exchange_resume(x, outcome_take(x, find->outcome, &find->found));
+	else
 		file_unref(file);
-	}
 	exchange_world_unref(find->world);
 	free(find);
 }
@@ -160,18 +162,15 @@ static int find_send(struct exchange *x)
 	return 0;
 }
 
-/* ---- the step ----------------------------------------------------------------------------------
- */
+/* ---- the step -------------------------------------------------------------------------------- */
 
 static enum exchange_step other_method(struct exchange *x)
 {
 	if (x->route->conf->proxy.set)
-		return exchange_proxy(x);
+		return STEP_NEXT;
 	if (x->request->method == HTTP_METHOD_OPTIONS)
-		exchange_answer(x, 204, SPAN_NONE, SPAN_NONE);
-	else
-		exchange_refuse(x, REASON_METHOD_REFUSED);
-	return STEP_WAIT;
+		return exchange_answer(x, 204, SPAN_NONE, SPAN_NONE);
+	return exchange_refuse(x, REASON_METHOD_REFUSED);
 }
 
 /* What names no file leaves it empty. Errors: -ENOBUFS. */
@@ -194,15 +193,11 @@ enum exchange_step step_file(struct exchange *x)
 
 	if (x->request->method != HTTP_METHOD_GET && x->request->method != HTTP_METHOD_HEAD)
 		return other_method(x);
-	if (name_find(x) < 0) {
-		exchange_refuse(x, REASON_MEMORY);
-		return STEP_WAIT;
-	}
+	if (name_find(x) < 0)
+		return exchange_refuse(x, REASON_MEMORY);
 	if (x->file->name.len)
 		r = files_find(x->route->files, x->file->name, x->env->shelf, &found);
 	if (r != FILES_LATER)
 		return outcome_take(x, r, &found);
-	if (find_send(x) < 0)
-		exchange_refuse(x, REASON_MEMORY);
-	return STEP_WAIT;
+	return find_send(x) < 0 ? exchange_refuse(x, REASON_MEMORY) : STEP_WAIT;
 }

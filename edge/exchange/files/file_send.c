@@ -26,8 +26,7 @@ enum {
 	RETRY_MS = 10,
 };
 
-/* ---- the head ----------------------------------------------------------------------------------
- */
+/* ---- the head -------------------------------------------------------------------------------- */
 
 static int expires_add(struct exchange *x, struct http_head *head)
 {
@@ -129,8 +128,6 @@ static bool head_send(struct exchange *x)
 		r = part_select(x, head);
 	if (r == 0 && x->request->method == HTTP_METHOD_HEAD)
 		head->body = HTTP_BODY_NONE;
-	if (r == 0)
-		r = exchange_head_finish(x, head);
 	if (r == 0) {
 		end = head->body == HTTP_BODY_NONE || head->body_length == 0;
 		r = exchange_send_head(x, head, end);
@@ -143,8 +140,7 @@ static bool head_send(struct exchange *x)
 	return !end;
 }
 
-/* ---- a disk that is waited for ------------------------------------------------------------------
- */
+/* ---- a disk that is waited for --------------------------------------------------------------- */
 
 /* Another thread reads a stretch and throws it away: then the kernel has it. */
 struct warm_errand {
@@ -175,7 +171,7 @@ static void warm_done(struct file_errand *errand, struct exchange *x)
 	file_unref(warm->file);
 	free(warm);
 	if (x)
-		exchange_run(x);
+		exchange_resume(x, STEP_AGAIN);
 }
 
 static int warm_send(struct exchange *x)
@@ -198,8 +194,7 @@ static int warm_send(struct exchange *x)
 	return err_pass(r);
 }
 
-/* ---- pieces ------------------------------------------------------------------------------------
- */
+/* ---- pieces ---------------------------------------------------------------------------------- */
 
 enum piece { PIECE_READ, PIECE_WAITS };
 
@@ -263,17 +258,16 @@ static ssize_t pipe_fill(const struct file_send *sending, struct splice_pipe *pi
 	return n < 0 ? -errno : n;
 }
 
+/* Bytes in the chain, such as a part's header, must be sent before a pipe. */
 static bool pipe_may_do(const struct exchange *x)
 {
-	const struct responder_ops *ops = x->responder->ops;
+	const struct file_send *sending = x->file;
 
-	/* What stands before a part leaves before it. */
-	return x->env->pipes && !x->coded && !x->pace && ops->takes_pipes &&
-	       chain_empty(&x->file->body) && x->file->end - x->file->at >= PIPE_LEAST_BYTES &&
-	       ops->takes_pipes(x->responder);
+	return !sending->body_of->bytes && chain_empty(&sending->body) &&
+	       sending->end - sending->at >= PIPE_LEAST_BYTES && exchange_can_splice(x);
 }
 
-/* What was read is in x->pipe, or in the chain. */
+/* Appends the next piece to the chain. */
 static ssize_t piece_take(struct exchange *x)
 {
 	struct file_send *sending = x->file;
@@ -285,20 +279,12 @@ static ssize_t piece_take(struct exchange *x)
 							   &file_ref(file)->owner });
 		return (ssize_t)len;
 	}
-	x->pipe = pipe_may_do(x) ? splice_take(x->env->pipes) : NULL;
-	if (!x->pipe)
-		return blocks_read(x);
-	ssize_t n = pipe_fill(x->file, x->pipe);
-	x->response_bytes += x->pipe->bytes;
-	x->piped_bytes += x->pipe->bytes;
-	if (n <= 0)
-		exchange_pipe_drop(x);
-	return n;
+	return blocks_read(x);
 }
 
 static void on_retry(void *arg)
 {
-	exchange_run(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND));
+	exchange_resume(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND), STEP_AGAIN);
 }
 
 static enum piece piece_wait(struct exchange *x, ssize_t n)
@@ -326,29 +312,23 @@ static bool piece_is_good(const struct exchange *x)
 static enum piece piece_read(struct exchange *x)
 {
 	struct file_send *sending = x->file;
-	ssize_t n = piece_take(x);
+	struct splice_pipe *pipe = pipe_may_do(x) ? splice_take(x->env->pipes) : NULL;
+	ssize_t n = pipe ? pipe_fill(sending, pipe) : piece_take(x);
+	bool is_valid = n > 0 && piece_is_good(x);
 
+	if (!is_valid)
+		splice_give(pipe);
 	if (n == -EAGAIN || n == -ENOMEM)
 		return piece_wait(x, n);
-	if (n <= 0 || !piece_is_good(x)) {
+	if (!is_valid) {
 		exchange_fail(x, n < 0 ? REASON_FILE_FAILED : REASON_FILE_CHANGED);
 		return PIECE_WAITS;
 	}
 	sending->at += (uint64_t)n;
-	if (!x->pipe)
-		return PIECE_READ;
-	if (x->responder->ops->send_pipe(x->responder, x->pipe) < 0) {
-		exchange_fail(x, REASON_MEMORY);
-		return PIECE_WAITS;
-	}
-	if (x->pipe->bytes)
-		return PIECE_WAITS; /* until exchange_pump() */
-	exchange_pipe_drop(x);
-	return PIECE_READ;
+	return !pipe || exchange_send_pipe(x, pipe) ? PIECE_READ : PIECE_WAITS;
 }
 
-/* ---- the body ----------------------------------------------------------------------------------
- */
+/* ---- the body -------------------------------------------------------------------------------- */
 
 static void part_begin(struct file_send *sending)
 {
@@ -391,28 +371,14 @@ static void body_pump(struct exchange *x)
 		if (!body_push(x))
 			return;
 	}
-	loop_defer(x->env->loop, &x->task);
+	exchange_yield(x);
 }
 
-enum exchange_step file_send_step(struct exchange *x)
+static void pump_file(struct exchange *x)
 {
-	/* A timer, a task and the responder may each say to go on. */
-	if (x->file->errand || x->file->ended || x->pipe)
-		return STEP_WAIT;
-	if (x->begun || head_send(x))
+	/* The retry timer, a deferred task and the responder can each call this. */
+	if (!x->file->errand && !x->file->ended && (x->begun || head_send(x)))
 		body_pump(x);
-	return STEP_WAIT;
 }
 
-void file_send_fini(struct exchange *x)
-{
-	struct file_send *sending = x->file;
-
-	if (!sending)
-		return;
-	if (sending->errand)
-		sending->errand->x = NULL;
-	loop_timer_stop(&sending->retry);
-	chain_clear(&sending->body);
-	file_unref(sending->file);
-}
+const struct response_source file_source = { .pump = pump_file };

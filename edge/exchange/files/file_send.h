@@ -22,20 +22,17 @@ struct file_send {
 	struct chain body;            /* read, and not taken by the responder */
 	bool ended;                   /* the responder has all of it */
 	struct loop_timer retry;      /* when there was no block to read into */
+	struct exchange_cleanup cleanup;
 };
 
 /* The request's path names a file: then the route is chosen by that name, for %61 is an `a` there.
  * Errors: -ENOBUFS. */
-int file_path_find(struct exchange *x);
+int file_path_find(struct exchange *x, struct span *ret_path);
 /* FILE. */
 enum exchange_step step_file(struct exchange *x);
-/* DELIVER: head and body, as far as there is room and the disk has them; again when more is. */
-enum exchange_step file_send_step(struct exchange *x);
-/* All is given back. Nothing when there is none. */
-void file_send_fini(struct exchange *x);
+extern const struct response_source file_source;
 
-/* ---- errands ------------------------------------------------------------------------------------
- */
+/* ---- errands --------------------------------------------------------------------------------- */
 
 /* Something that is done on another thread for an exchange, which may end before it is. */
 struct file_errand {

@@ -26,8 +26,7 @@ struct inquiry {
 	struct loop_timer timer;
 };
 
-/* ---- what the fetch says -----------------------------------------------------------------------
- */
+/* ---- what the fetch says --------------------------------------------------------------------- */
 
 static void end_soon(struct inquiry *inquiry, const struct http_head *answer)
 {
@@ -96,8 +95,7 @@ static const struct fetch_events inquiry_events = {
 	.on_failed = on_failed,
 };
 
-/* ---- its end -----------------------------------------------------------------------------------
- */
+/* ---- its end --------------------------------------------------------------------------------- */
 
 static void tell(struct inquiry *inquiry, const struct http_head *answer)
 {
@@ -127,8 +125,7 @@ void inquiry_stop(struct inquiry *inquiry)
 	fetch_leave(TAKE(inquiry->fetch));
 }
 
-/* ---- its beginning -----------------------------------------------------------------------------
- */
+/* ---- its beginning --------------------------------------------------------------------------- */
 
 /* Of what was asked these would make another question. */
 static void fields_drop(struct http_head *head)

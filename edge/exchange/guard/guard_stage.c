@@ -13,6 +13,7 @@
 struct admission {
 	struct guard_visit visit;
 	struct exchange *x;
+	struct exchange_cleanup cleanup;
 	struct inquiry *inquiry; /* that a rule waits for */
 	struct facts facts;      /* of the request */
 	bool open;               /* not every rule has been asked */
@@ -22,26 +23,21 @@ static enum exchange_step refuse(struct exchange *x, const struct guard_refusal 
 {
 	unsigned status = refusal->status ? refusal->status : reason_status(refusal->reason);
 
-	if (refusal->silent) {
-		exchange_drop(x, refusal->reason);
-	} else if (refusal->body.len) {
-		x->reason = refusal->reason;
-		exchange_answer(x, status, refusal->content_type, refusal->body);
-	} else {
-		exchange_refuse_as(x, refusal->reason, status);
-	}
-	return STEP_WAIT;
+	if (refusal->silent)
+		return exchange_drop(x, refusal->reason);
+	if (!refusal->body.len)
+		return exchange_refuse_as(x, refusal->reason, status);
+	x->reason = refusal->reason;
+	return exchange_answer(x, status, refusal->content_type, refusal->body);
 }
 
 static enum exchange_step pass(struct exchange *x)
 {
 	struct guard_pace *paces = x->admission->visit.paces;
 
-	if (paces && pace_begin(x, paces) < 0) {
-		exchange_refuse(x, REASON_MEMORY);
-		return STEP_WAIT;
-	}
-	return exchange_act(x);
+	if (paces && pace_begin(x, paces) < 0)
+		return exchange_refuse(x, REASON_MEMORY);
+	return STEP_NEXT;
 }
 
 static enum exchange_step act(struct exchange *x, enum guard_outcome outcome)
@@ -67,8 +63,7 @@ static void on_decided(struct guard_visit *visit, enum guard_outcome outcome)
 {
 	struct exchange *x = CONTAINER_OF(visit, struct admission, visit)->x;
 
-	if (act(x, outcome) == STEP_AGAIN)
-		exchange_run(x);
+	exchange_resume(x, act(x, outcome));
 }
 
 static int on_ask(struct guard_visit *visit, const struct guard_question *question)
@@ -120,6 +115,16 @@ static void visit_continue(const struct exchange *x, struct guard_visit *visit)
 	}
 }
 
+static void cancel_guards(void *visit)
+{
+	guard_cancel(visit);
+}
+
+static void release_guards(void *visit)
+{
+	guard_leave(visit);
+}
+
 int admission_begin(struct exchange *x)
 {
 	struct exchange_env *env = x->env;
@@ -142,6 +147,10 @@ int admission_begin(struct exchange *x)
 	if (x->marker)
 		visit_continue(x, &admission->visit);
 	admission->facts.identity = &admission->visit.identity;
+	admission->cleanup = (struct exchange_cleanup){ .release = release_guards,
+							.cancel = cancel_guards,
+							.arg = &admission->visit };
+	exchange_add_cleanup(x, &admission->cleanup);
 	x->admission = admission;
 	return 0;
 }
@@ -178,28 +187,15 @@ int admission_fields(const struct exchange *x, struct http_head *head)
 	return err_pass(r);
 }
 
-const char *admission_mark(const struct exchange *x)
+void guard_stage_describe(const struct exchange *x, struct facts *facts)
 {
-	const struct guard_mark *mark = x->admission ? x->admission->visit.noted : NULL;
-
-	return mark ? mark->name : NULL;
-}
-
-void admission_cancel(struct exchange *x)
-{
-	if (x->admission)
-		guard_cancel(&x->admission->visit);
+	if (!x->admission)
+		return;
+	facts->identity = &x->admission->visit.identity;
+	facts->guard = x->admission->visit.noted ? x->admission->visit.noted->name : NULL;
 }
 
 const struct facts_identity *admission_identity(const struct exchange *x)
 {
-	if (x->admission)
-		return &x->admission->visit.identity;
-	return x->marker ? &x->marker->identity : NULL;
-}
-
-void admission_leave(struct exchange *x)
-{
-	if (x->admission)
-		guard_leave(&x->admission->visit);
+	return &x->admission->visit.identity;
 }

@@ -1,158 +1,224 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * exchange_priv: what exchange.c (the states) and relay.c (the way back to the client) share.
+ * api: the part of an exchange that features see, and the calls that they may make.
+ *
+ * A feature keeps its state in the request's arena, and plugs in as a row of output_filters.c or as
+ * a stage in exchange.c. It never changes the exchange's state itself. A function that can end the
+ * exchange says so; the caller must not touch the exchange or its arena afterwards.
  */
 #pragma once
 
-#include "edge/exchange/exchange.h"
 #include "edge/fetch/fetch.h"
 #include "edge/http/body_buffer.h"
 
 #define EXCHANGE_KIND OBJ_KIND('x', 'c', 'h', 'g')
 
-/* What a step says to the driver. */
-enum exchange_step { STEP_AGAIN, STEP_WAIT };
-
+/* Every pointer is to the arena, or NULL if unused, unless its comment says otherwise. */
 struct exchange {
 	uint32_t kind;
-	enum exchange_state state;
-	enum close_reason reason; /* why it ends, or why we answer ourselves */
-	SLIST_ENTRY(exchange) stocked;
+	enum close_reason reason; /* why it ends, or why the edge itself responds */
 	struct exchange_env *env;
 	struct exchange_world *world; /* a reference */
-	struct responder *responder;
-	struct http_head *request;     /* in the arena */
-	const struct http_head *asked; /* the same with the route's changes: what the cache sees */
-	struct http_head *upstream;    /* the same as the origin gets it */
-	struct span authority;         /* what Host says there; empty: what the client said */
-	struct url_target to;          /* what it is asked for; .at NULL: likewise */
-	struct arena *arena;           /* the responder's */
-	const struct conn_info *conn;  /* the client's, as long as the responder */
+	struct arena *arena;          /* the responder's */
+	const struct conn_info *conn; /* the client's; lives as long as the responder */
 	struct client client;
-	const struct edge_peer *guest; /* the edge that has brought it, likewise; NULL: none has */
-	const struct marker
-		*marker;     /* what that one says; in the arena; NULL: nothing to believe */
-	struct carry *carry; /* in the arena; NULL: there was no reason to take it elsewhere */
-	const struct service *service; /* NULL: none was found */
-	const struct route *route;
-	uint32_t pool;                  /* that is asked, by its place in the world */
-	uint32_t split_point;           /* of a route that splits */
-	bool split_is_new;              /* the client does not know it */
-	struct facts_captures captures; /* of the route's expressions; in the arena */
-	struct map_view *maps;          /* in the arena; NULL: there are none */
-	struct trace_context *trace;    /* in the arena; NULL: it is not traced */
-	struct admission *admission;    /* in the arena; NULL: nothing guards the route */
-	struct fetch *fetch;            /* a reference; NULL: none was begun */
-	struct mirror *mirror;          /* that copies the request; NULL: none, or it has all */
-	struct lookup *lookup;          /* in the arena; NULL: no cache was asked */
-	struct file_send *file;         /* in the arena; NULL: the route has no files */
-	struct http_head *response;     /* ours or the fetch's; NULL: none yet */
-	struct send_coded *coded;       /* in the arena; NULL: the body leaves as it comes */
-	bool own;                       /* the response is ours */
-	bool begun;                     /* its head was sent */
-	struct pace *pace;              /* in the arena; NULL: the body leaves as fast as it can */
-	struct hold *hold;              /* in the arena; NULL: a slow client holds up its origin */
-	struct span own_body;           /* what is left of it; arena or static */
-	struct splice_pipe *pipe;       /* owned, lent to the responder; NULL: none */
-	struct body_buffer *buffer;     /* in the arena; NULL: the request's body is not held */
-	bool is_held;                   /* all of it, in `buffer` */
-	const struct http_head *trailers; /* of the request, with `buffer`; NULL: none */
-	struct span upgrade;              /* the protocol that the origin is asked for */
-	uint64_t max_body_bytes;          /* of the request; 0: any */
-	struct loop_task task;            /* runs the machine at the end of the turn */
-	struct loop_timer total;          /* TUNNEL: when it has idled too long */
-	struct loop_timer *stall;         /* in the arena; NULL: no drill has made it wait */
-	struct outcome *outcome;          /* in the arena; NULL: it is not sampled */
-	bool needs_origin;                /* it has waited for an origin of this region */
+	const struct edge_peer *guest; /* the edge that forwarded it; lives as long as `conn` */
+	const struct marker *marker;   /* that edge's Meridian-Rescue header, if it is trusted */
 	mono_t began_at;
 	int64_t first_byte_us;
-	uint64_t request_bytes, response_bytes;
-	uint64_t piped_bytes; /* of the response's */
+	uint64_t response_bytes; /* of the body, as passed to the responder */
+
+	const struct service *service; /* in `config` */
+	const struct route *route;     /* in `config` */
+	struct facts_captures captures;
+	struct map_view *maps;
+	uint32_t pool;        /* an index into `config` */
+	uint32_t split_point; /* selects the pool, on a route that splits its traffic */
+
+	struct http_head *request;        /* as received */
+	const struct http_head *asked;    /* with the configured header changes */
+	struct http_head *upstream;       /* as sent to the origin */
+	struct span authority;            /* the origin's Host header; empty: the client's */
+	struct url_target to;             /* the origin's URL; .at NULL: the client's */
+	struct span upgrade;              /* the protocol that is requested from the origin */
+	struct body_buffer *buffer;       /* the request body, if it is buffered */
+	const struct http_head *trailers; /* of a buffered request */
+	struct fetch *fetch;              /* a reference; NULL also while the cache fetches */
+
+	bool split_is_new;   /* the client has no cookie for `split_point` yet */
+	bool is_held;        /* the whole request body is in the buffer */
+	bool needs_origin;   /* it has waited for an origin of this region */
+	bool is_rescued_out; /* the fetch goes to another region's edge */
+	bool own;            /* the edge generated the response: see exchange_respond() */
+	bool is_head_only;   /* the response has no body; valid from exchange_send_head() on */
+	bool begun;          /* the response head has been sent */
+
+	/* Each feature's private state. */
+	struct admission *admission;
+	struct pace *pace;
+	struct carry *carry;
+	struct lookup *lookup;
+	struct file_send *file;
+	struct mirror *mirror; /* on the heap; NULL once it has the whole request */
+	struct outcome *outcome;
+	struct trace_context *trace;
 };
 
-/* Its service's place in the configuration. */
+/* ---- the request ----------------------------------------------------------------------------- */
+
+/* The service's index in the configuration. */
 static inline size_t exchange_service_at(const struct exchange *x)
 {
 	return (size_t)(x->service->conf - x->world->service_confs);
 }
-/* Where its response and its time are counted. */
+/* The metrics that count its response and duration. */
 static inline struct metric_block *exchange_service_metrics(const struct exchange *x)
 {
 	size_t at = x->service ? exchange_service_at(x) : SIZE_MAX;
 
 	return at < x->world->n_service_metrics ? x->world->service_metrics[at] : x->env->metrics;
 }
+static inline int64_t exchange_elapsed_us(const struct exchange *x)
+{
+	return mono_diff_us(loop_now(x->env->loop), x->began_at);
+}
 /* The client, as the owner of private origin connections. Not x->conn, which for a rescued request
  * only describes a connection to another edge. */
-static inline struct pin_client exchange_pin_client(const struct exchange *x)
-{
-	return (struct pin_client){ x->responder->ops->conn(x->responder), x->client.addr };
-}
+struct pin_client exchange_pin_client(const struct exchange *x);
 /* Does the request log in with NTLM, Negotiate or Kerberos, or may it rely on such a login? */
 bool exchange_has_connection_auth(const struct exchange *x);
 /* Does the request come from a GTM's `probe`, or claim to? */
 bool exchange_is_probe(const struct exchange *x);
-/* What routes are chosen by. */
+/* The input for route matching. */
 struct match_request exchange_match_request(const struct exchange *x);
-void exchange_goto(struct exchange *x, enum exchange_state next);
-/* What is known of it by now; borrowed from it. */
+/* The current values for variables and logs, borrowed from the exchange. */
 void exchange_facts(const struct exchange *x, struct facts *ret_facts);
-void exchange_run(struct exchange *x);
-/* The request as an origin is to get it; text of the client's head is borrowed. Errors: -ENOBUFS.
- */
-int exchange_forwarded_make(struct exchange *x, struct http_head *ret_head);
-/* x->upstream: what an origin is to get. Errors: -ENOBUFS. */
-int exchange_upstream_make(struct exchange *x);
 
-/* The request's body is to be read whole first; a larger one is refused, if no rule of a guard
- * takes it. */
+/* ---- stages ---------------------------------------------------------------------------------- */
+
+/* What a stage returns to the state machine. */
+enum exchange_step {
+	STEP_WAIT,  /* an event will resume the exchange, or it has ended */
+	STEP_AGAIN, /* run the current stage again */
+	STEP_NEXT,  /* the stage has not answered the request; go on to the next one */
+};
+
+/* Continues after an event, as if the stage had returned `step`. It can end the exchange. */
+void exchange_resume(struct exchange *x, enum exchange_step step);
+/* Runs the current stage again in the loop's next iteration. */
+void exchange_yield(struct exchange *x);
+/* Buffers the whole request body first. A larger body is refused, unless a guard accepts it. */
 enum exchange_step exchange_hold_body(struct exchange *x, uint64_t max_bytes);
-/* It has its route: guards are asked, if there are any. */
-enum exchange_step exchange_admit(struct exchange *x);
-/* It may pass: what the route says is done. */
-enum exchange_step exchange_act(struct exchange *x);
-/* An origin is to answer. */
-enum exchange_step exchange_proxy(struct exchange *x);
-/* ---- send.c ------------------------------------------------------------------------------------
- */
+/* Lets the responder deliver more of the request body. */
+void exchange_want_body(struct exchange *x);
+/* Takes over the reference to a fetch that the cache started, and leaves the LOOKUP state. */
+void exchange_adopt_fetch(struct exchange *x, struct fetch *fetch);
 
-/* The head that the client gets, once, and from now on x->response. `end`: no body follows. Errors:
- * -ENOBUFS, -ENOMEM. */
-int exchange_send_head(struct exchange *x, struct http_head *head, bool end);
-/* Body, in order: takes what there is room for, and exchange_pump() is called when there is more.
- * `end`: nothing comes behind what is in `body`; said again until it is empty. Errors: -ENOMEM,
- * -EMSGSIZE. */
-int exchange_send_body(struct exchange *x, struct chain *body, bool end);
+/* ---- the clean-up list ----------------------------------------------------------------------- */
 
-/* ---- relay.c ---------------------------------------------------------------------------------
- */
+/* Embedded in a feature's state. Entries run in reverse order of registration, after the access log
+ * is written and while the fetch, the request body and the configuration are still valid. */
+struct exchange_cleanup {
+	void (*release)(void *arg); /* the exchange ends */
+	void (*cancel)(void *arg);  /* a local response makes pending work obsolete; may be NULL */
+	void *arg;
+	SLIST_ENTRY(exchange_cleanup) link;
+};
 
-extern const struct fetch_events exchange_fetch_events;
+void exchange_add_cleanup(struct exchange *x, struct exchange_cleanup *cleanup);
+/* For state that is freed before the exchange ends. The entry must be on the list. */
+void exchange_remove_cleanup(struct exchange *x, struct exchange_cleanup *cleanup);
 
-/* Prepares an answer of ours; it is sent at the end of the turn. What a fetch still
- * says comes too late. */
-void exchange_answer(struct exchange *x, unsigned status, struct span content_type,
-		     struct span body);
-/* The same without a body, for who is to ask there. */
-void exchange_redirect(struct exchange *x, unsigned status, struct span location);
-/* The same with a short text page that names the reason. */
-void exchange_refuse(struct exchange *x, enum close_reason reason);
-/* With another status than the reason's own. */
-void exchange_refuse_as(struct exchange *x, enum close_reason reason, unsigned status);
-/* The client gets no answer, but the end of its connection or stream. */
-void exchange_drop(struct exchange *x, enum close_reason reason);
-/* The exchange cannot go on: a page if nothing was sent yet, else the client sees a broken end. */
-void exchange_fail(struct exchange *x, enum close_reason reason);
-/* TUNNEL: bytes have moved. */
-void exchange_stir(struct exchange *x);
-/* Is this error of an origin's, whose body was not begun, one whose page is ours? Then that is the
- * answer. */
+/* ---- local responses ------------------------------------------------------------------------- */
+
+/* Each of these prepares a response of the edge's own, which is sent at the end of the loop
+ * iteration. Later events of the fetch are ignored. They return STEP_WAIT. */
+enum exchange_step exchange_answer(struct exchange *x, unsigned status, struct span content_type,
+				   struct span body);
+enum exchange_step exchange_redirect(struct exchange *x, unsigned status, struct span location);
+/* The configured error page, or else a line of text that names the reason. */
+enum exchange_step exchange_refuse(struct exchange *x, enum close_reason reason);
+enum exchange_step exchange_refuse_as(struct exchange *x, enum close_reason reason,
+				      unsigned status);
+/* Closes the connection or stream without a response. */
+enum exchange_step exchange_drop(struct exchange *x, enum close_reason reason);
+
+/* Refuses the request if it has no response yet. Otherwise it aborts the response, which ends the
+ * exchange. Returns STEP_WAIT. */
+enum exchange_step exchange_fail(struct exchange *x, enum close_reason reason);
+/* Returns true if an error page with `intercept` has replaced this origin response. */
 bool exchange_intercept(struct exchange *x, const struct http_head *head);
-enum exchange_step step_deliver(struct exchange *x);
-/* What every response of the service says, and what the configuration changes: the last before it
- * is sent. Errors: -ENOBUFS. */
-int exchange_head_finish(const struct exchange *x, struct http_head *head);
-/* The responder has room again. */
+
+/* ---- response sources ------------------------------------------------------------------------ */
+
+enum serve_coded {
+	SERVE_CODED_NONE,    /* the source has no compressed copy, or not yet */
+	SERVE_CODED_READY,   /* it sends the copy, and the head has that length */
+	SERVE_CODED_USELESS, /* compression would not make the body smaller */
+};
+
+/* Produces the response: the cache, a file, a fetch or the edge itself. */
+struct response_source {
+	/* Sends as much as the client takes. It is called again when there is space. */
+	void (*pump)(struct exchange *x);
+	/* Switches to a stored compressed copy of the whole body, if there is one. May be NULL. */
+	enum serve_coded (*use_encoded)(struct exchange *x, enum coding coding,
+					struct http_head *head);
+};
+
+/* Selects the source, and pumps it at the end of the loop iteration. Returns STEP_WAIT. */
+enum exchange_step exchange_deliver(struct exchange *x, const struct response_source *source);
+/* Selects x->fetch as the source. The caller sends its head at once. */
+void exchange_relay(struct exchange *x, const struct response_source *source, bool is_tunnel);
+enum serve_coded exchange_use_encoded(struct exchange *x, enum coding coding,
+				      struct http_head *head);
+/* Resumes the body filters and then the source. It can end the exchange. */
 void exchange_pump(struct exchange *x);
-/* The responder has given the pipe back; what is still in it was not sent. */
-void exchange_pipe_drop(struct exchange *x);
+
+/* A 1xx response. It is dropped after a local response, and for HTTP/1.0 (RFC 9110 15.2). */
+void exchange_send_interim(struct exchange *x, const struct http_head *head);
+/* Filters and sends the head, once. `end`: no body follows. Errors: -ENOBUFS, -ENOMEM. */
+int exchange_send_head(struct exchange *x, struct http_head *head, bool end);
+/* Takes as much of `body` as there is space for; the source is pumped when there is more. `end`:
+ * nothing follows `body`; repeat it until the chain is empty. Errors: -ENOMEM, -EMSGSIZE. */
+int exchange_send_body(struct exchange *x, struct chain *body, bool end);
+/* Precedes the body's `end`, and is borrowed until then. */
+void exchange_send_trailers(struct exchange *x, const struct http_head *trailers);
+/* May the body go by splice(2)? Only if no body filter needs to see it. */
+bool exchange_can_splice(const struct exchange *x);
+/* Takes ownership of the pipe. Returns true if it was emptied at once. Otherwise the source is
+ * pumped later, or the exchange has ended. */
+bool exchange_send_pipe(struct exchange *x, struct splice_pipe *pipe);
+
+/* ---- body filters ---------------------------------------------------------------------------- */
+
+enum body_filter_status {
+	FILTER_READY = 0, /* the filter takes more input */
+	FILTER_BUSY = 1,  /* it has to wait, or has had all of its input */
+};
+
+/* Embedded in the state of a filter that changes or delays this response's body. */
+struct body_filter {
+	/* Has the contract of exchange_send_body(), and passes its output to body_filter_pass(). */
+	int (*body)(struct body_filter *filter, struct chain *body, bool end);
+	/* Passes on what it holds. Returns a body_filter_status or an error. May be NULL. */
+	int (*resume)(struct body_filter *filter);
+	void (*release)(void *filter); /* goes on the clean-up list */
+	struct exchange *x;            /* this and the rest are set by exchange_add_body_filter() */
+	struct body_filter *next;
+	struct exchange_cleanup cleanup;
+};
+
+/* Only a head hook may call this, so the body passes the filters in the order of their table. */
+void exchange_add_body_filter(struct exchange *x, struct body_filter *filter);
+/* Sends to the next filter, or to the responder after the last one. */
+int body_filter_pass(struct body_filter *filter, struct chain *body, bool end);
+
+/* When a head hook runs. Every response passes one of the first three points, and then ON_SEND. */
+enum filter_point {
+	ON_ORIGIN = 1, /* relayed from an origin */
+	ON_RESCUED =
+		2,   /* relayed from another region's edge, which has applied the route's rules */
+	ON_EDGE = 4, /* from the cache, a file or the edge itself */
+	ON_SEND = 8, /* immediately before the head goes to the responder */
+};

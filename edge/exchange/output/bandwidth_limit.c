@@ -9,7 +9,7 @@
 #include "core/base/obj.h"
 
 struct pace {
-	struct exchange *x;
+	struct body_filter filter;
 	struct guard_pace *paces;
 	struct loop_timer timer;
 	size_t granted; /* bytes that may leave, or may once the timer has run */
@@ -17,30 +17,13 @@ struct pace {
 
 static void on_time(void *arg)
 {
-	exchange_pump(((struct pace *)arg)->x);
-}
-
-int pace_begin(struct exchange *x, struct guard_pace *paces)
-{
-	x->pace = ARENA_NEW(x->arena, struct pace);
-	if (!x->pace)
-		return err_new(-ENOBUFS);
-	x->pace->x = x;
-	x->pace->paces = paces;
-	loop_timer_init(&x->pace->timer, x->env->loop, on_time, x->pace);
-	return 0;
-}
-
-void pace_end(struct exchange *x)
-{
-	if (x->pace)
-		loop_timer_stop(&x->pace->timer);
+	exchange_pump(((struct pace *)arg)->filter.x);
 }
 
 /* Asks for the next bytes. False: their time has not come. */
 static bool grant(struct pace *pace, size_t bytes)
 {
-	mono_t now = loop_now(pace->x->env->loop);
+	mono_t now = loop_now(pace->filter.x->env->loop);
 	int64_t wait_ns = 0;
 
 	for (const struct guard_pace *next = pace->paces; next; next = next->next)
@@ -56,31 +39,53 @@ static bool grant(struct pace *pace, size_t bytes)
 }
 
 /* What is granted, as far as the responder has room. */
-static int granted_send(struct exchange *x, struct chain *body, bool end)
+static int granted_send(struct pace *pace, struct chain *body, bool end)
 {
 	struct chain part = { .n = 0 };
 	size_t before = body->bytes;
 
-	chain_move(&part, body, x->pace->granted);
-	int r = x->responder->ops->send_body(x->responder, &part, end && chain_empty(body));
+	chain_move(&part, body, pace->granted);
+	int r = body_filter_pass(&pace->filter, &part, end && chain_empty(body));
 	chain_put_back(body, &part);
-	x->pace->granted -= before - body->bytes;
+	pace->granted -= before - body->bytes;
 	return err_pass(r);
 }
 
-int pace_send(struct exchange *x, struct chain *body, bool end)
+static int pace_send(struct body_filter *filter, struct chain *body, bool end)
 {
-	struct pace *pace = x->pace;
+	struct pace *pace = CONTAINER_OF(filter, struct pace, filter);
 	int r = 0;
 
-	if (!pace)
-		return err_pass(x->responder->ops->send_body(x->responder, body, end));
 	while (r == 0 && pace->timer.at.ns == MONO_NEVER.ns) {
 		if (!pace->granted && !chain_empty(body) && !grant(pace, body->bytes))
 			break;
-		r = granted_send(x, body, end);
+		r = granted_send(pace, body, end);
 		if (pace->granted || chain_empty(body))
 			break;
 	}
 	return err_pass(r);
+}
+
+static void pace_end(void *filter)
+{
+	loop_timer_stop(&CONTAINER_OF(filter, struct pace, filter)->timer);
+}
+
+int pace_begin(struct exchange *x, struct guard_pace *paces)
+{
+	x->pace = ARENA_NEW(x->arena, struct pace);
+	if (!x->pace)
+		return err_new(-ENOBUFS);
+	x->pace->filter = (struct body_filter){ .body = pace_send, .release = pace_end };
+	x->pace->paces = paces;
+	loop_timer_init(&x->pace->timer, x->env->loop, on_time, x->pace);
+	return 0;
+}
+
+int bandwidth_limit_on_head(struct exchange *x, const struct http_head *head)
+{
+	(void)head;
+	if (x->pace)
+		exchange_add_body_filter(x, &x->pace->filter);
+	return 0;
 }

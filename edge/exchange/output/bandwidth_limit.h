@@ -8,10 +8,6 @@
 
 #include "edge/exchange/machine/api.h"
 
-struct pace;
-
 /* From now on the body is slowed down by all of these. Errors: -ENOBUFS. */
 int pace_begin(struct exchange *x, struct guard_pace *paces);
-/* As responder_ops.send_body, which it is without a pace; exchange_pump() when more may leave. */
-int pace_send(struct exchange *x, struct chain *body, bool end);
-void pace_end(struct exchange *x); /* without a pace is fine */
+int bandwidth_limit_on_head(struct exchange *x, const struct http_head *head);

@@ -7,8 +7,6 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/exchange/cache/serve.h"
-#include "edge/exchange/output/bandwidth_limit.h"
 #include "edge/filter/encoder_pool.h"
 #include "edge/http/edge_metrics.h"
 
@@ -20,7 +18,7 @@ enum {
 };
 
 struct send_coded {
-	struct exchange *x;
+	struct body_filter filter;
 	struct coder *coder;    /* owned; NULL: it has ended */
 	enum coder_want want;   /* what it is at */
 	struct chain out;       /* what came of it, and the responder has not taken */
@@ -35,8 +33,7 @@ struct send_coded {
 	bool ended;             /* and coded: `out` is the rest */
 };
 
-/* ---- the head ----------------------------------------------------------------------------------
- */
+/* ---- the head -------------------------------------------------------------------------------- */
 
 /* "x" becomes W/"x": equal in meaning, not in bytes (RFC 9110 8.8.1). */
 static int etag_weaken(struct http_head *head)
@@ -73,24 +70,22 @@ static int head_code(struct http_head *head, enum coding coding)
 	return r < 0 ? err_pass(r) : err_pass(etag_weaken(head));
 }
 
-/* ---- the pump ----------------------------------------------------------------------------------
- */
+/* ---- the pump -------------------------------------------------------------------------------- */
 
-/* SEND_CODED_BUSY: the responder has no room for all of it. */
+/* FILTER_BUSY: the responder has no room for all of it. */
 static int out_push(struct exchange *x, struct send_coded *coded)
 {
 	size_t before = coded->out.bytes;
-	int r = pace_send(x, &coded->out, coded->ended);
+	int r = body_filter_pass(&coded->filter, &coded->out, coded->ended);
 	size_t sent = before - coded->out.bytes;
 
-	x->response_bytes += sent;
 	metric_add(x->env->metrics, EDGE_METRIC_COMPRESSED_BYTES, sent);
 	if (r < 0)
 		return err_pass(r);
 	if (!chain_empty(&coded->out))
-		return SEND_CODED_BUSY;
+		return FILTER_BUSY;
 	coded->out_due = false;
-	return SEND_CODED_READY;
+	return FILTER_READY;
 }
 
 static void block_drop(struct send_coded *coded)
@@ -178,7 +173,7 @@ static bool want_next(struct send_coded *coded, const struct chain *body)
 	return coded->want != CODER_TAKE;
 }
 
-/* SEND_CODED_BUSY: it has to wait. */
+/* FILTER_BUSY: it has to wait. */
 static int coder_step(struct exchange *x, struct send_coded *coded, struct chain *body,
 		      size_t *left)
 {
@@ -186,38 +181,39 @@ static int coder_step(struct exchange *x, struct send_coded *coded, struct chain
 
 	if ((takes && !*left) || !block_ready(x, coded)) {
 		hold(x, coded, takes && !*left ? 0 : HOLD_MS);
-		return SEND_CODED_BUSY;
+		return FILTER_BUSY;
 	}
 	return takes ? err_pass(take(coded, body, left)) : err_pass(finish(coded));
 }
 
-/* As far as there is room. SEND_CODED_BUSY: some is left of the body, or of what came of it. */
+/* As far as there is room. FILTER_BUSY: some is left of the body, or of what came of it. */
 static int pump(struct exchange *x, struct send_coded *coded, struct chain *body, bool end)
 {
 	size_t left = TURN_BYTES;
-	int r = SEND_CODED_READY;
+	int r = FILTER_READY;
 
-	while (r == SEND_CODED_READY) {
+	while (r == FILTER_READY) {
 		coded->taken |= end && chain_empty(body);
 		if (coded->out_due || coded->out.bytes >= BLOCK_BYTES)
 			r = out_push(x, coded);
-		if (r != SEND_CODED_READY)
+		if (r != FILTER_READY)
 			break;
 		if (coded->ended)
-			return SEND_CODED_BUSY;
+			return FILTER_BUSY;
 		if (!want_next(coded, body)) {
 			if (coded->held && coded->hold.at.ns == MONO_NEVER.ns)
 				hold(x, coded, HOLD_MS);
-			return SEND_CODED_READY;
+			return FILTER_READY;
 		}
 		r = coder_step(x, coded, body, &left);
 	}
 	return r < 0 ? err_pass(r) : r;
 }
 
-int send_coded_body(struct exchange *x, struct chain *body, bool end)
+static int send_coded_body(struct body_filter *filter, struct chain *body, bool end)
 {
-	struct send_coded *coded = x->coded;
+	struct send_coded *coded = CONTAINER_OF(filter, struct send_coded, filter);
+	struct exchange *x = filter->x;
 	size_t before = body->bytes;
 
 	coded->flush_due |= coded->events && before;
@@ -227,28 +223,39 @@ int send_coded_body(struct exchange *x, struct chain *body, bool end)
 	return r < 0 ? err_pass(r) : 0;
 }
 
-int send_coded_resume(struct exchange *x)
+static int send_coded_resume(struct body_filter *filter)
 {
 	struct chain none = { 0 };
 
-	return err_pass(pump(x, x->coded, &none, false));
+	return err_pass(
+		pump(filter->x, CONTAINER_OF(filter, struct send_coded, filter), &none, false));
 }
 
 static void on_hold(void *arg)
 {
 	struct send_coded *coded = arg;
-	struct exchange *x = coded->x;
+	struct exchange *x = coded->filter.x;
 
 	coded->flush_due |= coded->held;
 	if (coded->waits)
 		exchange_pump(x);
-	else if (send_coded_resume(x) < 0)
+	else if (send_coded_resume(&coded->filter) < 0)
 		exchange_fail(x, REASON_MEMORY);
 }
 
-/* ---- the beginning and the end -----------------------------------------------------------------
- */
+/* ---- the beginning and the end --------------------------------------------------------------- */
 
+static void send_coded_fini(void *filter)
+{
+	struct send_coded *coded = CONTAINER_OF(filter, struct send_coded, filter);
+
+	loop_timer_stop(&coded->hold);
+	chain_clear(&coded->out);
+	block_drop(coded);
+	coder_pool_give(coded->coder);
+}
+
+/* FILTER_BUSY: no encoder is available. Errors: -ENOBUFS. */
 static int begin(struct exchange *x, struct http_head *head, enum coding coding)
 {
 	const struct http_field *type = http_head_find(head, HTTP_NAME_CONTENT_TYPE);
@@ -260,28 +267,18 @@ static int begin(struct exchange *x, struct http_head *head, enum coding coding)
 				       compress_level(&x->route->conf->compress, coding));
 	if (!coded->coder) {
 		metric_add(x->env->metrics, EDGE_METRIC_COMPRESS_FULL, 1);
-		return 0;
+		return FILTER_BUSY;
 	}
-	coded->x = x;
+	coded->filter = (struct body_filter){ .body = send_coded_body,
+					      .resume = send_coded_resume,
+					      .release = send_coded_fini };
 	coded->events = compress_is_events(type->value);
 	loop_timer_init(&coded->hold, x->env->loop, on_hold, coded);
-	x->coded = coded;
-	return 0;
+	exchange_add_body_filter(x, &coded->filter);
+	return FILTER_READY;
 }
 
-void send_coded_fini(struct exchange *x)
-{
-	struct send_coded *coded = TAKE(x->coded);
-
-	if (!coded)
-		return;
-	loop_timer_stop(&coded->hold);
-	chain_clear(&coded->out);
-	block_drop(coded);
-	coder_pool_give(coded->coder);
-}
-
-int send_coded_head(struct exchange *x, struct http_head *head, bool end)
+static int negotiate_encoding(struct exchange *x, struct http_head *head)
 {
 	const struct compress_conf *conf = &x->route->conf->compress;
 	bool to_head = x->request->method == HTTP_METHOD_HEAD;
@@ -294,7 +291,7 @@ int send_coded_head(struct exchange *x, struct http_head *head, bool end)
 	int r = http_head_vary(head, SPAN_LIT("Accept-Encoding"));
 	if (r < 0 || !compress_choose(conf, x->request, &coding))
 		return err_pass(r);
-	switch (serve_coded(x, coding, head)) {
+	switch (exchange_use_encoded(x, coding, head)) {
 	case SERVE_CODED_READY:
 		return err_pass(head_code(head, coding));
 	case SERVE_CODED_USELESS:
@@ -303,14 +300,22 @@ int send_coded_head(struct exchange *x, struct http_head *head, bool end)
 		break;
 	}
 	/* Without its length the response would cost a client of HTTP/1.0 the connection. */
-	if ((end && !to_head) || (x->request->version_major == 1 && x->request->version_minor == 0))
+	if ((x->is_head_only && !to_head) ||
+	    (x->request->version_major == 1 && x->request->version_minor == 0))
 		return 0;
 	if (!to_head)
 		r = begin(x, head, coding);
-	if (r < 0 || (!to_head && !x->coded))
-		return err_pass(r);
+	if (r != FILTER_READY)
+		return r < 0 ? err_pass(r) : 0;
 	head->has_length = false;
 	if (head->body != HTTP_BODY_NONE)
 		head->body = HTTP_BODY_STREAM;
 	return err_pass(head_code(head, coding));
+}
+
+int send_coded_head(struct exchange *x, struct http_head *head)
+{
+	bool applies = x->route && x->route->conf->compress.set && (x->own || !x->is_rescued_out);
+
+	return applies ? err_pass(negotiate_encoding(x, head)) : 0;
 }

@@ -6,75 +6,77 @@
 #include "edge/exchange/output/response_buffer.h"
 
 #include "core/base/error.h"
+#include "core/base/obj.h"
 
 struct hold {
+	struct body_filter filter;
 	struct body_buffer buffer;
 	uint64_t max_bytes, n_given;
 	bool ended; /* the origin has said all */
 };
 
-void hold_begin(struct exchange *x)
-{
-	x->hold = ARENA_NEW(x->arena, struct hold);
-	if (!x->hold)
-		return;
-	body_buffer_init(&x->hold->buffer, x->env->slab, UINT64_MAX);
-	x->hold->max_bytes = x->route->conf->proxy.buffer_response_bytes;
-	x->hold->n_given = 0;
-	x->hold->ended = false;
-}
-
-void hold_end(struct exchange *x)
-{
-	if (x->hold)
-		body_buffer_fini(&x->hold->buffer);
-	x->hold = NULL;
-}
-
 /* As much as there is room for. */
-static void hold_take(struct exchange *x, struct chain *body)
+static void hold_take(struct hold *hold, struct chain *body)
 {
-	struct hold *hold = x->hold;
 	struct chain part = { .n = 0 };
 	uint64_t n_held = hold->buffer.n_bytes - hold->n_given;
 
-	if (n_held >= hold->max_bytes || slab_is_tight(x->env->slab))
+	if (n_held >= hold->max_bytes || slab_is_tight(hold->filter.x->env->slab))
 		return;
 	chain_move(&part, body, hold->max_bytes - n_held);
 	if (body_buffer_take(&hold->buffer, &part) < 0) /* no block */
 		chain_put_back(body, &part);
 }
 
-int hold_send(struct exchange *x, struct chain *body, bool end)
+static int hold_send(struct body_filter *filter, struct chain *body, bool end)
 {
-	struct hold *hold = x->hold;
+	struct hold *hold = CONTAINER_OF(filter, struct hold, filter);
 
 	if (body_buffer_is_dry(&hold->buffer)) {
-		int r = exchange_send_body(x, body, end);
+		int r = body_filter_pass(filter, body, end);
 		if (r < 0 || chain_empty(body))
 			return err_pass(r);
 	}
-	hold_take(x, body);
+	hold_take(hold, body);
 	hold->ended = end && chain_empty(body);
 	return 0;
 }
 
-int hold_push(struct exchange *x)
+static int hold_push(struct body_filter *filter)
 {
-	struct hold *hold = x->hold;
+	struct hold *hold = CONTAINER_OF(filter, struct hold, filter);
 
 	while (!body_buffer_is_dry(&hold->buffer)) {
 		bool last;
 		struct chain *front = body_buffer_give(&hold->buffer, &last);
 		size_t before = front->bytes;
-		int r = exchange_send_body(x, front, hold->ended && last);
+		int r = body_filter_pass(filter, front, hold->ended && last);
 		if (r < 0)
 			return err_pass(r);
 		hold->n_given += before - front->bytes;
 		if (!chain_empty(front))
 			break;
 	}
-	if (!hold->ended)
-		fetch_want_body(x->fetch);
+	return hold->ended ? FILTER_BUSY : FILTER_READY;
+}
+
+static void hold_end(void *filter)
+{
+	body_buffer_fini(&CONTAINER_OF(filter, struct hold, filter)->buffer);
+}
+
+int hold_begin(struct exchange *x, const struct http_head *head)
+{
+	uint64_t max_bytes = x->route->conf->proxy.buffer_response_bytes;
+	struct hold *hold;
+
+	if (!max_bytes || x->is_head_only || head->body == HTTP_BODY_TUNNEL ||
+	    !(hold = ARENA_NEW(x->arena, struct hold)))
+		return 0;
+	hold->filter =
+		(struct body_filter){ .body = hold_send, .resume = hold_push, .release = hold_end };
+	hold->max_bytes = max_bytes;
+	body_buffer_init(&hold->buffer, x->env->slab, UINT64_MAX);
+	exchange_add_body_filter(x, &hold->filter);
 	return 0;
 }

@@ -7,10 +7,5 @@
 
 #include "edge/exchange/machine/api.h"
 
-/* When the response's head was sent and the route wants it. Without memory nothing is held. */
-void hold_begin(struct exchange *x);
-/* As exchange_send_body(), for an origin's body. Errors: the same. */
-int hold_send(struct exchange *x, struct chain *body, bool end);
-/* The client has room again. Errors: the same. */
-int hold_push(struct exchange *x);
-void hold_end(struct exchange *x); /* none is fine */
+/* Buffers the body if the route sets a size for that. Without memory it does not. Returns 0. */
+int hold_begin(struct exchange *x, const struct http_head *head);

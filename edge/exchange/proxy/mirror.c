@@ -10,6 +10,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/route/sticky.h"
 #include "edge/http/edge_metrics.h"
 
@@ -31,6 +32,7 @@ struct mirror {
 	struct exchange_env *env;
 	struct exchange_world *world; /* a reference */
 	struct exchange *exchange;    /* NULL: it has no more to say */
+	struct exchange_cleanup cleanup;
 	uint32_t pool;
 	struct pool_request choice;
 	struct http_head request;
@@ -43,12 +45,21 @@ struct mirror {
 	struct arena arena;
 };
 
+static void mirror_detach(struct mirror *mirror)
+{
+	struct exchange *x = TAKE(mirror->exchange);
+
+	if (!x)
+		return;
+	x->mirror = NULL;
+	exchange_remove_cleanup(x, &mirror->cleanup);
+}
+
 static void mirror_free(struct mirror *mirror)
 {
 	LIST_REMOVE(mirror, link);
 	mirror->env->n_mirrors--;
-	if (mirror->exchange)
-		mirror->exchange->mirror = NULL;
+	mirror_detach(mirror);
 	loop_undefer(mirror->env->loop, &mirror->task);
 	loop_timer_stop(&mirror->total);
 	fetch_leave(mirror->fetch);
@@ -70,8 +81,7 @@ static void end_soon(struct mirror *mirror)
 	loop_defer_soon(mirror->env->loop, &mirror->task);
 }
 
-/* ---- what the fetch says -----------------------------------------------------------------------
- */
+/* ---- what the fetch says --------------------------------------------------------------------- */
 
 static void on_interim(void *arg, const struct http_head *head)
 {
@@ -151,8 +161,7 @@ static const struct fetch_events mirror_events = {
 	.on_failed = on_failed,
 };
 
-/* ---- its own turns -----------------------------------------------------------------------------
- */
+/* ---- its own turns --------------------------------------------------------------------------- */
 
 static void mirror_send(struct mirror *mirror)
 {
@@ -197,8 +206,7 @@ static void on_total_timeout(void *arg)
 	mirror_free(mirror);
 }
 
-/* ---- copying -----------------------------------------------------------------------------------
- */
+/* ---- copying --------------------------------------------------------------------------------- */
 
 static void give_up(struct mirror *mirror)
 {
@@ -206,10 +214,18 @@ static void give_up(struct mirror *mirror)
 	mirror_free(mirror);
 }
 
+/* The exchange ends before the request is complete. */
+static void mirror_release(void *arg)
+{
+	struct mirror *mirror = OBJ_CAST(struct mirror, arg, MIRROR_KIND);
+
+	mirror->exchange = NULL; /* the entry is already off the list */
+	give_up(mirror);
+}
+
 static void is_whole(struct mirror *mirror)
 {
-	mirror->exchange->mirror = NULL;
-	mirror->exchange = NULL;
+	mirror_detach(mirror);
 	mirror->state = MIRROR_WHOLE;
 	loop_defer_soon(mirror->env->loop, &mirror->task);
 }
@@ -235,8 +251,6 @@ void mirror_body(struct exchange *x, const struct chain *body, uint64_t at, bool
 {
 	struct mirror *mirror = x->mirror;
 
-	if (!mirror)
-		return;
 	MUST(mirror->kind == MIRROR_KIND && at <= mirror->body.n_bytes);
 	struct chain fresh = unseen(body, mirror->body.n_bytes - at);
 	bool fits = !slab_is_tight(mirror->env->slab) &&
@@ -251,7 +265,7 @@ void mirror_body(struct exchange *x, const struct chain *body, uint64_t at, bool
 static int request_copy(struct exchange *x, struct mirror *mirror)
 {
 	struct http_head upstream;
-	int r = exchange_forwarded_make(x, &upstream);
+	int r = rewrite_for_origin(x, &upstream);
 
 	return r < 0 ? err_pass(r)
 		     : err_pass(http_head_copy(&upstream, &mirror->arena, &mirror->request));
@@ -291,17 +305,13 @@ void mirror_begin(struct exchange *x)
 	LIST_INSERT_HEAD(&env->mirrors, mirror, link);
 	env->n_mirrors++;
 	mirror->exchange = x;
+	mirror->cleanup = (struct exchange_cleanup){ .release = mirror_release, .arg = mirror };
+	exchange_add_cleanup(x, &mirror->cleanup);
 	x->mirror = mirror;
 	if (request_copy(x, mirror) < 0 || !held_copy(x, mirror))
 		give_up(mirror);
 	else if (x->request->body == HTTP_BODY_NONE || x->is_held)
 		is_whole(mirror);
-}
-
-void mirror_leave(struct exchange *x)
-{
-	if (x->mirror)
-		give_up(x->mirror);
 }
 
 void mirror_stop_all(struct exchange_env *env)

@@ -18,7 +18,5 @@ enum { MIRROR_MAX_OPEN = 1024 };
 void mirror_begin(struct exchange *x);
 /* Request body on its way: `at` is how many of its bytes the exchange has taken before these. */
 void mirror_body(struct exchange *x, const struct chain *body, uint64_t at, bool end);
-/* The exchange ends; a copy that is whole goes on. */
-void mirror_leave(struct exchange *x);
 /* Ends all: for exchange_env_fini(). */
 void mirror_stop_all(struct exchange_env *env);

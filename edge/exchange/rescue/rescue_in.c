@@ -61,6 +61,8 @@ static bool is_declined(const struct exchange *x)
 
 int guest_head_finish(const struct exchange *x, struct http_head *head)
 {
+	if (!x->guest)
+		return 0;
 	http_head_remove(head, HTTP_NAME_MERIDIAN_RESCUE); /* no origin has a request repeated */
 	if (!is_declined(x))
 		return 0;
@@ -70,6 +72,18 @@ int guest_head_finish(const struct exchange *x, struct http_head *head)
 
 void guest_count(const struct exchange *x)
 {
-	metric_add(x->env->metrics,
-		   is_declined(x) ? EDGE_METRIC_RESCUE_DECLINED : EDGE_METRIC_RESCUE_TAKEN, 1);
+	if (x->guest)
+		metric_add(x->env->metrics,
+			   is_declined(x) ? EDGE_METRIC_RESCUE_DECLINED : EDGE_METRIC_RESCUE_TAKEN,
+			   1);
+}
+
+void rescue_in_describe(const struct exchange *x, struct facts *facts)
+{
+	if (!x->guest)
+		return;
+	facts->rescue = "from";
+	facts->rescue_with = x->guest->name;
+	if (x->marker && !facts->identity) /* this edge's guards take precedence */
+		facts->identity = &x->marker->identity;
 }

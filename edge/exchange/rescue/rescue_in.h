@@ -4,8 +4,6 @@
  * had come here, but for the guards that it has passed there, and mirrors. It goes no further: what
  * cannot be served is declined, by a response with the field Meridian-Rescue, and the other edge
  * goes on.
- *
- * All is for an exchange with `guest`.
  */
 #pragma once
 
@@ -18,3 +16,4 @@ enum close_reason guest_arrive(struct exchange *x);
 /* The last that is done to the response's head. Errors: -ENOBUFS. */
 int guest_head_finish(const struct exchange *x, struct http_head *head);
 void guest_count(const struct exchange *x);
+void rescue_in_describe(const struct exchange *x, struct facts *facts);

@@ -9,6 +9,20 @@
 #include "edge/exchange/guard/guard_stage.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/rescue/rescue_header.h"
+#include "edge/rescue/targets.h"
+
+/* In the order of their counters. */
+enum carry_cause { CARRY_NO_ORIGIN, CARRY_DRAINED, CARRY_EXCESS, CARRY_ERRORS };
+
+struct carry {
+	enum carry_cause cause;
+	enum close_reason
+		at_home;     /* why our origins have failed; REASON_DONE: they were not asked */
+	struct haven *haven; /* where it is; NULL: here */
+	bool is_answered;    /* there */
+	struct havens_tried tried;
+	struct fetch_detour detour; /* without a request: it was not made yet */
+};
 
 /* ---- the request as the other edge gets it ---- */
 
@@ -91,6 +105,7 @@ static void move_on(struct exchange *x)
 	if (haven && !carry->detour.request)
 		carry->detour.request = request_make(x);
 	carry->haven = carry->detour.request ? haven : NULL;
+	x->is_rescued_out = carry->haven != NULL;
 	carry->detour.pool = haven ? &haven->pool : NULL;
 }
 
@@ -148,7 +163,7 @@ bool carry_if_failed(struct exchange *x, enum close_reason reason, bool untouche
 {
 	if (x->world->havens && may_repeat(x, reason, untouched))
 		leave_home(x, reason);
-	return carry_is_away(x);
+	return x->is_rescued_out;
 }
 
 bool carry_on(struct exchange *x, enum close_reason reason, bool untouched,
@@ -156,14 +171,14 @@ bool carry_on(struct exchange *x, enum close_reason reason, bool untouched,
 {
 	if (!may_repeat(x, reason, untouched))
 		return false;
-	if (carry_is_away(x)) {
+	if (x->is_rescued_out) {
 		if (retry_cause_of(reason, untouched) == RETRY_CONNECT_FAILURE)
 			haven_shun(x->carry->haven, loop_now(x->env->loop));
 		move_on(x);
 	} else {
 		leave_home(x, reason);
 	}
-	if (carry_is_away(x))
+	if (x->is_rescued_out)
 		*ret_detour = x->carry->detour;
 	else if (x->carry && x->carry->at_home == REASON_DONE)
 		*ret_detour = (struct fetch_detour){ &x->world->pools[x->pool], x->upstream };
@@ -172,7 +187,26 @@ bool carry_on(struct exchange *x, enum close_reason reason, bool untouched,
 	return true;
 }
 
-/* ---- what is said of it ---- */
+const struct fetch_detour *rescue_out_detour(const struct exchange *x)
+{
+	return x->is_rescued_out ? &x->carry->detour : NULL;
+}
+
+enum close_reason rescue_out_failure_reason(const struct exchange *x, enum close_reason reason)
+{
+	bool is_back = x->carry && !x->is_rescued_out && x->carry->at_home != REASON_DONE;
+
+	return is_back ? x->carry->at_home : reason;
+}
+
+/* ---- output filter hooks ---- */
+
+int rescue_out_on_head(struct exchange *x, const struct http_head *head)
+{
+	(void)head;
+	x->carry->is_answered = true;
+	return 0;
+}
 
 void carry_facts(const struct exchange *x, struct facts *facts)
 {
@@ -183,7 +217,7 @@ void carry_facts(const struct exchange *x, struct facts *facts)
 		[CARRY_ERRORS] = "errors",
 	};
 
-	if (!x->carry->haven || !x->fetch)
+	if (!x->is_rescued_out || !x->fetch)
 		return;
 	facts->rescue = words[x->carry->cause];
 	facts->rescue_with = x->carry->haven->region;
@@ -191,6 +225,8 @@ void carry_facts(const struct exchange *x, struct facts *facts)
 
 void carry_count(const struct exchange *x)
 {
+	if (!x->carry)
+		return;
 	if (x->carry->is_answered)
 		metric_add(x->env->metrics, (size_t)EDGE_METRIC_RESCUED_NO_ORIGIN + x->carry->cause,
 			   1);

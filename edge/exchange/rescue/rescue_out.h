@@ -10,25 +10,6 @@
 #pragma once
 
 #include "edge/exchange/machine/api.h"
-#include "edge/rescue/targets.h"
-
-/* In the order of their counters. */
-enum carry_cause { CARRY_NO_ORIGIN, CARRY_DRAINED, CARRY_EXCESS, CARRY_ERRORS };
-
-struct carry {
-	enum carry_cause cause;
-	enum close_reason
-		at_home;     /* why our origins have failed; REASON_DONE: they were not asked */
-	struct haven *haven; /* where it is; NULL: here */
-	bool is_answered;    /* there */
-	struct havens_tried tried;
-	struct fetch_detour detour; /* without a request: it was not made yet */
-};
-
-static inline bool carry_is_away(const struct exchange *x)
-{
-	return x->carry && x->carry->haven;
-}
 
 /* Before the fetch, each with its cause. carry_is_away() says whether it begins with the detour. */
 void carry_if_drained(struct exchange *x);
@@ -40,6 +21,11 @@ bool carry_if_failed(struct exchange *x, enum close_reason reason, bool untouche
 bool carry_on(struct exchange *x, enum close_reason reason, bool untouched,
 	      struct fetch_detour *ret_detour);
 
-/* With x->carry. */
+/* For fetch_setup.detour. */
+const struct fetch_detour *rescue_out_detour(const struct exchange *x);
+/* If no other region could help, the local origins' failure replaces the fetch's last one. */
+enum close_reason rescue_out_failure_reason(const struct exchange *x, enum close_reason reason);
+
+int rescue_out_on_head(struct exchange *x, const struct http_head *head);
 void carry_facts(const struct exchange *x, struct facts *facts);
 void carry_count(const struct exchange *x);

@@ -30,29 +30,45 @@ uint64_t brownout_drill_client(const struct exchange *x)
 	return 0;
 }
 
-static void on_time(void *arg)
+struct brownout_delay {
+	struct loop_timer timer;
+	struct exchange_cleanup cleanup;
+};
+
+static enum exchange_step inject_error(struct exchange *x)
+{
+	const struct brownout *its = &x->world->brownouts[exchange_service_at(x)];
+	uint32_t error_pct = atomic_load_explicit(&its->error_pct, memory_order_relaxed);
+
+	return rng_below(&x->env->rng, 100) < error_pct ? exchange_refuse(x, REASON_DRILL)
+							: STEP_NEXT;
+}
+
+static void on_delay_timer(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	if (x->state == EXCHANGE_STALL) /* else it has failed meanwhile */
-		exchange_run(x);
+	exchange_resume(x, inject_error(x));
+}
+
+static void stop_delay_timer(void *timer)
+{
+	loop_timer_stop(timer);
 }
 
 enum exchange_step step_stall(struct exchange *x)
 {
 	const struct brownout *its = &x->world->brownouts[exchange_service_at(x)];
 	uint32_t latency_ms = atomic_load_explicit(&its->latency_ms, memory_order_relaxed);
+	struct brownout_delay *delay;
 
-	if (latency_ms && !x->stall && (x->stall = ARENA_NEW(x->arena, struct loop_timer))) {
-		loop_timer_init(x->stall, x->env->loop, on_time, x);
-		loop_timer_set(x->stall, mono_add_ms(x->began_at, latency_ms));
-		return STEP_WAIT;
-	}
-	if (rng_below(&x->env->rng, 100) <
-	    atomic_load_explicit(&its->error_pct, memory_order_relaxed)) {
-		exchange_refuse(x, REASON_DRILL);
-		return STEP_WAIT;
-	}
-	exchange_goto(x, EXCHANGE_ROUTE);
-	return exchange_admit(x);
+	if (!latency_ms || !(delay = ARENA_NEW(x->arena, struct brownout_delay)))
+		return inject_error(x);
+	loop_timer_init(&delay->timer, x->env->loop, on_delay_timer, x);
+	loop_timer_set(&delay->timer, mono_add_ms(x->began_at, latency_ms));
+	delay->cleanup = (struct exchange_cleanup){ .release = stop_delay_timer,
+						    .cancel = stop_delay_timer,
+						    .arg = &delay->timer };
+	exchange_add_cleanup(x, &delay->cleanup);
+	return STEP_WAIT;
 }

@@ -11,7 +11,7 @@
 
 enum { MOVED_PERMANENTLY = 301, PERMANENT_REDIRECT = 308 /* keeps method and body */ };
 
-void reply_text(struct exchange *x)
+enum exchange_step reply_text(struct exchange *x)
 {
 	const struct route_respond_conf *respond = &x->route->conf->respond;
 	struct facts facts;
@@ -20,13 +20,13 @@ void reply_text(struct exchange *x)
 	facts.status = respond->status;
 	struct span body = answer_body(x->route->answer, &facts, x->arena);
 	if (body.at)
-		exchange_answer(x, respond->status, span_str(respond->content_type), body);
-	else
-		exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
+		return exchange_answer(x, respond->status, span_str(respond->content_type), body);
+	return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
 }
 
 /* By the route's words, or by these. */
-static void send_elsewhere(struct exchange *x, const struct answer *answer, unsigned status)
+static enum exchange_step send_elsewhere(struct exchange *x, const struct answer *answer,
+					 unsigned status)
 {
 	const struct http_head *request = x->request;
 	struct span target = x->to.target.at ? x->to.target : request->target;
@@ -42,14 +42,13 @@ static void send_elsewhere(struct exchange *x, const struct answer *answer, unsi
 	exchange_facts(x, &facts);
 	int r = answer_location(answer, &from, &facts, x->arena, &location);
 	if (r == ANSWER_MADE)
-		exchange_redirect(x, status, location);
-	else
-		exchange_refuse(x, r < 0 ? REASON_CLIENT_HEAD_LARGE : REASON_CLIENT_MALFORMED);
+		return exchange_redirect(x, status, location);
+	return exchange_refuse(x, r < 0 ? REASON_CLIENT_HEAD_LARGE : REASON_CLIENT_MALFORMED);
 }
 
-void reply_elsewhere(struct exchange *x)
+enum exchange_step reply_elsewhere(struct exchange *x)
 {
-	send_elsewhere(x, x->route->answer, (unsigned)x->route->conf->redirect.status);
+	return send_elsewhere(x, x->route->answer, (unsigned)x->route->conf->redirect.status);
 }
 
 bool reply_to_challenge(struct exchange *x)

@@ -17,5 +17,5 @@ bool reply_by_https(struct exchange *x);
 bool reply_with_slash(struct exchange *x);
 /* Max-Forwards ends here, or is none (RFC 9110 7.6.2): true, the client is told so. */
 bool reply_as_last(struct exchange *x);
-void reply_text(struct exchange *x);
-void reply_elsewhere(struct exchange *x);
+enum exchange_step reply_text(struct exchange *x);
+enum exchange_step reply_elsewhere(struct exchange *x);

@@ -10,8 +10,7 @@
 #include "edge/http/host.h"
 #include "edge/route/location_rewrite.h"
 
-/* ---- the request -------------------------------------------------------------------------------
- */
+/* ---- the request ----------------------------------------------------------------------------- */
 
 static bool has_request_fields(const struct exchange *x)
 {
@@ -165,8 +164,18 @@ int alter_request(const struct exchange *x, struct http_head *upstream)
 	return has_request_fields(x) ? err_pass(request_change(x, upstream)) : 0;
 }
 
-/* ---- the response ------------------------------------------------------------------------------
- */
+int rewrite_for_origin(struct exchange *x, struct http_head *ret_head)
+{
+	int r = forward_request(x->world->forward, x->request, &x->client, x->conn, x->arena,
+				ret_head);
+
+	if (r < 0)
+		return err_pass(r);
+	alter_url(x, ret_head);
+	return err_pass(alter_request(x, ret_head));
+}
+
+/* ---- the response ---------------------------------------------------------------------------- */
 
 static bool is_public_host(const struct exchange *x, struct span host)
 {

@@ -27,5 +27,7 @@ int alter_key(const struct exchange *x, const struct route *route, uint32_t pool
 	      const struct http_head *request, struct cache_key *ret_key);
 /* The head that an origin is to get, when forward_request() has made it. Errors: -ENOBUFS. */
 int alter_request(const struct exchange *x, struct http_head *upstream);
+/* The request as an origin receives it. It borrows from the client's head. Errors: -ENOBUFS. */
+int rewrite_for_origin(struct exchange *x, struct http_head *ret_head);
 /* The head that the client is to get, when all else has been said. Errors: -ENOBUFS. */
 int alter_response(const struct exchange *x, struct http_head *head);

@@ -22,8 +22,7 @@ static const struct pool_sticky_conf split_cookie = {
 	.same_site = SAME_SITE_LAX,
 };
 
-/* ---- the key -----------------------------------------------------------------------------------
- */
+/* ---- the key --------------------------------------------------------------------------------- */
 
 static uint64_t key_hash(struct span key)
 {
@@ -40,8 +39,7 @@ uint64_t choice_key_hash(const struct exchange_pool *pool, struct facts *facts, 
 	return pool->hash_key ? key_hash(var_expand(pool->hash_key, facts, arena)) : 0;
 }
 
-/* ---- the cookie --------------------------------------------------------------------------------
- */
+/* ---- the cookie ------------------------------------------------------------------------------ */
 
 static uint64_t sticky_read(const struct http_head *request, const struct pool_sticky_conf *conf)
 {
@@ -95,8 +93,7 @@ static int cookie_write(const struct exchange *x, const struct pool_sticky_conf 
 			: err_new(-ENOBUFS);
 }
 
-/* ---- the pool ----------------------------------------------------------------------------------
- */
+/* ---- the pool -------------------------------------------------------------------------------- */
 
 /* Another service's clients fall another way: else the same ones would be first everywhere. */
 static int split_point_make(struct exchange *x)
@@ -146,8 +143,7 @@ int choice_split_add(const struct exchange *x, struct http_head *head)
 	return err_pass(cookie_write(x, &split_cookie, pair, head));
 }
 
-/* ---- the origin --------------------------------------------------------------------------------
- */
+/* ---- the origin ------------------------------------------------------------------------------ */
 
 struct pool_request choice_make(struct exchange *x, uint32_t pool_at)
 {

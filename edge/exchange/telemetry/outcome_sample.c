@@ -10,7 +10,6 @@
 #include "cluster/latency/rtt_digest.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/drill_brownout.h"
 #include "edge/http/grpc_status.h"
 #include "edge/outcome/recorder.h"
@@ -97,7 +96,7 @@ static void record(struct exchange *x, bool failed)
 	loop_timer_stop(&outcome->stall);
 	outcome->sample.request.failed = failed;
 	outcome->sample.evidence = outcome->has_stalled ? OUTCOME_AFTER_STALL : OUTCOME_FINAL;
-	if (!outcome->is_recorded && !carry_is_away(x))
+	if (!outcome->is_recorded && !x->is_rescued_out)
 		outcome_recorder_add(x->env->outcomes, &outcome->sample);
 	outcome->is_recorded = true;
 }
@@ -118,7 +117,7 @@ static int64_t peak_ms(const struct exchange *x)
 /* A late response shows that its path is slow only if the client still waited for it. */
 static void record_success(struct exchange *x, int64_t took_ms)
 {
-	if ((!x->outcome->client_closed || took_ms < ABANDONED_MS) && !carry_is_away(x))
+	if ((!x->outcome->client_closed || took_ms < ABANDONED_MS) && !x->is_rescued_out)
 		path_times_add(&x->env->outcomes->shared->times, x->outcome->sample.request.pattern,
 			       took_ms);
 	record(x, false);
@@ -134,7 +133,7 @@ static void on_stall(void *arg)
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 	struct outcome_sample sample = x->outcome->sample;
 
-	if (!is_waiting(x) || carry_is_away(x))
+	if (!is_waiting(x) || x->is_rescued_out)
 		return;
 	x->outcome->has_stalled = sample.request.failed = true;
 	sample.evidence = OUTCOME_STALL;
@@ -178,7 +177,7 @@ static void begin_waiting(struct exchange *x)
 
 void outcome_on_origin(struct exchange *x)
 {
-	if (x->needs_origin || carry_is_away(x))
+	if (x->needs_origin || x->is_rescued_out)
 		return;
 	x->needs_origin = true;
 	if (!is_sampled(x, OUTCOME_ORIGIN) || !(x->outcome = ARENA_NEW(x->arena, struct outcome)))
@@ -227,12 +226,14 @@ static void sample_edge_response(struct exchange *x, unsigned status)
 	outcome_recorder_add(x->env->outcomes, &sample);
 }
 
-void outcome_on_head(struct exchange *x, const struct http_head *head, bool end)
+int outcome_on_head(struct exchange *x, const struct http_head *head)
 {
-	if (!carry_is_away(x) && is_sampled(x, OUTCOME_EDGE))
+	bool end = x->is_head_only;
+
+	if (!x->is_rescued_out && is_sampled(x, OUTCOME_EDGE))
 		sample_edge_response(x, status_of(x, head, end));
 	if (!x->outcome)
-		return;
+		return 0;
 	x->outcome->header_ms = waited_ms(x);
 	if (is_failure(status_of(x, head, end)))
 		record(x, true);
@@ -240,6 +241,7 @@ void outcome_on_head(struct exchange *x, const struct http_head *head, bool end)
 		record_success(x, x->outcome->header_ms);
 	else
 		x->outcome->awaits_body = true;
+	return 0;
 }
 
 void outcome_on_finish(struct exchange *x)

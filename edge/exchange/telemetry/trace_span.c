@@ -26,7 +26,7 @@ static const char *route_text(const struct route *route)
 	return path->exact ? path->exact : path->regex ? path->regex : path->prefix;
 }
 
-void traced_end(const struct exchange *x, int64_t duration_us)
+static void export_span(const struct exchange *x)
 {
 	struct trace_ring *ring = x->world->tracer->ring;
 	struct facts facts;
@@ -39,7 +39,7 @@ void traced_end(const struct exchange *x, int64_t duration_us)
 		return;
 	}
 	exchange_facts(x, &facts);
-	facts.duration_us = duration_us;
+	facts.duration_us = exchange_elapsed_us(x);
 	trace_record_fill(record, x->trace, &facts, x->route ? route_text(x->route) : NULL);
 	/* Durations go by the loop's clock, which stands still during a turn. */
 	record->ended_us = wall_read_us() - mono_diff_us(mono_read(), loop_now(x->env->loop));
@@ -47,4 +47,18 @@ void traced_end(const struct exchange *x, int64_t duration_us)
 					       : metric_series_of(exchange_service_metrics(x),
 								  EDGE_METRIC_REQUEST_TIME);
 	trace_ring_commit(record);
+}
+
+void traced_end(const struct exchange *x)
+{
+	if (x->trace)
+		export_span(x);
+}
+
+void trace_span_describe(const struct exchange *x, struct facts *facts)
+{
+	if (!x->trace)
+		return;
+	facts->trace_id = trace_context_trace_id(x->trace);
+	facts->span_id = trace_context_span_id(x->trace);
 }

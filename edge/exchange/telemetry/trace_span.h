@@ -11,5 +11,5 @@
 
 /* In a world with a tracer, once the client is known. Sets x->trace, if the arena has room. */
 void traced_begin(struct exchange *x);
-/* With x->trace. */
-void traced_end(const struct exchange *x, int64_t duration_us);
+void traced_end(const struct exchange *x);
+void trace_span_describe(const struct exchange *x, struct facts *facts);

@@ -5,7 +5,6 @@
  */
 #include "tests/unit/edge/exchange/stage.h"
 
-#include "edge/exchange/machine/api.h"
 #include "tests/unit/edge/filter/decoder.h"
 
 enum { BODY_BYTES = 400000, FEW_BLOCKS = 2 };

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * output_filters: the table, and the filters that need no state. To add a filter, add a row.
+ *
+ * A filter that needs the body attaches its body hook from its head hook, with
+ * exchange_add_body_filter(). The body therefore passes only the filters that are active, in table
+ * order: response buffering, compression, the bandwidth limit.
+ */
+#include "edge/exchange/output_filters.h"
+
+#include "core/base/error.h"
+#include "edge/exchange/cache/serve.h"
+#include "edge/exchange/guard/guard_stage.h"
+#include "edge/exchange/output/bandwidth_limit.h"
+#include "edge/exchange/output/compress.h"
+#include "edge/exchange/output/response_buffer.h"
+#include "edge/exchange/rescue/rescue_in.h"
+#include "edge/exchange/rescue/rescue_out.h"
+#include "edge/exchange/route/rewrite_stage.h"
+#include "edge/exchange/route/sticky.h"
+#include "edge/exchange/telemetry/outcome_sample.h"
+#include "edge/exchange/telemetry/trace_span.h"
+
+enum {
+	ON_FETCHED = ON_ORIGIN | ON_RESCUED,
+	ON_SERVED = ON_ORIGIN | ON_EDGE, /* this edge applies the route's rules */
+	ON_ANY = ON_ORIGIN | ON_RESCUED | ON_EDGE,
+};
+
+/* The table is a macro so that every hook is a direct call, and an inactive filter costs one
+ * inlined test. The configured header rules follow the built-in headers, so that they can override
+ * them. */
+/* clang-format off */
+#define OUTPUT_FILTERS(X) \
+	/* when      head hook  finish hook  describe hook */ \
+	X(ON_FETCHED, lookup_heard, NONE, NONE) \
+	X(ON_RESCUED, rescue_out_on_head, carry_count, carry_facts) \
+	X(ON_ORIGIN, add_proxy_headers, NONE, NONE) \
+	X(ON_ORIGIN, serve_status_add, lookup_count, lookup_describe) \
+	X(ON_ORIGIN, choice_cookie_add, NONE, NONE) \
+	X(ON_SERVED, add_hsts, NONE, NONE) \
+	X(ON_SERVED, choice_split_add, NONE, NONE) \
+	X(ON_ANY, admission_fields, NONE, guard_stage_describe) \
+	X(ON_SERVED, add_security_headers, NONE, NONE) \
+	X(ON_SERVED, alter_response, NONE, NONE) \
+	X(ON_SERVED, guest_head_finish, guest_count, rescue_in_describe) \
+	X(ON_FETCHED, hold_begin, NONE, NONE) \
+	X(ON_SEND, outcome_on_head, outcome_on_finish, NONE) \
+	X(ON_SEND, send_coded_head, NONE, NONE) \
+	X(ON_SEND, bandwidth_limit_on_head, NONE, NONE) \
+	X(0, NONE, traced_end, trace_span_describe)
+/* clang-format on */
+#define NONE(...) 0
+
+static int add_proxy_headers(const struct exchange *x, struct http_head *head)
+{
+	return err_pass(forward_response(x->world->forward, head, fetch_arena(x->fetch)));
+}
+
+static int add_hsts(const struct exchange *x, struct http_head *head)
+{
+	if (!x->service || !x->service->hsts.len || !conn_is_tls(x->conn))
+		return 0;
+	http_head_remove_other(head, SPAN_LIT("Strict-Transport-Security"));
+	return err_pass(
+		http_head_add_other(head, SPAN_LIT("Strict-Transport-Security"), x->service->hsts));
+}
+
+/* Also CORS, cookie attributes and `hide_server`. */
+static int add_security_headers(const struct exchange *x, struct http_head *head)
+{
+	const struct polish *polish = x->route     ? x->route->polish
+				      : x->service ? x->service->polish
+						   : NULL;
+
+	return err_pass(polish_apply(polish, x->request, x->client.secure, head));
+}
+
+int output_filters_head(struct exchange *x, struct http_head *head, unsigned points)
+{
+	int r = 0;
+
+#define X(when, on_head, on_finish, describe)                                                      \
+	if (r == 0 && (points & (when)))                                                           \
+		r = on_head(x, head);
+	OUTPUT_FILTERS(X)
+#undef X
+	return err_pass(r);
+}
+
+void output_filters_finish(struct exchange *x)
+{
+#define X(when, on_head, on_finish, describe) (void)on_finish(x);
+	OUTPUT_FILTERS(X)
+#undef X
+}
+
+void output_filters_describe(const struct exchange *x, struct facts *facts)
+{
+#define X(when, on_head, on_finish, describe) (void)describe(x, facts);
+	OUTPUT_FILTERS(X)
+#undef X
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * relay: proxies a request. It starts the fetch from an origin, and relays the response to the
+ * client as it arrives. When the client is slow, the fetch stops reading.
+ */
+#pragma once
+
+#include "edge/exchange/machine/api.h"
+
+/* The FETCH stage. */
+enum exchange_step step_fetch(struct exchange *x);
+/* Builds x->upstream. Errors: -ENOBUFS. */
+int relay_make_upstream(struct exchange *x);
+/* Takes over a cache fill's fetch, whose head has arrived. It can end the exchange. */
+void relay_adopt(struct exchange *x, struct fetch *fetch, struct http_head *head, bool end);
