@@ -46,7 +46,7 @@ static enum exchange_step proxy_request(struct exchange *x)
 
 	if (x->request->upgrade.len) {
 		x->upgrade = tunnel_choose(proxy, x->request);
-		/* In HTTP/1.1 it is an offer, in HTTP/2 the request itself. */
+		/* An upgrade is optional in HTTP/1.1, but in HTTP/2 it is the request itself. */
 		if (!x->upgrade.len && x->request->version_major > 1)
 			return exchange_refuse(x, REASON_UPGRADE_REFUSED);
 	}
@@ -56,8 +56,7 @@ static enum exchange_step proxy_request(struct exchange *x)
 		carry_if_drained(x);
 		carry_if_failing(x);
 	}
-	/* After a login on the connection, no header shows the cache that a response is personal.
-	 */
+	/* After a login on the connection, no header shows that a response is personal. */
 	if (x->route->cache && lookup_applies(x->request) && !x->is_rescued_out &&
 	    !exchange_has_connection_auth(x))
 		return enter_state(x, EXCHANGE_LOOKUP);
@@ -104,7 +103,7 @@ static enum exchange_step leave_stall(struct exchange *x)
 
 /* ---- ROUTE ----------------------------------------------------------------------------------- */
 
-/* What is known of the size of the request's body is within the limit. */
+/* Sets the limit on the request body. Returns false if Content-Length already exceeds it. */
 static bool body_fits(struct exchange *x)
 {
 	uint64_t of_route = x->route->conf->max_body_bytes;
@@ -124,8 +123,8 @@ static bool has_same_guards(const struct route_conf *a, const struct route_conf 
 	return same;
 }
 
-/* Routes are found by the path as it came, and so it goes on. /%61dmin is another path than /admin
- * for us, but not for most origins, and would come to them past the guards of that. */
+/* Routes match the path as received, and it is forwarded unchanged. Most origins read /%61dmin as
+ * /admin, so such a path could bypass the guards of /admin. */
 static bool evades_guards(const struct exchange *x, struct match_request *request)
 {
 	const struct route *other;
@@ -143,7 +142,7 @@ static bool evades_guards(const struct exchange *x, struct match_request *reques
 	return r < 0 || (r == ROUTE_FOUND && !has_same_guards(x->route->conf, other->conf));
 }
 
-/* False: the request was refused. */
+/* Returns false if the request was refused or redirected. */
 static bool route_choose(struct exchange *x)
 {
 	struct match_request request = exchange_match_request(x);
@@ -155,7 +154,7 @@ static bool route_choose(struct exchange *x)
 		struct span path;
 
 		r = file_path_find(x, &path);
-		/* %61 is an `a` there: the route is that of the file. */
+		/* File names are percent-decoded, so match the route again by the file's name. */
 		if (r == 0 && path.len && !span_eq(path, request.path)) {
 			request.path = path;
 			r = route_find(&x->service->routes, &request, &x->route, &x->captures);
@@ -181,7 +180,7 @@ static bool is_let_in(struct exchange *x)
 			       x->world->max_lag_us, loop_now(env->loop), &env->rng);
 }
 
-/* Finds client and service. REASON_DONE: it is served. */
+/* Identifies the client and the service. Returns REASON_DONE on success. */
 static enum close_reason client_arrive(struct exchange *x)
 {
 	if (client_find(&x->world->forward->client, x->request, conn_from(x->conn), &x->env->rng,
@@ -194,14 +193,14 @@ static enum close_reason client_arrive(struct exchange *x)
 	x->service = service_find(x->world->services, x->request->host);
 	if (!x->service)
 		return REASON_NO_SERVICE;
-	/* On arrival: requests that hang are load now, and not when they time out. */
+	/* Counted on arrival: a request that hangs is load now, not when it times out. */
 	demand_count(x->world->demand, exchange_service_at(x));
 	return REASON_DONE;
 }
 
 static enum exchange_step step_route(struct exchange *x)
 {
-	if (x->reason != REASON_DONE) { /* of its head we know what could be read */
+	if (x->reason != REASON_DONE) { /* the head is invalid, and only partly parsed */
 		x->client.addr = conn_from(x->conn);
 		return exchange_refuse(x, x->reason);
 	}
@@ -271,14 +270,14 @@ static void count(const struct exchange *x, int64_t duration_us)
 	metric_add(metrics, EDGE_METRIC_REQUEST_BODY_BYTES, m->request_bytes);
 	metric_add(metrics, EDGE_METRIC_RESPONSE_BODY_BYTES, x->response_bytes);
 	metric_add(metrics, EDGE_METRIC_SPLICED_BYTES, m->piped_bytes);
-	if (status == 101) /* how long it stood says nothing of how fast we are */
+	if (status == 101) /* a tunnel's duration is not a response time */
 		metric_move(metrics, EDGE_METRIC_TUNNELS_OPEN, -1);
 	else
 		metric_observe_us(of_service, EDGE_METRIC_REQUEST_TIME, (uint64_t)duration_us);
 	edge_metrics_ended(metrics, x->reason);
 }
 
-/* A route says it, or else its service. */
+/* The route's setting overrides the service's. */
 static bool has_log(const struct exchange *x)
 {
 	if (!x->world->logs)
@@ -366,7 +365,7 @@ static void on_total_timeout(void *arg)
 								 : REASON_TOTAL_TIMEOUT);
 }
 
-/* ---- what the client's side says ------------------------------------------------------------- */
+/* ---- client events ---- */
 
 static void on_body(void *arg, struct chain *body, bool end)
 {
@@ -390,7 +389,7 @@ static void on_body(void *arg, struct chain *body, bool end)
 	if (!x->own && x->fetch && fetch_takes_body(x->fetch))
 		r = fetch_send_body(x->fetch, body, end);
 	else
-		chain_clear(body); /* the answer did not wait for it */
+		chain_clear(body); /* the response does not need it */
 	m->request_bytes += before - body->bytes;
 	if (end)
 		outcome_on_request_end(x);
@@ -414,7 +413,7 @@ static void on_writable(void *arg)
 	exchange_pump(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND));
 }
 
-/* An answer of our own may be on its way already: then it says enough. */
+/* A local response that is already prepared is sent instead of another error. */
 static void on_fault(void *arg, enum close_reason reason)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
@@ -455,7 +454,7 @@ static bool waits_for_origin(const struct exchange *x)
 	return x->route && x->route->action == ROUTE_PROXY;
 }
 
-/* The request of a client that has disconnected would occupy an origin for nothing. */
+/* A disconnected client's request would occupy an origin needlessly. */
 static bool on_finished(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
@@ -474,7 +473,7 @@ static const struct request_events request_events = {
 	.on_finished = on_finished,
 };
 
-/* ---- birth ----------------------------------------------------------------------------------- */
+/* ---- creation ---- */
 
 static struct exchange_machine *exchange_new(struct exchange_env *env)
 {

@@ -11,7 +11,7 @@
 
 #include "edge/fetch/worker_context.h"
 
-/* exchange_maker.begin; `env` is a struct exchange_env. The responder is not called from inside. */
+/* Implements exchange_maker.begin for a struct worker_context. It never calls the responder. */
 void *exchange_begin(void *env, struct responder *responder, struct http_head *head,
 		     enum close_reason fault, struct arena *arena,
 		     const struct request_events **ret_events);

@@ -27,9 +27,8 @@ enum {
 	ON_ANY = ON_ORIGIN | ON_RESCUED | ON_EDGE,
 };
 
-/* The table is a macro so that every hook is a direct call, and an inactive filter costs one
- * inlined test. The configured header rules follow the built-in headers, so that they can override
- * them. */
+/* A macro, so that every hook is a direct call and an inactive filter costs one inlined test. The
+ * configured header rules follow the built-in headers, so that they can override them. */
 /* clang-format off */
 #define OUTPUT_FILTERS(X) \
 	/* when      head hook  finish hook  describe hook */ \

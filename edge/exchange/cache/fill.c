@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fill: its life. The head is judged in fill_head.c, the body comes in fill_body.c; each changes
- * the flight, which wakes who waits.
+ * fill: the start and end of a cache fill. fill_head.c and fill_body.c update the in-flight fetch,
+ * which wakes the waiters.
  *
- * It ends by a task of its own: its fetch is not left from inside one of its calls, when the
- * connection could still be kept.
+ * A deferred task frees the fill. Leaving the fetch from one of its callbacks would close a
+ * connection that could be kept alive.
  */
 #include "edge/exchange/cache/fill.h"
 
@@ -13,8 +13,6 @@
 #include "edge/cache/revalidate.h"
 #include "edge/exchange/cache/fill_priv.h"
 #include "edge/exchange/cache/lookup.h"
-
-/* ---- life ------------------------------------------------------------------------------------ */
 
 static void fill_free(struct fill *fill)
 {
@@ -34,7 +32,7 @@ static void fill_free(struct fill *fill)
 	OBJ_FREE(fill);
 }
 
-/* It has ended; or those on this worker who waited for its head have begun to read. */
+/* The fill has ended, or this worker's waiters have started to read. */
 static void on_task(void *arg)
 {
 	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
@@ -75,7 +73,7 @@ void fill_leave(struct fill *fill)
 		fill->leader = NULL;
 }
 
-/* ---- what the fetch says --------------------------------------------------------------------- */
+/* ---- fetch events ---- */
 
 static void on_interim(void *arg, const struct http_head *head)
 {
@@ -99,13 +97,13 @@ static void on_pipe(void *arg, struct splice_pipe *pipe)
 {
 	(void)arg;
 	(void)pipe;
-	UNREACHABLE(); /* we do not use pipes */
+	UNREACHABLE(); /* a fill uses no pipes */
 }
 
 static void on_ready(void *arg)
 {
 	(void)arg;
-	UNREACHABLE(); /* there is no body to send */
+	UNREACHABLE(); /* the request has no body */
 }
 
 static const struct fetch_events fill_events = {
@@ -118,7 +116,7 @@ static const struct fetch_events fill_events = {
 	.on_failed = on_failed,
 };
 
-/* ---- birth ----------------------------------------------------------------------------------- */
+/* ---- creation ---- */
 
 static int condition_add(struct fill *fill)
 {

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fill: a fetch whose response is to be stored: it asks an origin, judges what comes, and lets an
- * object grow from it for all who wait (edge/cache/store.h), on whatever thread they are.
+ * fill: fetches a response from an origin into the cache. The object grows while all waiting
+ * requests read it, on any thread (edge/cache/store.h). The fill runs on its worker's thread.
  *
- * It is no part of the exchange that began it, which may end before; none may have. A response that
- * is not to be stored is that exchange's alone: its fetch is handed over to it, and whoever else
- * waits asks for himself. On the thread of its worker.
+ * A fill can outlive the exchange that started it (the leader), or have none. If the response is
+ * not cacheable, the leader takes over the fetch, and each waiter sends its own request.
  */
 #pragma once
 
@@ -21,21 +20,20 @@ struct fill_setup {
 	struct exchange_world *world; /* a reference is taken */
 	uint32_t pool;
 	struct pool_request choice;
-	const struct cache_rules *rules; /* of the world */
-	struct cache_flight *flight;     /* the reference moves; we lead it */
+	const struct cache_rules *rules; /* in `config` */
+	struct cache_flight *flight;     /* the reference moves to the fill */
 	const struct cache_key *key;     /* copied */
-	struct cache_object *stored;     /* a reference is taken: to be validated; NULL: none */
-	const struct http_head *asked;   /* as the client sent it; copied */
-	const struct http_head *request; /* as the origin is to get it; copied, and made
-					    conditional */
+	struct cache_object *stored;     /* to revalidate, or NULL; a reference is taken */
+	const struct http_head *asked;   /* as the cache sees it; copied */
+	const struct http_head *request; /* for the origin; copied, and made conditional */
 	const struct addr *from, *to;    /* copied; NULL: unknown */
-	const struct fill_slice *slice;  /* copied; NULL: the whole */
-	struct exchange *leader;         /* NULL: nobody waits for it here */
+	const struct fill_slice *slice;  /* copied; NULL: the whole response */
+	struct exchange *leader;         /* NULL for a background fill */
 };
 
-/* Errors: -ENOMEM, -ENOBUFS: the flight has failed, and its reference is given back. */
+/* Errors: -ENOMEM, -ENOBUFS; the in-flight fetch has then failed, and its reference is released. */
 int fill_begin(const struct fill_setup *setup, struct fill **ret_fill);
-/* The exchange that began it does not wait any more. */
+/* Detaches the leader. The fill continues. */
 void fill_leave(struct fill *fill);
-/* Ends all: for exchange_env_fini(). */
+/* Ends all fills when the worker stops. */
 void fill_stop_all(struct exchange_env *env);

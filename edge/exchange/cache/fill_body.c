@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fill_body: the object grows by what comes, within what is kept; past that it goes to those alone
- * who read it now, no further ahead of them than a window.
+ * fill_body: appends the response body to the cache object. A body that exceeds the size limit goes
+ * only to its current readers, and stays at most one window ahead of them.
  */
 #include "core/base/error.h"
 #include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/fill_priv.h"
 
 enum {
-	RESERVE_BYTES = 256 * 1024, /* at a time, of a body whose length nobody said */
-	WINDOW_BYTES = 1 << 20,     /* ahead of who reads a body that is not kept */
+	RESERVE_BYTES = 256 * 1024, /* the increment for a body of unknown length */
+	WINDOW_BYTES = 1 << 20,     /* read-ahead for a body that is not stored */
 };
 
 bool fill_size_fits(struct fill *fill, struct http_head *head)
@@ -22,13 +22,13 @@ bool fill_size_fits(struct fill *fill, struct http_head *head)
 		return true;
 	if (!fill_is_slice(fill, head) || !fill->leader)
 		return false;
-	/* A client may be in the middle of the whole: it gets it as if nobody knew its length. */
+	/* A client may be in mid-response, so stream the slice as if its length were unknown. */
 	fill->length = head->body_length;
 	head->body = HTTP_BODY_STREAM;
 	return true;
 }
 
-/* False: it is not whole, and so it is broken. */
+/* Returns false if the body is truncated, and therefore broken. */
 static bool writer_end(struct fill *fill)
 {
 	if (fill->length && cache_body_filled(fill->writer.object) != fill->length)
@@ -36,7 +36,6 @@ static bool writer_end(struct fill *fill)
 	return cache_writer_end(&fill->writer);
 }
 
-/* All of it has come. */
 static void land(struct fill *fill)
 {
 	cache_flight_land(fill->flight, !fill->outgrown && !fill->is_private, fill_now_s(fill));
@@ -60,7 +59,7 @@ void fill_body_end(struct fill *fill)
 		fill_body_fail(fill);
 }
 
-/* It has grown past what is kept: those who read it get it, and nobody else. */
+/* The body is too large to store. Only its current readers get it. */
 static void outgrow(struct fill *fill)
 {
 	fill->outgrown = true;
@@ -68,7 +67,7 @@ static void outgrow(struct fill *fill)
 	cache_flight_outgrow(fill->flight, &fill->writer);
 }
 
-/* Room for what has come, in the memory of those on their way, and in an object. */
+/* Checks the object size limit, and reserves in-flight memory for `n` more bytes. */
 static bool fits(struct fill *fill, size_t n)
 {
 	uint64_t filled = cache_body_filled(fill->writer.object) + n;
@@ -91,7 +90,7 @@ static void on_caught_up(void *arg)
 	fetch_want_body(fill->fetch);
 }
 
-/* Those who read are too far behind. */
+/* Returns true if the readers are too far behind. */
 static bool must_pause(struct fill *fill)
 {
 	if (!fill->outgrown || cache_body_filled(fill->writer.object) < fill->window_end)
@@ -124,7 +123,7 @@ void fill_on_body(void *arg, struct chain *body, bool end)
 {
 	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
 
-	if (!fill->filling) { /* it has failed; the end is near */
+	if (!fill->filling) { /* it has failed, and is about to be freed */
 		chain_clear(body);
 		return;
 	}
@@ -132,7 +131,7 @@ void fill_on_body(void *arg, struct chain *body, bool end)
 		outgrow(fill);
 	if (fill->outgrown && !fill->leader && cache_flight_n_readers(fill->flight) == 0) {
 		chain_clear(body);
-		fill_body_fail(fill); /* for nobody */
+		fill_body_fail(fill); /* no reader is left */
 		return;
 	}
 	if (must_pause(fill))
@@ -152,7 +151,7 @@ void fill_on_trailers(void *arg, const struct http_head *trailers)
 	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
 	struct http_head head, shared;
 
-	/* Without memory they are left out, as who cannot take them would (RFC 9110 6.5.1). */
+	/* Without memory the trailers are discarded, which RFC 9110 6.5.1 allows. */
 	if (!fill->filling || http_head_init(&head, &fill->arena) < 0 ||
 	    packed_read(cache_object_head(fill->writer.object), &head) < 0 ||
 	    http_head_copy(trailers, &fill->arena, &shared) < 0)

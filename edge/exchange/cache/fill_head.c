@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fill_head: what the head of a response decides: what is stored is as good as new, or serves after
- * all, or the response is the leader's alone, or an object begins.
+ * fill_head: decides from an origin's response head whether the response is cached, revalidates the
+ * stored object (304), is replaced by it (stale-if-error) or is passed to one client.
  */
 #include "core/base/error.h"
 #include "edge/cache/packed_headers.h"
@@ -9,10 +9,10 @@
 #include "edge/exchange/cache/fill_priv.h"
 #include "edge/exchange/cache/lookup.h"
 
-/* ---- how it ends without an object ----------------------------------------------------------- */
+/* ---- responses that are not stored ---- */
 
-/* What the request says of it that began this, if it has a say. Who follows is asked for himself:
- * lookup_outlives(). */
+/* The Cache-Control directives of the leader's request, or NULL if the route ignores them. Waiters
+ * check their own in lookup_try_stale(). */
 static const struct cache_control *asker_says(const struct fill *fill,
 					      struct cache_control *control)
 {
@@ -20,7 +20,7 @@ static const struct cache_control *asker_says(const struct fill *fill,
 	return cache_rules_conf(fill->rules)->requests ? control : NULL;
 }
 
-/* The stored one serves after all. False: it may not. */
+/* Serves the stored object after an error. Returns false if it may not be served stale. */
 static bool stored_serves(struct fill *fill)
 {
 	struct cache_control control;
@@ -37,16 +37,16 @@ static bool stored_serves(struct fill *fill)
 	return true;
 }
 
-/* A slice is no answer, nor is what comes after another has begun. */
+/* The leader cannot use a slice, or any response once it has started to send another. */
 static bool answers_leader(const struct fill *fill, const struct http_head *head)
 {
 	return !fill->slice.bytes || (head->status != 206 && head->status != 416 && fill->leader &&
 				      !fill->leader->lookup->served);
 }
 
-/* What comes is the leader's alone, and everybody else asks for himself; the leader, too, where it
- * is no answer. `lasts`: the next response will hardly be another; an error says nothing of it, and
- * for a slice its URL is remembered. */
+/* Hands the response to the leader if it can use it. Every other waiter sends its own request.
+ * `remember`: later responses will probably be uncacheable too (hit-for-pass). A 5xx does not show
+ * that, and fill_slice_mark_pass() marks the URL of a slice. */
 static void pass(struct fill *fill, struct http_head *head, bool end, bool lasts)
 {
 	bool answers = answers_leader(fill, head);
@@ -65,7 +65,7 @@ static void pass(struct fill *fill, struct http_head *head, bool end, bool lasts
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
-/* The fields that responses of this URL vary by; the key goes on to the variant's. */
+/* Records the headers that this URL's responses vary by, and extends the key to the variant's. */
 static int vary_learn(struct fill *fill, const struct http_head *head, struct span *ret_vary)
 {
 	static const struct http_head silent;
@@ -78,7 +78,7 @@ static int vary_learn(struct fill *fill, const struct http_head *head, struct sp
 	return err_pass(r);
 }
 
-/* An object with these fields, in flight. `body_of`: its body is that one's. */
+/* Creates the in-flight object. `body_of`: an existing object whose body it shares, or NULL. */
 static int object_begin(struct fill *fill, struct http_head *head, const struct reuse_life *life,
 			struct cache_object *body_of)
 {
@@ -98,7 +98,7 @@ static int object_begin(struct fill *fill, struct http_head *head, const struct 
 	if (fill->is_private) /* no waiter can reuse it then */
 		setup.life.says |= 1u << CACHE_NO_CACHE;
 	int r = vary_learn(fill, head, &vary);
-	if (r == 0 && !body_of) /* what is stored has been forwarded */
+	if (r == 0 && !body_of) /* a stored head already has the proxy headers */
 		r = forward_response(fill->world->forward, head, &fill->arena);
 	if (r == 0)
 		r = cache_rules_strip(fill->rules, head, &fill->arena, &stripped);
@@ -110,7 +110,7 @@ static int object_begin(struct fill *fill, struct http_head *head, const struct 
 		return err_pass(r);
 	setup.tags = stripped.tags;
 	setup.n_tags = stripped.n_tags;
-	if (body_of && !setup.n_tags) { /* its fields name none any more */
+	if (body_of && !setup.n_tags) { /* the tag headers were stripped when it was stored */
 		setup.tags = cache_object_tags(body_of);
 		setup.n_tags = body_of->n_tags;
 	}
@@ -123,17 +123,17 @@ static int object_begin(struct fill *fill, struct http_head *head, const struct 
 		return err_pass(r);
 	cache_writer_init(&fill->writer, object);
 	fill->filling = true;
-	if (fill->slice.bytes) /* just before: who goes by it is to find the flight */
+	if (fill->slice
+		    .bytes) /* just before the head is published, so that lookups find the fill */
 		fill_slice_heard(&fill->slice, fill->rules, fill_now_s(fill), head, vary.len > 0);
 	cache_flight_head(fill->flight, object, &fill->key, vary);
-	cache_object_unref(object); /* the flight's is enough */
+	cache_object_unref(object); /* the in-flight fetch has its own reference */
 	return 0;
 }
 
 /* ---- 304 ------------------------------------------------------------------------------------- */
 
-/* The edge adds these headers after the cache lookup, so a variant's key cannot hold their values.
- */
+/* The edge adds these headers after the cache lookup, so a variant's key cannot hold them. */
 static bool varies_by_client(const struct fill *fill, const struct http_head *head)
 {
 	static const char *const names[] = {
@@ -158,13 +158,13 @@ static bool varies_by_client(const struct fill *fill, const struct http_head *he
 	return false;
 }
 
-/* A response that is not shareable is revalidated by ETag only: see condition_add(). */
+/* A response that is not shareable is revalidated by ETag only: see fill_add_conditions(). */
 static bool can_be_reused(const struct http_head *head, const struct reuse_life *life)
 {
 	return reuse_is_shareable(life) || life->sie_s > 0 || http_head_find(head, HTTP_NAME_ETAG);
 }
 
-/* A slice is judged as the whole that it is of. */
+/* A slice is cacheable if the whole response would be. */
 static enum storable judge(const struct fill *fill, const struct http_head *head,
 			   struct reuse_life *ret_life)
 {
@@ -181,8 +181,8 @@ static enum storable judge(const struct fill *fill, const struct http_head *head
 	return can_be_reused(head, ret_life) ? STORABLE : STORABLE_NOT_SAID;
 }
 
-/* What is stored is of another representation, whatever the origin compares: it goes, and who waits
- * looks again. */
+/* The stored object is a different representation despite the 304. It is removed, and the waiters
+ * repeat their lookup. */
 static int forget(struct fill *fill)
 {
 	cache_forget(cache_rules_store(fill->rules), fill->stored);
@@ -191,7 +191,6 @@ static int forget(struct fill *fill)
 	return 0;
 }
 
-/* What is stored is as good as new. */
 static int freshen(struct fill *fill, const struct http_head *news)
 {
 	struct http_head stored, head = { .status = 0 };
@@ -223,29 +222,29 @@ static int freshen(struct fill *fill, const struct http_head *news)
 	return 0;
 }
 
-/* ---- what the fetch says --------------------------------------------------------------------- */
+/* ---- fetch events ---- */
 
 static bool is_failure(unsigned status) /* RFC 5861 4 */
 {
 	return status == 500 || (status >= 502 && status <= 504);
 }
 
-/* Nobody hears of it, or the leader does not, who has asked for that. */
+/* Returns true if stale-if-error hides the failure, from all clients or only from the leader. */
 static bool failure_hidden(struct fill *fill)
 {
 	struct exchange *leader = fill->leader;
 
 	if (stored_serves(fill))
 		return true;
-	/* One that is served in slices sees to it by itself. */
-	if (!leader || fill->slice.bytes || !lookup_outlives(leader)) /* which leaves us */
+	/* slices_lookup.c does this for sliced responses. */
+	if (!leader || fill->slice.bytes || !lookup_outlives(leader)) /* detaches the leader */
 		return false;
 	cache_flight_pass(fill->flight, fill_now_s(fill));
 	fill_drop_flight(fill);
 	return true;
 }
 
-/* What one client asks for is no reason for others not to wait. */
+/* A response that is uncacheable because of one request must not cause hit-for-pass. */
 static bool is_of_client(uint16_t status, enum storable verdict)
 {
 	return cache_rules_is_of_request(status) || verdict == STORABLE_NOT_AUTHORIZED ||
@@ -260,7 +259,7 @@ void fill_failed(struct fill *fill, enum close_reason reason)
 	fill_drop_flight(fill);
 }
 
-/* May it be stored? False: it was passed on. */
+/* Returns false if the response is not stored. It has then been passed on. */
 static bool is_kept(struct fill *fill, struct http_head *head, bool end,
 		    struct reuse_life *ret_life)
 {
@@ -306,6 +305,6 @@ void fill_on_head(void *arg, struct http_head *head, bool end)
 	}
 	if (end)
 		fill_body_end(fill);
-	else /* it must not outgrow what nobody has begun to read */
+	else /* so that the readers start before the body can exceed the size limit */
 		loop_defer_soon(fill->env->loop, &fill->task);
 }

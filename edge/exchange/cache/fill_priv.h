@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fill_priv: what fill.c (its life), fill_head.c (what the head decides) and fill_body.c (what the
- * object grows by) share.
+ * fill_priv: the state that fill.c, fill_head.c and fill_body.c share.
  */
 #pragma once
 
@@ -17,7 +16,7 @@
 
 struct fill {
 	uint32_t kind;
-	LIST_ENTRY(fill) link; /* env->fills */
+	LIST_ENTRY(fill) link; /* ctx->fills */
 	struct exchange_env *env;
 	struct exchange_world *world; /* a reference */
 	const struct cache_rules *rules;
@@ -27,18 +26,19 @@ struct fill {
 	struct fill_slice slice;
 	struct http_head asked, request;
 	struct addr from, to;
-	struct exchange *leader; /* NULL: none, or it has left */
-	struct fetch *fetch;     /* NULL: handed over */
+	struct exchange *leader; /* NULL: none, or detached */
+	struct fetch *fetch;     /* NULL: the leader took it over */
 	struct cache_writer writer;
 	bool filling;
-	bool is_private;     /* the object is for the client whose request was sent: not stored */
-	bool outgrown;       /* what comes is for those alone who read it now */
-	uint64_t window_end; /* where to wait for them */
-	uint64_t length;     /* of a slice that comes without room for all of it; 0: of none */
+	/* the object is only for the client that requested it, and is not stored */
+	bool is_private;
+	bool outgrown;       /* too large to store; only the current readers get the rest */
+	uint64_t window_end; /* the offset at which to wait for those readers */
+	uint64_t length;     /* of a slice whose memory could not be reserved, or 0 */
 	uint64_t reserved;
-	struct wake *wake; /* owned; how it waits for them */
+	struct wake *wake; /* owned; signals that the readers caught up */
 	int64_t asked_at_s;
-	struct loop_task task; /* the beginning of the body, or the end */
+	struct loop_task task; /* starts the body, or frees the fill */
 	struct arena arena;
 };
 
@@ -52,25 +52,21 @@ static inline bool fill_is_slice(const struct fill *fill, const struct http_head
 	return fill->slice.bytes && head->status == 206;
 }
 
-/* The flight is over, in whatever way: nobody hears of us any more. */
+/* Releases the in-flight fetch, and schedules the end of the fill. */
 void fill_drop_flight(struct fill *fill);
 
-/* ---- fill_head.c ----------------------------------------------------------------------------- */
-
-/* What the fetch's events call. The head decides all: what is stored is as good as new, or a
- * failure is hidden, or it is passed on, or an object begins. */
+/* Handles the response head: revalidates the stored object, serves it stale after an error, passes
+ * the response to the leader, or starts a new object. */
 void fill_on_head(void *arg, struct http_head *head, bool end);
-/* There is no response; what is stored may serve. */
+/* Handles a fetch that failed before its head. The stored object may be served stale. */
 void fill_failed(struct fill *fill, enum close_reason reason);
 
-/* ---- fill_body.c ----------------------------------------------------------------------------- */
-
-/* Is the object's size one that we keep? One that is not known is found out. The memory of those on
- * their way is reserved. May say of the head that nobody knows its length. */
+/* Returns false if the object is too large to store, and otherwise reserves its memory. An unknown
+ * length is checked as the body arrives. It may mark the head's length as unknown. */
 bool fill_size_fits(struct fill *fill, struct http_head *head);
-/* All of it has come: it is kept, or it is not whole and broken. */
+/* Ends the body. The object is stored, or marked as broken if it is truncated. */
 void fill_body_end(struct fill *fill);
-/* Nothing more comes, and it is not whole. */
+/* Marks the object as broken. */
 void fill_body_fail(struct fill *fill);
 void fill_on_body(void *arg, struct chain *body, bool end);
 void fill_on_trailers(void *arg, const struct http_head *trailers);

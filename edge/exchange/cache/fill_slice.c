@@ -8,9 +8,7 @@
 #include "core/base/error.h"
 #include "edge/cache/partial.h"
 
-enum {
-	REFUSED_S = 60
-}; /* before an origin that has no slices of something is asked for one again */
+enum { REFUSED_S = 60 }; /* before an origin without ranges is sent a Range again */
 
 int fill_slice_ask(const struct fill_slice *slice, struct arena *arena, struct http_head *request,
 		   struct fill_slice *ret_slice)
@@ -30,7 +28,7 @@ int fill_slice_ask(const struct fill_slice *slice, struct arena *arena, struct h
 void fill_slice_pass(const struct fill_slice *slice, const struct cache_rules *rules, int64_t now_s,
 		     const struct http_head *head)
 {
-	if (head->status < 500) /* an error says nothing of the next response */
+	if (head->status < 500) /* an error does not predict the next response */
 		cache_mark_pass(cache_rules_store(rules), &slice->whole,
 				cache_rules_pass_until_s(rules, now_s));
 }
@@ -68,7 +66,7 @@ bool fill_slice_head(const struct fill_slice *slice, const struct cache_rules *r
 	case 206:
 		return part_take(slice, rules, now_s, head);
 	case 416:
-		if (slice->index == 0) /* it is empty */
+		if (slice->index == 0) /* the resource is empty */
 			refuse(slice, rules, now_s);
 		return false;
 	default:

@@ -9,12 +9,12 @@
 #include "edge/cache/rules.h"
 #include "edge/cache/store.h"
 
-/* Of a URL that is fetched in slices, the one that is asked for. */
+/* The slice that a fill requests. */
 struct fill_slice {
-	uint64_t bytes; /* of each; 0: the whole is asked for */
+	uint64_t bytes; /* of each slice; 0: the whole response is requested */
 	uint64_t index;
-	bool continues;         /* a response that another slice has begun */
-	struct cache_key whole; /* the URL's: what is no slice is stored under it */
+	bool continues;         /* it continues a response that another slice began */
+	struct cache_key whole; /* the URL's key, for a response that is not a slice */
 };
 
 /* Adds Range. *ret_slice is a copy in the arena. Errors: -ENOBUFS. */

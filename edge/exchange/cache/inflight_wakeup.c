@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * inflight_wakeup: a mail to another thread, a task on this one.
+ * inflight_wakeup: posts a mail to another thread, or defers a task on the same one.
  */
 #include "edge/exchange/cache/inflight_wakeup.h"
 
@@ -33,7 +33,7 @@ static void on_task(void *arg)
 	come_back(arg);
 }
 
-/* On the thread of the one who leads, without a lock. */
+/* Runs on the fill's thread, without a lock. */
 static void on_wake(struct cache_waiter *waiter)
 {
 	struct wake *wake = CONTAINER_OF(waiter, struct wake, waiter);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * inflight_wakeup: how somebody on a worker waits for a flight that is led on another thread. It is
- * lent to a flight, comes back with a call on its own thread, and outlives its owner while a mail
- * is on its way. Its worker's thread, but for what the flight does with it.
+ * inflight_wakeup: wakes a request that waits for a cache fill, which may run on another thread.
+ * The in-flight fetch borrows the waiter. The callback runs on the owner's thread, and the object
+ * outlives its owner while a mail is pending. Only the owner's thread may call these functions.
  */
 #pragma once
 
@@ -12,18 +12,17 @@
 struct wake {
 	struct cache_waiter waiter;
 	struct mail mail;
-	struct mailbox *mailbox; /* borrowed: of the owner's worker */
-	pthread_t thread;        /* its own: a loop belongs to nobody once it has ended */
-	struct loop_task task;   /* when the flight is led on this thread: soon, not from inside */
+	struct mailbox *mailbox; /* borrowed from the owner's worker */
+	pthread_t thread;        /* the owner's; a loop that has ended has no thread */
+	struct loop_task task;   /* defers the callback if the fill is on this thread */
 	void (*fn)(void *arg);
 	void *arg;
-	bool pending; /* lent, or on its way back */
-	bool left;    /* the owner has gone */
+	bool pending; /* lent out, or its mail or task is queued */
+	bool left;    /* the owner has released it */
 };
 
-/* On the thread of the mailbox's loop; `fn` runs there, once for each time that it was lent. NULL:
- * no memory. */
+/* `fn` runs on the mailbox's thread, once for each wait. Returns NULL without memory. */
 struct wake *wake_new(struct mailbox *mailbox, void (*fn)(void *arg), void *arg);
-/* Freed now, or when its mail comes; fn is not called any more. `given_back`: the flight had it,
- * and does not wake it any more. NULL is fine. */
+/* Frees it now, or when its mail arrives; `fn` is not called again. `was_removed`: the in-flight
+ * fetch has removed the waiter and will not wake it. Accepts NULL. */
 void wake_drop(struct wake *wake, bool given_back);

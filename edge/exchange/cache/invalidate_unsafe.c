@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * invalidate_unsafe: what an origin has told one client makes what is stored untrue.
+ * invalidate_unsafe: invalidates cached responses after an origin response makes them obsolete (RFC
+ * 9111 4.4).
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -8,8 +9,8 @@
 #include "edge/exchange/cache/lookup.h"
 #include "edge/exchange/route/rewrite_stage.h"
 
-/* Whose requests is it stored for? Our own route may be one for this method, or this URL, alone.
- * NULL: it is not. */
+/* Returns the route that caches a GET of this URL, or NULL. The current route may apply only to
+ * this method or URL. */
 static const struct route *route_for(struct exchange *x, const struct http_head *get)
 {
 	struct http_head asked = *get;
@@ -23,7 +24,7 @@ static const struct route *route_for(struct exchange *x, const struct http_head 
 	struct facts_captures captures;
 	const struct route *route;
 
-	asked.fields = x->request->fields; /* as they came: so routes are chosen */
+	asked.fields = x->request->fields; /* routes match the headers as received */
 	asked.n_fields = x->request->n_fields;
 	if (route_find(&x->service->routes, &request, &route, &captures) != ROUTE_FOUND)
 		return NULL;
@@ -47,7 +48,7 @@ static void url_invalidate(struct exchange *x, const struct http_head *request)
 {
 	struct http_head stored = *request;
 
-	stored.method = HTTP_METHOD_GET; /* whose responses are stored */
+	stored.method = HTTP_METHOD_GET; /* only its responses are stored */
 	stored.method_text = SPAN_LIT("GET");
 	const struct route *route = route_for(x, &stored);
 	if (!route)
@@ -58,7 +59,7 @@ static void url_invalidate(struct exchange *x, const struct http_head *request)
 		answer_invalidate(x, route, route->split_pools[i], &stored);
 }
 
-/* A URL of the same server that the response names (RFC 9111 4.4). */
+/* Invalidates a Location or Content-Location URL of the same server (RFC 9111 4.4). */
 static void named_invalidate(struct exchange *x, struct span url)
 {
 	struct http_head request = *x->asked;
@@ -87,7 +88,7 @@ static struct span value_of(const struct http_head *head, enum http_name id)
 	return field ? field->value : SPAN_NONE;
 }
 
-/* Is it of another representation than the one that is stored? */
+/* Does a HEAD response describe a different representation than the stored one? */
 static bool head_differs(struct exchange *x, const struct http_head *response)
 {
 	const struct cache_object *stored = x->lookup ? x->lookup->stored : NULL;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * lookup: find what is stored; if it does not serve, join whoever fetches it, or begin to; wait;
- * look again. A round of it never blocks, and there are few.
+ * lookup: decides between a cache hit, a miss and a bypass. Without a usable object, the request
+ * joins or starts a fetch, waits, and may repeat the lookup. No round blocks.
  */
 #include "edge/exchange/cache/lookup.h"
 
@@ -20,7 +20,7 @@
 #include "edge/http/accept_encoding.h"
 #include "edge/http/edge_metrics.h"
 
-/* Whoever has looked so many times in vain asks an origin for himself. */
+/* After this many lookups without a result, the request bypasses the cache. */
 enum { MAX_ROUNDS = 8 };
 
 bool lookup_applies(const struct http_head *request)
@@ -64,7 +64,7 @@ bool lookup_may_reuse(const struct exchange *x, const struct cache_object *objec
 	if (has_foreign_cookie(lookup, object))
 		return false;
 	cache_object_life(object, &life);
-	if (object == lookup->stored) /* the origin has failed, and the flight fell back on it */
+	if (object == lookup->stored) /* the origin failed, and the fill fell back on it */
 		return reuse_after_failure(&life, now_s(x), lookup->say);
 	return reuse_judge(&life, now_s(x), lookup->say) != REUSE_ASK;
 }
@@ -131,7 +131,7 @@ static void lookup_fini(void *arg)
 	cache_object_unref(TAKE(lookup->stored));
 }
 
-/* ---- asking an origin ------------------------------------------------------------------------ */
+/* ---- the origin request ---- */
 
 enum exchange_step lookup_ask_alone(struct exchange *x, enum lookup_outcome outcome)
 {
@@ -140,8 +140,8 @@ enum exchange_step lookup_ask_alone(struct exchange *x, enum lookup_outcome outc
 	return STEP_NEXT;
 }
 
-/* What a shared response must not depend on, for no key holds it: a part, a condition, a claim of
- * the client's that rewriting frameworks believe. Beginnings of names. */
+/* Prefixes of headers that frameworks use to override the URL, host or method. The key does not
+ * contain them, so a shared response must not depend on them (cache poisoning). */
 static const char *const not_shared[] = {
 	"x-original-",
 	"x-rewrite-",
@@ -157,7 +157,7 @@ static const char *const not_shared[] = {
 	"front-end-https",
 };
 
-/* CGI and its kin take '_' for '-'. */
+/* CGI and similar interfaces treat '_' as '-'. */
 static bool begins_as(struct span name, struct span beginning)
 {
 	if (name.len < beginning.len)
@@ -177,7 +177,7 @@ static bool is_not_shared(const struct cache_key_conf *key, struct span name)
 		return false;
 	for (size_t i = 0; i < key->n_headers; i++) {
 		if (span_ieq(name, span_str(key->headers[i])))
-			return false; /* here the key does hold it */
+			return false; /* the key contains it */
 	}
 	for (size_t i = 0; i < ARRAY_LEN(not_shared); i++) {
 		if (begins_as(name, span_str(not_shared[i])))
@@ -186,7 +186,7 @@ static bool is_not_shared(const struct cache_key_conf *key, struct span name)
 	return false;
 }
 
-/* The key knows which codings are taken, and no more; nor does the origin. */
+/* The key has only the set of accepted encodings, so the origin gets no more than that. */
 static int encodings_share(struct http_head *upstream, struct arena *arena)
 {
 	char text[ACCEPT_ENCODING_TEXT_BYTES];
@@ -223,8 +223,7 @@ static int request_share(struct exchange *x, struct http_head *upstream, struct 
 		     : err_pass(cache_key_target(key, &sent, arena, &upstream->target));
 }
 
-/* What the origin gets for a response that is shared. The key has one way to write the host, and so
- * has this. */
+/* Builds the origin request for a shared response. Its host is normalized as in the key. */
 static int shared_make(struct exchange *x, struct arena *arena, struct http_head *ret_upstream)
 {
 	struct http_head asked = *x->request;
@@ -250,7 +249,7 @@ int lookup_fill_start(struct exchange *x, struct cache_flight *flight, bool lead
 	struct http_head upstream;
 	struct fill *fill;
 
-	/* There may be many slices. */
+	/* There may be many slices, so they use an arena that is reset for each. */
 	struct arena *arena = lookup->slices ? slices_arena(lookup->slices) : x->arena;
 	int r = shared_make(x, arena, &upstream);
 	if (r < 0) {
@@ -280,7 +279,7 @@ int lookup_fill_start(struct exchange *x, struct cache_flight *flight, bool lead
 	return err_pass(r);
 }
 
-/* ---- the first look -------------------------------------------------------------------------- */
+/* ---- the lookup ---- */
 
 static int lookup_make(struct exchange *x)
 {
@@ -311,7 +310,7 @@ static int lookup_make(struct exchange *x)
 	return err_pass(r);
 }
 
-/* An error that is stored, or will be, whose page is ours. */
+/* Returns true if an error page has replaced this stored or in-flight error response. */
 static bool is_intercepted(struct exchange *x, const struct cache_object *object)
 {
 	struct http_head head;
@@ -330,14 +329,13 @@ enum exchange_step lookup_serve(struct exchange *x, struct cache_object *object,
 		x->lookup->outcome = outcome;
 		return STEP_WAIT;
 	}
-	if (!serve_begin(x, object)) /* its beginning has gone */
+	if (!serve_begin(x, object)) /* the start of the body was already discarded */
 		return lookup_ask_alone(x, LOOKUP_PASS);
 	x->lookup->outcome = outcome;
 	return exchange_deliver(x, &cache_source);
 }
 
-/* Stale, and good enough for now: one of those who find it so, and whose response may be stored,
- * asks the origin. */
+/* stale-while-revalidate: one request whose response may be stored starts a background fill. */
 static enum exchange_step serve_stale(struct exchange *x, struct cache_object *object)
 {
 	struct lookup *lookup = x->lookup;
@@ -351,7 +349,7 @@ static enum exchange_step serve_stale(struct exchange *x, struct cache_object *o
 		cache_flight_unref(flight);
 	else if (r == CACHE_JOIN_LEAD)
 		(void)lookup_fill_start(x, flight, false, object,
-					NULL); /* the next one tries again */
+					NULL); /* on failure, the next request retries */
 	return lookup_serve(x, object, LOOKUP_STALE);
 }
 
@@ -360,7 +358,7 @@ static bool only_if_cached(const struct lookup *lookup)
 	return lookup->say && cache_control_says(lookup->say, CACHE_ONLY_IF_CACHED);
 }
 
-/* HEAD is answered from a GET's response, but does not ask for one. */
+/* HEAD is served from a stored GET response, but does not start a fill. */
 static bool may_share(const struct exchange *x)
 {
 	return x->request->method == HTTP_METHOD_GET;
@@ -377,14 +375,14 @@ bool lookup_load_start(struct exchange *x, struct cache_flight *flight)
 		.sie_is_configured = cache_rules_conf(x->lookup->rules)->sie_set,
 	};
 
-	cache_flight_ref(flight); /* the load's own */
+	cache_flight_ref(flight); /* for the disk load */
 	if (cache_load_begin(&setup))
 		return true;
 	cache_flight_unref(flight);
 	return false;
 }
 
-/* Nothing that serves is stored: join, or begin. */
+/* No usable object is stored: joins an in-flight fetch, or starts one. */
 static enum exchange_step ask(struct exchange *x, bool pass)
 {
 	struct lookup *lookup = x->lookup;
@@ -422,7 +420,7 @@ static enum exchange_step ask(struct exchange *x, bool pass)
 	} else if (r == CACHE_JOIN_LEAD) {
 		struct cache_flight *flight = lookup->flight;
 		lookup->leads = true;
-		cache_flight_ref(flight); /* the fill's own */
+		cache_flight_ref(flight); /* for the fill */
 		r = lookup_fill_start(x, flight, true, lookup->stored, NULL);
 		if (r < 0) {
 			lookup_leave(x);
@@ -458,10 +456,9 @@ static enum exchange_step look(struct exchange *x)
 	UNREACHABLE();
 }
 
-/* ---- what the flight brings ------------------------------------------------------------------ */
+/* ---- the result of the in-flight fetch ---- */
 
-/* Is it the variant that we asked for? What the URL's responses vary by may have become known with
- * it. */
+/* Is it this request's variant? This response may have been the first to show the URL's Vary. */
 static bool is_ours(struct exchange *x, const struct cache_object *object)
 {
 	struct lookup *lookup = x->lookup;
@@ -483,13 +480,12 @@ bool lookup_outlives(struct exchange *x)
 	cache_object_life(lookup->stored, &life);
 	if (!reuse_after_failure(&life, now_s(x), lookup->say))
 		return false;
-	lookup_leave(x); /* there is nothing to read in the flight */
+	lookup_leave(x); /* the fetch has nothing to read */
 	lookup_serve(x, lookup->stored, LOOKUP_STALE);
 	return true;
 }
 
-/* The origin has failed; the one that led the flight has looked whether what is stored may serve
- * in general, we look for this request. */
+/* The fill has checked stale-if-error for the leader. This checks it for this request. */
 static enum exchange_step flight_failed(struct exchange *x, enum close_reason reason)
 {
 	if (lookup_outlives(x))
@@ -499,7 +495,7 @@ static enum exchange_step flight_failed(struct exchange *x, enum close_reason re
 	return exchange_fail(x, reason);
 }
 
-/* Each waiter that cannot use the flight's object starts a flight that nobody joins, so they all
+/* Each waiter that cannot use the object starts a fetch that no other request joins, so they all
  * proceed in parallel. If no client can use it, later requests do not wait either. */
 static enum exchange_step go_solo(struct exchange *x, const struct cache_object *object)
 {
@@ -570,7 +566,7 @@ enum exchange_step step_lookup(struct exchange *x)
 	return x->lookup->flight ? lookup_watch(x) : look(x);
 }
 
-/* ---- what its fill says ---------------------------------------------------------------------- */
+/* ---- calls from the fill ---- */
 
 void lookup_asked(struct exchange *x, const struct fetch *fetch)
 {

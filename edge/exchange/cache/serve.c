@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * serve: the head is composed in the exchange's arena out of the packed one, whose text it borrows;
- * the body goes out by reference.
+ * serve: the head is built in the exchange's arena and borrows the text of the packed head. The
+ * body is sent by reference.
  */
 #include "edge/exchange/cache/serve.h"
 
@@ -29,7 +29,7 @@ bool serve_begin(struct exchange *x, struct cache_object *object)
 
 enum { MAX_DIGITS = 20 };
 
-/* Errors: an empty one is for want of room. */
+/* Returns an empty span if the arena is full. */
 static struct span number_text(struct arena *arena, uint64_t number)
 {
 	uint8_t digits[MAX_DIGITS];
@@ -72,12 +72,12 @@ static int age_add(struct exchange *x, const struct cache_object *object, struct
 	cache_object_life(object, &life);
 	int64_t age_s = reuse_age_s(&life, now_s);
 	if (x->lookup->outcome == LOOKUP_MISS && age_s == 0)
-		return 0; /* it has come this moment, from its origin */
+		return 0; /* it has just come from the origin */
 	struct span text = number_text(x->arena, (uint64_t)age_s);
 	return text.at ? err_pass(http_head_add(head, HTTP_NAME_AGE, text)) : err_new(-ENOBUFS);
 }
 
-/* HTTP/1.1 has trailers behind chunks alone: who takes them does without a length. */
+/* HTTP/1.1 trailers need chunked encoding, so a client that accepts them gets no Content-Length. */
 static void trailers_room(const struct http_head *request, struct http_head *head)
 {
 	if (request->version_major > 1 || !request->takes_trailers || head->status == 206 ||
@@ -101,7 +101,7 @@ int serve_compose(struct exchange *x, const struct cache_object *object,
 	head->status = object->status;
 	head->version_major = 1;
 	head->version_minor = 1;
-	/* The state first: whole, then its length stands. */
+	/* Read the state first: the length is final only once the body is complete. */
 	bool whole = cache_object_body(object) == CACHE_BODY_WHOLE;
 	head->has_length = (object->has_length || whole) && http_status_has_body(object->status);
 	head->body_length = head->has_length ? object->length : 0;
@@ -128,13 +128,13 @@ int serve_compose(struct exchange *x, const struct cache_object *object,
 
 /* ---- the body -------------------------------------------------------------------------------- */
 
-/* RFC 9110 6.5.1: who has not said so may not expect any. */
+/* RFC 9110 6.5.1: a client that has not announced support may not expect trailers. */
 static bool takes_trailers(const struct http_head *request)
 {
 	return request->version_major > 1 || request->takes_trailers;
 }
 
-/* Once; and not behind a part, for they are the whole's. */
+/* Sends them once, and not after a range, because they describe the whole body. */
 static int trailers_give(struct exchange *x)
 {
 	struct lookup *lookup = x->lookup;
@@ -172,7 +172,7 @@ bool serve_wait(struct exchange *x, uint64_t seen)
 	int r = lookup_wait(x, FLIGHT_HEAD, seen);
 
 	if (r < 0)
-		exchange_fail(x, REASON_MEMORY); /* it may be freed by now */
+		exchange_fail(x, REASON_MEMORY); /* this may free the exchange */
 	return r != LOOKUP_CHANGED;
 }
 

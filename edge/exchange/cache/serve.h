@@ -1,32 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * serve: a stored response to a client: whole, a part of it, or the word that nothing has changed.
+ * serve: sends a cached response to a client: in full, as ranges, or as a 304.
  */
 #pragma once
 
 #include "edge/exchange/cache/lookup.h"
 
-/* From now on the exchange reads this object, which may still fill: then it is its flight's. False:
- * its beginning has gone. */
+/* Opens the reader on `object`, or on the in-flight fetch that still fills it. Returns false if the
+ * start of the body was already discarded. */
 bool serve_begin(struct exchange *x, struct cache_object *object);
 extern const struct response_source cache_source;
-/* The head of what answers, out of this object's. Errors: -ENOBUFS. */
+/* Builds the response head from the object's. Errors: -ENOBUFS. */
 int serve_compose(struct exchange *x, const struct cache_object *object,
 		  struct http_head **ret_head);
-/* What was read goes to the responder. False: it has no room for more, or the exchange has ended.
- */
+/* Sends what was read. Returns false if the client has no more space, or the exchange has ended. */
 bool serve_push(struct exchange *x, bool end);
-/* More is to come than `seen`. False: it is there by now. */
+/* Waits until the object has more than `seen` bytes. Returns false if it already has. */
 bool serve_wait(struct exchange *x, uint64_t seen);
 
-/* ---- serve_range.c: which part of it --------------------------------------------------------- */
+/* ---- serve_range.c ---- */
 
-/* The whole response's head becomes that of what the client asked for: 304, 412, 206, 416, or stays
- * as it is; the reader is set to it. Errors: -ENOBUFS. */
+/* Applies conditions and Range to the full head, which may become a 304, 412, 206 or 416, and
+ * positions the reader. Errors: -ENOBUFS. */
 int serve_select(struct exchange *x, struct http_head *head);
-/* The reader is at the end of its part: what goes before the next, or behind the last, is pushed.
- * False: nothing is left. Errors are an end that comes too early. The chain must not be full. */
+/* At the end of a part, appends the next multipart delimiter to the chain, which must not be full.
+ * Returns false if nothing is left. An error shows as a truncated body. */
 bool serve_next_part(struct exchange *x);
 
-/* Cache-Status (RFC 9211), if the route wants it. Errors: -ENOBUFS. */
+/* Adds Cache-Status (RFC 9211) if the route enables it. Errors: -ENOBUFS. */
 int serve_status_add(struct exchange *x, struct http_head *head);

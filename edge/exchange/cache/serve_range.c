@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * serve_range: what of a response that is stored, or on its way in, a client gets, and the reader
- * set to it.
+ * serve_range: applies Range and conditional requests to a stored or in-flight response.
  */
 #include "core/base/error.h"
 #include "edge/exchange/cache/serve.h"
 #include "edge/exchange/cache/slices.h"
 #include "edge/http/conditional_range.h"
 
-/* Parts that go backwards begin anew: then the body's beginning is still there. */
+/* A range before the current segment reopens the reader. The start of the body then still exists.
+ */
 static void reader_set(struct cache_reader *reader, const struct range *range)
 {
 	struct cache_object *object = reader->object;
@@ -31,7 +31,7 @@ static void run_set(struct lookup *lookup, const struct range *range)
 		reader_set(&lookup->reader, range);
 }
 
-/* The first part comes with its text. */
+/* serve_next_part() selects the first range, together with its delimiter. */
 static void parts_set(struct lookup *lookup, struct selected_parts *parts)
 {
 	lookup->parts = parts;
@@ -41,7 +41,7 @@ static void parts_set(struct lookup *lookup, struct selected_parts *parts)
 		lookup->reader.at = lookup->reader.end = 0;
 }
 
-/* In a body that is whole, and that was not let go of while it came; or slice by slice. */
+/* Ranges may go backwards in a sliced body, or in a complete one of which nothing was discarded. */
 static bool may_go_back(const struct lookup *lookup)
 {
 	const struct cache_object *object = lookup->reader.object;

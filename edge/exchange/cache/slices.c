@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * slices: the first slice, the head, then slice after slice. Before the head is sent a change of
- * the representation means to begin anew, and whatever is no slice to go the usual way; after that
- * both break the response off.
+ * slices: finds the first slice, sends the head, and then sends slice after slice. Before the head
+ * is sent, a changed representation restarts the lookup, and a response that is not a slice is
+ * handled as usual. Afterwards, both abort the response.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -11,9 +11,9 @@
 #include "edge/exchange/rescue/rescue_out.h"
 
 enum {
-	MAX_ROUNDS = 4, /* from the beginning */
+	MAX_ROUNDS = 4, /* restarts of the lookup */
 };
-/* No representation is so long: a range that is found there was counted from the end. */
+/* No representation is this long, so a range that starts beyond it is a suffix range. */
 #define FAR_AWAY (UINT64_C(1) << 62)
 
 static int64_t now_s(const struct exchange *x)
@@ -21,7 +21,7 @@ static int64_t now_s(const struct exchange *x)
 	return loop_wall_s(x->env->loop);
 }
 
-/* Where the client's range begins, as far as that can be said without knowing the whole. */
+/* The slice in which the client's range starts; 0 if that depends on the unknown total length. */
 static uint64_t first_index(const struct exchange *x)
 {
 	struct range_set ranges;
@@ -58,7 +58,6 @@ void slices_fini(struct slices *slices)
 	arena_fini(&slices->arena);
 }
 
-/* What was prepared is not sent. */
 static void prepared_drop(struct exchange *x)
 {
 	struct lookup *lookup = x->lookup;
@@ -70,7 +69,7 @@ static void prepared_drop(struct exchange *x)
 	lookup->own = NULL;
 }
 
-/* The exchange goes on as on a route without slices. */
+/* Continues as on a route without slices. */
 static void slices_end(struct exchange *x)
 {
 	struct lookup *lookup = x->lookup;
@@ -89,7 +88,7 @@ static enum exchange_step slices_pass(struct exchange *x)
 	return lookup_ask_alone(x, outcome);
 }
 
-/* The whole of it is stored, or slices of it are not to be had. */
+/* Is the whole response stored, or is the origin known not to serve ranges of it? */
 static bool goes_whole(struct exchange *x, const struct cache_key *key,
 		       const struct cache_found *found)
 {
@@ -105,7 +104,7 @@ static bool goes_whole(struct exchange *x, const struct cache_key *key,
 
 enum round { ROUND_SLICES, ROUND_WHOLE, ROUND_PASS };
 
-/* What is known of the URL as a whole. */
+/* Looks up the URL itself, to decide whether to use slices. */
 static enum round round_begin(struct exchange *x)
 {
 	struct lookup *lookup = x->lookup;
@@ -136,7 +135,7 @@ static enum exchange_step deliver(struct exchange *x)
 	return exchange_deliver(x, &cache_source);
 }
 
-/* The first slice that was found says what the head is. Errors: -ENOBUFS. */
+/* Builds the response head from the first slice that was found. Errors: -ENOBUFS. */
 static int head_prepare(struct exchange *x, struct cache_object *object)
 {
 	struct slices *slices = x->lookup->slices;
@@ -154,11 +153,11 @@ static int head_prepare(struct exchange *x, struct cache_object *object)
 		return err_pass(r);
 	if (!kept)
 		return err_new(-ENOBUFS);
-	slices->head = kept; /* the object need not stay */
+	slices->head = kept; /* a copy, because the object may be released */
 	return err_pass(http_head_copy(head, x->arena, kept));
 }
 
-/* A slice is there. STEP_AGAIN: another one is needed first. */
+/* Returns STEP_AGAIN if another slice is needed first. */
 static enum exchange_step slice_got(struct exchange *x, struct cache_object *object)
 {
 	struct lookup *lookup = x->lookup;
@@ -174,8 +173,8 @@ static enum exchange_step slice_got(struct exchange *x, struct cache_object *obj
 			return deliver(x);
 		}
 		if (lookup->parts)
-			(void)serve_next_part(x); /* it says what is read first */
-		/* A response that has begun is not rescued: what will fail is to fail now. */
+			(void)serve_next_part(x); /* selects the first range */
+		/* A response that has begun cannot be rescued, so provoke the failure now. */
 		is_in_doubt = x->world->havens && x->service->conf->rescue &&
 			      x->world->pools[x->pool].is_failing;
 	}
@@ -191,7 +190,7 @@ static enum exchange_step slice_got(struct exchange *x, struct cache_object *obj
 	return STEP_AGAIN;
 }
 
-/* What the origin has sent is no slice: it is a response like any other, on its way. */
+/* The origin's in-flight response is not a slice, and is served like any other. */
 static enum exchange_step whole_got(struct exchange *x, struct cache_object *object)
 {
 	struct lookup *lookup = x->lookup;
@@ -235,7 +234,7 @@ enum exchange_step slices_step(struct exchange *x)
 		step = whole_got(x, object);
 		break;
 	case GOT_CHANGED:
-		slices->looks = false; /* from the beginning */
+		slices->looks = false; /* restart */
 		return STEP_AGAIN;
 	case GOT_PASSED:
 		return slices_pass(x);
@@ -282,7 +281,7 @@ void slices_widen(struct slices *slices, struct http_head *head)
 	if (head->body != HTTP_BODY_NONE)
 		head->body = HTTP_BODY_LENGTH;
 	http_head_remove(head, HTTP_NAME_CONTENT_RANGE);
-	/* Of the content, which was a part (RFC 9530 2). */
+	/* These digests cover only the slice (RFC 9530 2). */
 	http_head_remove_other(head, SPAN_LIT("Content-Digest"));
 	http_head_remove_other(head, SPAN_LIT("Content-MD5"));
 	slices_run(slices, &all);
@@ -290,7 +289,7 @@ void slices_widen(struct slices *slices, struct http_head *head)
 
 /* ---- DELIVER --------------------------------------------------------------------------------- */
 
-/* The next slice is there, and is read. False: it is waited for, or the exchange has ended. */
+/* Opens the next slice. Returns false if the exchange has to wait, or has ended. */
 static bool slice_begin(struct exchange *x)
 {
 	struct slices *slices = x->lookup->slices;
@@ -326,7 +325,6 @@ static bool slice_begin(struct exchange *x)
 	}
 }
 
-/* It was read, or breaks off here. */
 static void slice_close(struct exchange *x)
 {
 	struct slices *slices = x->lookup->slices;
@@ -336,7 +334,7 @@ static void slice_close(struct exchange *x)
 	lookup_leave(x);
 }
 
-/* What is missing of it is asked for once more. */
+/* Requests a truncated slice once more. */
 static bool slice_retry(struct exchange *x)
 {
 	struct slices *slices = x->lookup->slices;
@@ -349,7 +347,7 @@ static bool slice_retry(struct exchange *x)
 	return true;
 }
 
-/* False: nothing more can be done now. */
+/* Returns false if the exchange has to wait, or has ended. */
 static bool slice_read(struct exchange *x)
 {
 	struct lookup *lookup = x->lookup;
@@ -387,7 +385,7 @@ void slices_pump(struct exchange *x)
 			if (!slice_read(x))
 				return;
 		} else if (slices->at < slices->end) {
-			/* What is there goes out before anything is waited for. */
+			/* Send what was read before waiting for the next slice. */
 			if (!chain_empty(&lookup->body) && !serve_push(x, false))
 				return;
 			if (!slice_begin(x))

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * slices: an exchange whose answer is put together from parts of one size, each of which is stored,
- * fetched and waited for by itself, as a response of its own would be.
+ * slices: assembles a large response from fixed-size byte ranges, each of which is cached, fetched
+ * and collapsed separately.
  *
- * One slice is looked for first: the one where the client's range begins. It says how long the
- * whole is, and of which representation: all others must be of the same. While one is sent the
- * next is fetched. In the exchange's arena; it stands as long as the lookup, or until the exchange
- * goes another way.
+ * The slice in which the client's range starts is looked up first. It gives the total length and
+ * the representation that all other slices must match. The next slice is prefetched while one is
+ * sent. The state is in the exchange's arena, and lasts until the lookup ends or stops slicing.
  */
 #pragma once
 
@@ -15,18 +14,17 @@
 
 struct slices;
 
-/* On a route that fetches in slices, once the URL's key is known: slices_step() takes the place of
- * step_lookup(), unless the request is not for that. Errors: -ENOBUFS. */
+/* Enables slicing once the URL's key is known, unless the response may not be stored. slices_step()
+ * then replaces the usual lookup. Errors: -ENOBUFS. */
 int slices_begin(struct exchange *x);
 enum exchange_step slices_step(struct exchange *x);
-/* Head and body, as far as there is room and slices are there; again when more is. */
+/* Sends as much of the body as is available and the client takes. */
 void slices_pump(struct exchange *x);
-/* The head to be sent. */
 struct http_head *slices_head(const struct slices *slices);
-/* The head of one of the slices becomes that of the whole. */
+/* Turns the head of one slice into the head of the whole response. */
 void slices_widen(struct slices *slices, struct http_head *head);
-/* What is to be read; NULL: nothing, for now. */
+/* Selects the range to read; NULL: none for now. */
 void slices_run(struct slices *slices, const struct range *range);
-/* For what does not outlast the look for one slice. */
+/* An arena that is reset for each slice. */
 struct arena *slices_arena(struct slices *slices);
-void slices_fini(struct slices *slices); /* NULL is fine */
+void slices_fini(struct slices *slices); /* accepts NULL */

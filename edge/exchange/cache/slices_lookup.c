@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * slices_lookup: one slice, found, waited for, or fetched: what lookup.c does for a response, once
- * for each. What is needed for it is in an arena that the next one empties: a response may have
- * many.
+ * slices_lookup: finds, waits for or fetches one slice, as lookup.c does for a whole response. A
+ * response may have many slices, so each one resets the arena that they share.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -21,8 +20,6 @@ bool slices_are_alone(const struct lookup *lookup)
 	return lookup->bypass || (lookup->say && cache_control_says(lookup->say, CACHE_NO_CACHE));
 }
 
-/* ---- which slice of what --------------------------------------------------------------------- */
-
 bool slices_part(const struct slices *slices, uint64_t index, const struct cache_object *object,
 		 struct cache_part *ret_part)
 {
@@ -39,7 +36,7 @@ bool slices_part(const struct slices *slices, uint64_t index, const struct cache
 	return is;
 }
 
-/* What is served, or what the origin has said last. */
+/* Is it of the representation being served or, before that, of the origin's latest one? */
 static bool is_current(const struct slices *slices, const struct cache_part *part)
 {
 	uint64_t wanted = slices->of ? slices->of : slices->current;
@@ -56,7 +53,7 @@ static bool serves(const struct slices *slices, uint64_t index, const struct cac
 
 /* ---- one slice ------------------------------------------------------------------------------- */
 
-/* The key of the slice `index`, and what is known of it. */
+/* Builds the key of the slice `index`, and looks it up. */
 static int slice_find(struct exchange *x, uint64_t index, struct cache_found *ret_found)
 {
 	struct lookup *lookup = x->lookup;
@@ -72,8 +69,8 @@ static int slice_find(struct exchange *x, uint64_t index, struct cache_found *re
 	return err_pass(r);
 }
 
-/* Whoever leads fetches the slice, or brings it from our own disk. `leads`: the exchange waits for
- * it. Errors: the flight has failed. */
+/* Fills the slice from the origin or from disk. `is_leader`: the exchange waits for it. After an
+ * error, the in-flight fetch has failed. */
 static int flight_begin(struct exchange *x, struct cache_flight *flight, uint64_t index, bool leads)
 {
 	struct lookup *lookup = x->lookup;
@@ -91,10 +88,10 @@ static int flight_begin(struct exchange *x, struct cache_flight *flight, uint64_
 		.continues = slices->of != 0,
 	};
 	struct cache_part part;
-	/* Stored when slices had another size: nothing to ask about. */
+	/* An object that was stored with another slice size cannot be revalidated. */
 	bool fits = lookup->stored && slices_part(slices, index, lookup->stored, &part);
 	lookup->leads = leads;
-	cache_flight_ref(flight); /* the fill's own */
+	cache_flight_ref(flight); /* for the fill */
 	return err_pass(lookup_fill_start(x, flight, leads, fits ? lookup->stored : NULL, &slice));
 }
 
@@ -117,7 +114,7 @@ static enum slices_got slice_ask(struct exchange *x, bool pass)
 	if (first && pass && !alone && !on_disk) {
 		if (slices->index == 0)
 			return GOT_PASSED;
-		slices->index = 0; /* the range begins behind the end, it seems */
+		slices->index = 0; /* the range probably starts beyond the end */
 		return GOT_AGAIN;
 	}
 	slices->outcome = LOOKUP_BYPASS;
@@ -137,17 +134,17 @@ static enum slices_got slice_ask(struct exchange *x, bool pass)
 		lookup_leave(x);
 		return GOT_FAILED;
 	}
-	return GOT_AGAIN; /* to watch it */
+	return GOT_AGAIN; /* to poll the fetch */
 }
 
-/* Stale, and good enough for now: one of those who find it so asks the origin. */
+/* stale-while-revalidate: one request starts a background fill. */
 static void refresh(struct exchange *x)
 {
 	struct lookup *lookup = x->lookup;
 	struct cache_flight *flight = NULL;
 
 	int r = cache_join(slices_store(x), &lookup->key, lookup->stored, &flight);
-	if (r == CACHE_JOIN_LEAD) /* if it fails the next one tries again */
+	if (r == CACHE_JOIN_LEAD) /* on failure, the next request retries */
 		(void)flight_begin(x, flight, lookup->slices->index, false);
 	if (r == CACHE_JOIN_LEAD || r == CACHE_JOIN_FOLLOW)
 		cache_flight_unref(flight);
@@ -182,7 +179,7 @@ static enum slices_got slice_look(struct exchange *x, struct cache_object **ret_
 	return GOT_SLICE;
 }
 
-/* ---- its flight ------------------------------------------------------------------------------ */
+/* ---- its in-flight fetch ---- */
 
 static enum slices_got look_again(struct exchange *x)
 {
@@ -203,7 +200,6 @@ static enum slices_got slice_wait(struct exchange *x, enum flight_state state, u
 	}
 }
 
-/* Is it the variant that we asked for? */
 static bool is_ours(struct exchange *x, struct cache_key *key, const struct cache_object *object)
 {
 	if (x->lookup->leads)
@@ -212,8 +208,7 @@ static bool is_ours(struct exchange *x, struct cache_key *key, const struct cach
 	       span_eq(key->text, cache_item_key(&object->item));
 }
 
-/* What our disk holds is of another representation: once it is in memory it is found there, and
- * asked about. */
+/* The disk has another representation. Once it is loaded, the next lookup revalidates it. */
 static enum slices_got loaded_pass(struct exchange *x, const struct cache_object *object)
 {
 	uint64_t filled = cache_body_filled(object);
@@ -223,7 +218,7 @@ static enum slices_got loaded_pass(struct exchange *x, const struct cache_object
 	return slice_wait(x, FLIGHT_HEAD, filled);
 }
 
-/* Did the flight send this client's request? */
+/* Did the fetch send this client's request? */
 static bool flight_is_own(const struct lookup *lookup)
 {
 	const struct slices *slices = lookup->slices;
@@ -257,7 +252,7 @@ static enum slices_got flight_brought(struct exchange *x, const struct cache_obj
 	return GOT_SLICE;
 }
 
-/* The origin has failed: what is stored may serve. */
+/* The origin has failed, so the stored slice may be served stale. */
 static enum slices_got flight_failed(struct exchange *x, enum close_reason reason,
 				     struct cache_object **ret_object)
 {
@@ -289,7 +284,7 @@ static enum slices_got slice_watch(struct exchange *x, struct cache_object **ret
 	case FLIGHT_ASKED:
 		return slice_wait(x, FLIGHT_ASKED, 0);
 	case FLIGHT_PASSED:
-		/* There was no memory for what nobody waited for yet, say. */
+		/* For example, there was no memory for a prefetch. */
 		got = slices->of && !x->lookup->leads ? GOT_AGAIN : GOT_PASSED;
 		lookup_leave(x);
 		slices->outcome = LOOKUP_PASS;
@@ -341,7 +336,7 @@ enum slices_got slices_get(struct exchange *x, struct cache_object **ret_object)
 	return got;
 }
 
-/* ---- the next one ---------------------------------------------------------------------------- */
+/* ---- prefetching ---- */
 
 static bool needs_origin(struct exchange *x, uint64_t index)
 {
@@ -371,7 +366,7 @@ uint64_t slices_first_missing(struct exchange *x)
 	return next;
 }
 
-/* Begins to fetch the next slice of what is read, if it is not there. */
+/* Starts to fetch the next slice of the range, unless it is stored. */
 static void ahead_begin(struct exchange *x)
 {
 	struct lookup *lookup = x->lookup;
@@ -421,7 +416,7 @@ bool slices_open(struct exchange *x, struct cache_object *object)
 	}
 	slices->looks = false;
 	slices->reads = true;
-	lookup->solo = !cache_object_is_shareable(object); /* the next slice will be alike */
+	lookup->solo = !cache_object_is_shareable(object); /* the next slice will be the same */
 	ahead_begin(x);
 	return true;
 }

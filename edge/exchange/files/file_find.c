@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * file_find: which file, if any. First without waiting: what was asked for lately is on the
- * worker's shelf, and the kernel mostly knows the rest; else on another thread.
+ * file_find: finds the static file for a request. It first tries without blocking, in the worker's
+ * open file cache and the kernel's caches, and otherwise uses the thread pool.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -34,7 +34,7 @@ int file_path_find(struct exchange *x, struct span *ret_path)
 	return r < 0 ? err_pass(r) : 0;
 }
 
-/* ---- errands --------------------------------------------------------------------------------- */
+/* ---- jobs ---- */
 
 static void on_errand_mail(struct mail *mail, bool dropped)
 {
@@ -44,7 +44,7 @@ static void on_errand_mail(struct mail *mail, bool dropped)
 
 	if (x)
 		x->file->errand = NULL;
-	/* An answer of our own may be on its way: it took too long. */
+	/* A timeout may have prepared a local response. */
 	errand->done(errand, dropped || !x || x->own ? NULL : x);
 }
 
@@ -59,9 +59,9 @@ int file_errand_send(struct exchange *x, struct file_errand *errand)
 	return err_pass(r);
 }
 
-/* ---- what was found -------------------------------------------------------------------------- */
+/* ---- the result ---- */
 
-/* Without the slash the page's own links would lead elsewhere. */
+/* Without the trailing slash, the page's relative links would be wrong. */
 static enum exchange_step slash_add(struct exchange *x)
 {
 	struct span path = uri_encode(x->file->path, URI_NAMES, x->arena),
@@ -75,7 +75,7 @@ static enum exchange_step slash_add(struct exchange *x)
 	return exchange_refuse(x, REASON_MEMORY);
 }
 
-/* `r`: of files_find(). */
+/* `r` is the result of files_find(). */
 static enum exchange_step outcome_take(struct exchange *x, int r, const struct files_found *found)
 {
 	bool proxied = x->route->conf->proxy.set;
@@ -105,11 +105,11 @@ static enum exchange_step outcome_take(struct exchange *x, int r, const struct f
 	UNREACHABLE();
 }
 
-/* ---- on another thread ----------------------------------------------------------------------- */
+/* ---- in the thread pool ---- */
 
 struct find_errand {
 	struct file_errand base;
-	struct exchange_world *world; /* a reference: the route is in it */
+	struct exchange_world *world; /* a reference, which keeps the route alive */
 	const struct files *files;
 	int outcome;
 	struct files_found found;
@@ -150,7 +150,7 @@ static int find_send(struct exchange *x)
 	find->base.errand.run = find_run;
 	find->base.done = find_done;
 	find->files = x->route->files;
-	find->outcome = FILES_NONE; /* should it never run */
+	find->outcome = FILES_NONE; /* in case it never runs */
 	find->path_len = path.len;
 	memcpy(find->path, path.at, path.len);
 	int r = file_errand_send(x, &find->base);
@@ -162,7 +162,7 @@ static int find_send(struct exchange *x)
 	return 0;
 }
 
-/* ---- the step -------------------------------------------------------------------------------- */
+/* ---- the stage ---- */
 
 static enum exchange_step other_method(struct exchange *x)
 {
@@ -173,7 +173,7 @@ static enum exchange_step other_method(struct exchange *x)
 	return exchange_refuse(x, REASON_METHOD_REFUSED);
 }
 
-/* What names no file leaves it empty. Errors: -ENOBUFS. */
+/* The name stays empty if the path cannot name a file. Errors: -ENOBUFS. */
 static int name_find(struct exchange *x)
 {
 	struct file_send *file = x->file;

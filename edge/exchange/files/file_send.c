@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * file_send: a file's head and body. A small file goes out by reference. A large one is read in
- * pieces, each when there is room for it: into a pipe of the kernel's where the client is plain,
- * else into blocks. What the kernel does not have in memory is read on another thread.
+ * file_send: sends a static file's head and body. A small file is sent by reference. A large one is
+ * read in chunks as the client takes them: by splice(2) for a plaintext client, and otherwise into
+ * blocks. The thread pool reads what is not in the page cache.
  *
- * After each piece a look tells whether the file is still what it was: if somebody has written into
- * it, the client sees an end that comes too early, and never the beginning of one version joined to
- * the end of another.
+ * The file is checked for changes after each chunk. If it was modified, the client sees a truncated
+ * response, and never a mix of two versions.
  */
 #include "edge/exchange/files/file_send.h"
 
@@ -17,12 +16,12 @@
 #include "core/base/obj.h"
 
 enum {
-	/* From here on the body goes by pipes: docs/internals/proxy.md. */
+	/* See docs/internals/proxy.md. */
 	PIPE_LEAST_BYTES = 64 * 1024,
-	PIECE_BLOCKS = 4, /* that are read at once */
+	PIECE_BLOCKS = 4, /* read at once */
 	PIECE_BYTES = PIECE_BLOCKS * BLOCK_BYTES,
-	MAX_PIECES = 8,       /* in one turn, so that one fast client does not starve the others */
-	WARM_BYTES = 1 << 20, /* read ahead by another thread */
+	MAX_PIECES = 8,       /* per loop iteration, so that a fast client starves no other */
+	WARM_BYTES = 1 << 20, /* read by the thread pool */
 	RETRY_MS = 10,
 };
 
@@ -57,7 +56,7 @@ static int coding_add(struct exchange *x, struct http_head *head)
 	return err_pass(http_head_add_other(head, SPAN_LIT("Content-Encoding"), coding));
 }
 
-/* Of the whole. */
+/* Builds the head for the whole file. */
 static int head_compose(struct exchange *x, struct http_head *head)
 {
 	const struct file *file = x->file->file;
@@ -116,7 +115,7 @@ static int part_select(struct exchange *x, struct http_head *head)
 	return err_pass(r);
 }
 
-/* False: no body follows, or the exchange has ended. */
+/* Returns false if no body follows, or if the exchange has ended. */
 static bool head_send(struct exchange *x)
 {
 	struct file_send *sending = x->file;
@@ -140,9 +139,9 @@ static bool head_send(struct exchange *x)
 	return !end;
 }
 
-/* ---- a disk that is waited for --------------------------------------------------------------- */
+/* ---- read-ahead ---- */
 
-/* Another thread reads a stretch and throws it away: then the kernel has it. */
+/* The thread pool reads a range and discards it, which brings it into the page cache. */
 struct warm_errand {
 	struct file_errand base;
 	struct file *file; /* a reference */
@@ -194,11 +193,11 @@ static int warm_send(struct exchange *x)
 	return err_pass(r);
 }
 
-/* ---- pieces ---------------------------------------------------------------------------------- */
+/* ---- chunks ---- */
 
 enum piece { PIECE_READ, PIECE_WAITS };
 
-/* At the present place, without waiting for a disk unless it was just read. -EAGAIN: later. */
+/* Returns -EAGAIN instead of blocking, unless the range was just read ahead. */
 static ssize_t bytes_read(const struct file_send *sending, const struct iovec *iov, int n_iov,
 			  size_t len)
 {
@@ -211,7 +210,7 @@ static ssize_t bytes_read(const struct file_send *sending, const struct iovec *i
 	return errno == EOPNOTSUPP ? -EAGAIN : -errno;
 }
 
-/* Into blocks, which the chain gets. 0: the file has no more; -ENOMEM: no block is left. */
+/* Reads into blocks on the chain. Returns 0 at the end of the file, or -ENOMEM without a block. */
 static ssize_t blocks_read(struct exchange *x)
 {
 	struct file_send *sending = x->file;
@@ -239,7 +238,7 @@ static ssize_t blocks_read(struct exchange *x)
 	return n;
 }
 
-/* The kernel cannot be told not to wait here, but asked before: for both ends of the stretch. */
+/* splice(2) has no RWF_NOWAIT, so first check that both ends of the range are in the page cache. */
 static ssize_t pipe_fill(const struct file_send *sending, struct splice_pipe *pipe)
 {
 	size_t len = MIN(sending->end - sending->at, (uint64_t)pipe->max_bytes);
@@ -267,7 +266,7 @@ static bool pipe_may_do(const struct exchange *x)
 	       sending->end - sending->at >= PIPE_LEAST_BYTES && exchange_can_splice(x);
 }
 
-/* Appends the next piece to the chain. */
+/* Appends the next chunk to the chain. */
 static ssize_t piece_take(struct exchange *x)
 {
 	struct file_send *sending = x->file;
@@ -300,7 +299,7 @@ static enum piece piece_wait(struct exchange *x, ssize_t n)
 	return PIECE_WAITS;
 }
 
-/* What has just been read belongs to what was sent before. */
+/* Is the chunk just read from the same version of the file as the earlier ones? */
 static bool piece_is_good(const struct exchange *x)
 {
 	const struct file *file = x->file->body_of;
@@ -308,7 +307,7 @@ static bool piece_is_good(const struct exchange *x)
 	return file->bytes || file_is_unchanged(file, files_conf(x->route->files)->growing);
 }
 
-/* What waits may have ended, too. */
+/* CHUNK_WAITS is also returned if the exchange has ended. */
 static enum piece piece_read(struct exchange *x)
 {
 	struct file_send *sending = x->file;
@@ -342,7 +341,7 @@ static void part_begin(struct file_send *sending)
 	sending->end = range ? range->last + 1 : 0;
 }
 
-/* False: there is no room for more, or nothing more to come, or the exchange has ended. */
+/* Returns false if the client has no more space, the body is complete or the exchange has ended. */
 static bool body_push(struct exchange *x)
 {
 	struct file_send *sending = x->file;

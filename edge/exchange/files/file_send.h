@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * file_send: a file of a route's folder answers: it is looked for (file_find.c), then goes out
- * (file_send.c). One an exchange of such a route, in its arena.
+ * file_send: serves a static file from a route's directory. file_find.c finds it and file_send.c
+ * sends it. An exchange on such a route has one struct file_send, in its arena.
  */
 #pragma once
 
@@ -11,37 +11,33 @@
 struct file_errand;
 
 struct file_send {
-	struct span path;             /* the request's, as it names a file; empty: it names none */
-	struct span name;             /* what is looked for: the same, or what `rewrite` made */
-	struct file_errand *errand;   /* waits for a disk for us; NULL: none does */
+	struct span path;             /* the request's, normalized; empty: names no file */
+	struct span name;             /* the file to find: `path`, or the result of `rewrite` */
+	struct file_errand *errand;   /* a pending disk access, or NULL */
 	struct file *file;            /* a reference; NULL: none was found */
-	struct file *body_of;         /* the same, or a compressed one of it */
-	uint64_t at, end;             /* of the body: the run of bytes under way */
-	uint64_t warm_end;            /* up to here it was read lately */
-	struct selected_parts *parts; /* in the arena; NULL: it is one run */
-	struct chain body;            /* read, and not taken by the responder */
+	struct file *body_of;         /* `file`, or its precompressed copy */
+	uint64_t at, end;             /* the unsent part of the current range */
+	uint64_t warm_end;            /* the end of the last read-ahead */
+	struct selected_parts *parts; /* in the arena; NULL: a single range */
+	struct chain body;            /* read, but not yet sent */
 	bool ended;                   /* the responder has all of it */
-	struct loop_timer retry;      /* when there was no block to read into */
+	struct loop_timer retry;      /* runs when no block was available */
 	struct exchange_cleanup cleanup;
 };
 
-/* The request's path names a file: then the route is chosen by that name, for %61 is an `a` there.
- * Errors: -ENOBUFS. */
+/* Normalizes the request's path to a file name, by which the route is then matched, because %61 is
+ * an `a` there. Errors: -ENOBUFS. */
 int file_path_find(struct exchange *x, struct span *ret_path);
-/* FILE. */
 enum exchange_step step_file(struct exchange *x);
 extern const struct response_source file_source;
 
-/* ---- errands --------------------------------------------------------------------------------- */
-
-/* Something that is done on another thread for an exchange, which may end before it is. */
+/* Work in the thread pool for an exchange, which may end first. */
 struct file_errand {
 	struct errand errand;
 	struct exchange *x; /* NULL: it has ended */
-	/* On the worker's thread, also when nobody waits any more (x is NULL): gives back what the
-	 * errand has, and frees it. */
+	/* Frees the job on the worker's thread. `x` is NULL if the result is no longer needed. */
 	void (*done)(struct file_errand *errand, struct exchange *x);
 };
 
-/* Moved; the exchange is run by `done`. Errors: -EAGAIN; then it stays the caller's. */
+/* Takes ownership; `done` resumes the exchange. Errors: -EAGAIN, and the caller keeps the job. */
 int file_errand_send(struct exchange *x, struct file_errand *errand);

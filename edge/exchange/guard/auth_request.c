@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * auth_request: the answer's body is read and thrown away, so that its connection can be kept. It
- * ends by a task of its own, and not while its fetch is at work.
+ * auth_request: the response body is read and discarded, so that the connection can be kept alive.
+ * A deferred task ends the subrequest, never one of the fetch's callbacks.
  */
 #include "edge/exchange/guard/auth_request.h"
 
@@ -21,12 +21,12 @@ struct inquiry {
 	struct http_head request;
 	struct fetch *fetch;            /* a reference */
 	const struct http_head *answer; /* in the fetch's arena; NULL: none */
-	uint64_t n_answered;            /* bytes of its body */
+	uint64_t n_answered;
 	struct loop_task task;
 	struct loop_timer timer;
 };
 
-/* ---- what the fetch says --------------------------------------------------------------------- */
+/* ---- fetch events ---- */
 
 static void end_soon(struct inquiry *inquiry, const struct http_head *answer)
 {
@@ -65,7 +65,7 @@ static void on_pipe(void *arg, struct splice_pipe *pipe)
 {
 	(void)arg;
 	(void)pipe;
-	UNREACHABLE(); /* we do not use pipes */
+	UNREACHABLE(); /* it uses no pipes */
 }
 
 static void on_trailers(void *arg, const struct http_head *trailers)
@@ -95,7 +95,7 @@ static const struct fetch_events inquiry_events = {
 	.on_failed = on_failed,
 };
 
-/* ---- its end --------------------------------------------------------------------------------- */
+/* ---- completion ---- */
 
 static void tell(struct inquiry *inquiry, const struct http_head *answer)
 {
@@ -103,7 +103,7 @@ static void tell(struct inquiry *inquiry, const struct http_head *answer)
 	enum guard_outcome outcome = inquiry->judge(visit, answer);
 
 	inquiry_stop(inquiry);
-	guard_resume(visit, outcome); /* the exchange may be gone behind it, and the inquiry */
+	guard_resume(visit, outcome); /* this may free the exchange, and with it `auth` */
 }
 
 static void on_task(void *arg)
@@ -125,9 +125,9 @@ void inquiry_stop(struct inquiry *inquiry)
 	fetch_leave(TAKE(inquiry->fetch));
 }
 
-/* ---- its beginning --------------------------------------------------------------------------- */
+/* ---- the request ---- */
 
-/* Of what was asked these would make another question. */
+/* These headers would change the meaning of the subrequest. */
 static void fields_drop(struct http_head *head)
 {
 	static const enum http_name names[] = {
@@ -171,7 +171,7 @@ static int request_make(struct exchange *x, struct span target, struct http_head
 	return err_pass(r);
 }
 
-/* The configuration was checked: it is there. */
+/* The configuration check guarantees that the pool exists. */
 static uint32_t pool_find(const struct exchange_world *world, const char *name)
 {
 	uint32_t at = 0;

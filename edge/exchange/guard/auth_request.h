@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * auth_request: a request of our own on behalf of a guard: what it is to judge, without the body.
- * Its answer is the guard's alone.
+ * auth_request: the subrequest for forward authentication. It has the client's headers but no body,
+ * and only the guard sees its response.
  */
 #pragma once
 
@@ -9,8 +9,8 @@
 
 struct inquiry;
 
-/* In the exchange's arena. The question's judge() and guard_resume() follow, in a later turn of the
- * loop, but for inquiry_stop(). Errors: -ENOBUFS, -ENOMEM. */
+/* Allocates it in the exchange's arena. Unless it is stopped, a later loop iteration calls the
+ * guard's response callback and then guard_resume(). Errors: -ENOBUFS, -ENOMEM. */
 int inquiry_begin(struct exchange *x, struct guard_visit *visit,
 		  const struct guard_question *question, struct inquiry **ret_inquiry);
 void inquiry_stop(struct inquiry *inquiry);

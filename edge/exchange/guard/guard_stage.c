@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guard_stage: a visit to a chain of rules, for as long as the exchange lives.
+ * guard_stage: keeps the request's state in the guard chain until the exchange ends.
  */
 #include "edge/exchange/guard/guard_stage.h"
 
@@ -14,9 +14,9 @@ struct admission {
 	struct guard_visit visit;
 	struct exchange *x;
 	struct exchange_cleanup cleanup;
-	struct inquiry *inquiry; /* that a rule waits for */
-	struct facts facts;      /* of the request */
-	bool open;               /* not every rule has been asked */
+	struct inquiry *inquiry; /* pending forward authentication */
+	struct facts facts;
+	bool open; /* not every rule has run */
 };
 
 static enum exchange_step refuse(struct exchange *x, const struct guard_refusal *refusal)
@@ -76,7 +76,7 @@ static int on_ask(struct guard_visit *visit, const struct guard_question *questi
 	return 0;
 }
 
-/* By its place in the chain; NULL: there are no more. */
+/* Returns the name of guard `i` of the chain, or NULL past its end. */
 static const char *name_at(const struct exchange *x, size_t i)
 {
 	const struct service_conf *service = x->service->conf;
@@ -101,7 +101,7 @@ struct span admission_names(const struct exchange *x)
 	return names ? span_of(names, len) : SPAN_NONE;
 }
 
-/* Guards that another edge has asked are not asked again, and what they have found holds. */
+/* Skips the guards that the forwarding edge has run, and keeps the identity that they found. */
 static void visit_continue(const struct exchange *x, struct guard_visit *visit)
 {
 	const char *name;

@@ -36,7 +36,7 @@ struct exchange {
 	uint32_t split_point; /* selects the pool, on a route that splits its traffic */
 
 	struct http_head *request;        /* as received */
-	const struct http_head *asked;    /* with the configured header changes */
+	const struct http_head *asked;    /* with the header rules applied; for the cache */
 	struct http_head *upstream;       /* as sent to the origin */
 	struct span authority;            /* the origin's Host header; empty: the client's */
 	struct url_target to;             /* the origin's URL; .at NULL: the client's */
@@ -49,7 +49,7 @@ struct exchange {
 	bool is_held;        /* the whole request body is in the buffer */
 	bool needs_origin;   /* it has waited for an origin of this region */
 	bool is_rescued_out; /* the fetch goes to another region's edge */
-	bool own;            /* the edge generated the response: see exchange_respond() */
+	bool own;            /* the edge generated the response itself */
 	bool is_head_only;   /* the response has no body; valid from exchange_send_head() on */
 	bool begun;          /* the response head has been sent */
 
@@ -66,7 +66,6 @@ struct exchange {
 
 /* ---- the request ----------------------------------------------------------------------------- */
 
-/* The service's index in the configuration. */
 static inline size_t exchange_service_at(const struct exchange *x)
 {
 	return (size_t)(x->service->conf - x->world->service_confs);
@@ -89,14 +88,12 @@ struct pin_client exchange_pin_client(const struct exchange *x);
 bool exchange_has_connection_auth(const struct exchange *x);
 /* Does the request come from a GTM's `probe`, or claim to? */
 bool exchange_is_probe(const struct exchange *x);
-/* The input for route matching. */
 struct match_request exchange_match_request(const struct exchange *x);
 /* The current values for variables and logs, borrowed from the exchange. */
 void exchange_facts(const struct exchange *x, struct facts *ret_facts);
 
 /* ---- stages ---------------------------------------------------------------------------------- */
 
-/* What a stage returns to the state machine. */
 enum exchange_step {
 	STEP_WAIT,  /* an event will resume the exchange, or it has ended */
 	STEP_AGAIN, /* run the current stage again */
@@ -216,9 +213,8 @@ int body_filter_pass(struct body_filter *filter, struct chain *body, bool end);
 
 /* When a head hook runs. Every response passes one of the first three points, and then ON_SEND. */
 enum filter_point {
-	ON_ORIGIN = 1, /* relayed from an origin */
-	ON_RESCUED =
-		2,   /* relayed from another region's edge, which has applied the route's rules */
-	ON_EDGE = 4, /* from the cache, a file or the edge itself */
-	ON_SEND = 8, /* immediately before the head goes to the responder */
+	ON_ORIGIN = 1,  /* relayed from an origin */
+	ON_RESCUED = 2, /* from another region's edge, with the route's rules applied */
+	ON_EDGE = 4,    /* from the cache, a file or the edge itself */
+	ON_SEND = 8,    /* immediately before the head goes to the responder */
 };

@@ -42,7 +42,7 @@ static struct span allow_of(const struct exchange *x)
 	return SPAN_LIT("GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS");
 }
 
-/* Not all at the same time. */
+/* A random delay keeps clients from retrying at the same time. */
 static int retry_later_add(struct exchange *x, struct http_head *head)
 {
 	const char *after_s =
@@ -129,7 +129,7 @@ static enum exchange_step grpc_answer(struct exchange *x, enum close_reason reas
 	if (r == 0) {
 		MUST(head);
 		head->body = HTTP_BODY_NONE;
-		head->has_length = false; /* no body, and not one that is empty */
+		head->has_length = false; /* no body, as opposed to an empty one */
 		r = grpc_refuse(head, reason_status(reason), reason_help(reason));
 	}
 	x->reason = reason;
@@ -150,8 +150,7 @@ static const struct error_page *page_find(const struct exchange *x, unsigned sta
 	return page ? page : error_pages_find(world->error_pages[0], status);
 }
 
-/* What a status demands beside its page (RFC 9110 11.6.1, 15.5.6, 10.2.3) is the origin's to say.
- */
+/* Keeps the origin's headers that the status requires (RFC 9110 11.6.1, 15.5.6, 10.2.3). */
 static int demands_keep(struct http_head *head, const struct http_head *theirs)
 {
 	static const struct span names[] = {
@@ -172,8 +171,7 @@ static int demands_keep(struct http_head *head, const struct http_head *theirs)
 	return err_pass(r);
 }
 
-/* False: there is none, or no room for it. `theirs`: the origin's head whose place it takes; NULL:
- * none. */
+/* Returns false without a page, or without space for it. `replaced`: the origin's head, or NULL. */
 static bool page_answer(struct exchange *x, const struct error_page *page,
 			const struct http_head *theirs)
 {
@@ -195,7 +193,7 @@ static bool page_answer(struct exchange *x, const struct error_page *page,
 	return true;
 }
 
-/* gRPC's library looks at no page. Nor does a client in the middle of an NTLM handshake, whose
+/* A gRPC client reads no error page. Nor does a client in the middle of an NTLM handshake, whose
  * origin connection would close if the response were not read to its end. */
 bool exchange_intercept(struct exchange *x, const struct http_head *head)
 {

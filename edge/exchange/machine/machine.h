@@ -68,7 +68,6 @@ static inline const struct exchange_machine *machine_of_const(const struct excha
 }
 
 void machine_goto(struct exchange *x, enum exchange_state next);
-/* Empties the clean-up list. */
 void machine_run_cleanups(struct exchange *x);
 /* The DELIVER stage. */
 enum exchange_step machine_deliver(struct exchange *x);

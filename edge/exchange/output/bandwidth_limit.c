@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * bandwidth_limit: bytes ask for their time piece by piece, and each only once: so responses that
- * share a limit take turns.
+ * bandwidth_limit: each chunk reserves its send time once, so responses share a limit fairly.
  */
 #include "edge/exchange/output/bandwidth_limit.h"
 
@@ -12,7 +11,7 @@ struct pace {
 	struct body_filter filter;
 	struct guard_pace *paces;
 	struct loop_timer timer;
-	size_t granted; /* bytes that may leave, or may once the timer has run */
+	size_t granted; /* bytes that may be sent, now or when the timer fires */
 };
 
 static void on_time(void *arg)
@@ -20,7 +19,7 @@ static void on_time(void *arg)
 	exchange_pump(((struct pace *)arg)->filter.x);
 }
 
-/* Asks for the next bytes. False: their time has not come. */
+/* Reserves the next bytes. Returns false if they have to wait for the timer. */
 static bool grant(struct pace *pace, size_t bytes)
 {
 	mono_t now = loop_now(pace->filter.x->env->loop);
@@ -38,7 +37,6 @@ static bool grant(struct pace *pace, size_t bytes)
 	return wait_ns == 0;
 }
 
-/* What is granted, as far as the responder has room. */
 static int granted_send(struct pace *pace, struct chain *body, bool end)
 {
 	struct chain part = { .n = 0 };

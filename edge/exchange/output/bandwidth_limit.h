@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * bandwidth_limit: a response's body that leaves more slowly than the client would take it, because
- * a guard limits its bandwidth. What may not leave yet stays with its source, as if the client had
- * no room.
+ * bandwidth_limit: slows a response body down to a guard's bandwidth limit. Bytes that may not be
+ * sent yet stay with their source, as for a slow client.
  */
 #pragma once
 
 #include "edge/exchange/machine/api.h"
 
-/* From now on the body is slowed down by all of these. Errors: -ENOBUFS. */
+/* Applies every limit in the list to the response body. Errors: -ENOBUFS. */
 int pace_begin(struct exchange *x, struct guard_pace *paces);
 int bandwidth_limit_on_head(struct exchange *x, const struct http_head *head);

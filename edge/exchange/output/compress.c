@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * compress: one pump, run by whoever has something new: the source with body, the responder with
- * room, the timer when the source has paused.
+ * compress: one pump, which runs on new input, on space at the client, and on the flush timer.
  */
 #include "edge/exchange/output/compress.h"
 
@@ -11,31 +10,31 @@
 #include "edge/http/edge_metrics.h"
 
 enum {
-	/* How long compressed bytes wait for more, and a body for a block. */
+	/* How long output waits for more input, and input for a free block. */
 	HOLD_MS = 5,
-	/* Of one body in one turn of the loop: others are served, too. */
+	/* Input per response and loop iteration, so that other requests are served too. */
 	TURN_BYTES = 128 << 10,
 };
 
 struct send_coded {
 	struct body_filter filter;
 	struct coder *coder;    /* owned; NULL: it has ended */
-	enum coder_want want;   /* what it is at */
-	struct chain out;       /* what came of it, and the responder has not taken */
-	struct block *block;    /* a reference: where more comes; NULL: none */
-	struct loop_timer hold; /* runs while something is held, or was wanting */
-	bool events;            /* nothing is to be held */
-	bool held;              /* the coder has taken bytes that cannot be decoded yet */
-	bool flush_due;         /* they shall be */
-	bool out_due;           /* `out` shall leave, however little it is */
-	bool waits;             /* the source does: it is to be asked when there is room */
-	bool taken;             /* all of the body was: the source is not asked any more */
-	bool ended;             /* and coded: `out` is the rest */
+	enum coder_want want;   /* its current operation */
+	struct chain out;       /* output that has not been sent */
+	struct block *block;    /* a reference, or NULL; receives more output */
+	struct loop_timer hold; /* flushes pending output, or retries */
+	bool events;            /* an event stream: flush at once */
+	bool held;              /* the encoder has input that the client cannot decode yet */
+	bool flush_due;         /* that input is to be flushed */
+	bool out_due;           /* send `out`, however small it is */
+	bool waits;             /* the source must be pumped when there is space */
+	bool taken;             /* the source is not pumped any more */
+	bool ended;             /* the encoder has finished, and `out` is the rest */
 };
 
 /* ---- the head -------------------------------------------------------------------------------- */
 
-/* "x" becomes W/"x": equal in meaning, not in bytes (RFC 9110 8.8.1). */
+/* "x" becomes W/"x": the content is equivalent, but the bytes differ (RFC 9110 8.8.1). */
 static int etag_weaken(struct http_head *head)
 {
 	const struct http_field *etag = http_head_find(head, HTTP_NAME_ETAG);
@@ -47,7 +46,7 @@ static int etag_weaken(struct http_head *head)
 		    : err_new(-ENOBUFS);
 }
 
-/* Is it the compressed form that the client has, by its ETag? */
+/* A weak ETag suggests that the client has the compressed form. */
 static bool has_weak_form(const struct http_head *request)
 {
 	const struct http_field *field = http_head_find(request, HTTP_NAME_IF_NONE_MATCH);
@@ -55,7 +54,7 @@ static bool has_weak_form(const struct http_head *request)
 	return field && span_starts(field->value, SPAN_LIT("W/"));
 }
 
-/* It speaks of what the client has (RFC 9110 15.4.5); of what type that is it does not say. */
+/* A 304 describes the client's copy (RFC 9110 15.4.5), but has no Content-Type to decide by. */
 static int not_modified(const struct exchange *x, struct http_head *head)
 {
 	int r = http_head_vary(head, SPAN_LIT("Accept-Encoding"));
@@ -72,7 +71,7 @@ static int head_code(struct http_head *head, enum coding coding)
 
 /* ---- the pump -------------------------------------------------------------------------------- */
 
-/* FILTER_BUSY: the responder has no room for all of it. */
+/* Returns FILTER_BUSY if the client could not take all of it. */
 static int out_push(struct exchange *x, struct send_coded *coded)
 {
 	size_t before = coded->out.bytes;
@@ -103,7 +102,7 @@ static bool block_ready(struct exchange *x, struct send_coded *coded)
 	return coded->block != NULL;
 }
 
-/* As coder_run(), into the block and `out`. */
+/* Runs the encoder into the block, appends to `out`, and returns the encoder's result. */
 static int code(struct send_coded *coded, struct span *in)
 {
 	struct block *block = coded->block;
@@ -119,7 +118,6 @@ static int code(struct send_coded *coded, struct span *in)
 	return r;
 }
 
-/* Errors as code(). */
 static int take(struct send_coded *coded, struct chain *body, size_t *left)
 {
 	struct span in = span_first(chain_front(body), *left);
@@ -134,7 +132,6 @@ static int take(struct send_coded *coded, struct chain *body, size_t *left)
 	return 0;
 }
 
-/* Flushes, or ends. */
 static int finish(struct send_coded *coded)
 {
 	struct span none = SPAN_NONE;
@@ -146,22 +143,21 @@ static int finish(struct send_coded *coded)
 		return 0;
 	if (coded->want == CODER_END) {
 		coded->ended = true;
-		coder_pool_give(TAKE(coded->coder)); /* a slow client needs none */
+		coder_pool_give(TAKE(coded->coder)); /* a slow client must not hold on to it */
 	}
 	coded->want = CODER_TAKE;
 	coded->held = coded->flush_due = false;
 	coded->out_due = true;
-	block_drop(coded); /* nobody knows when more comes */
+	block_drop(coded); /* more input may not come for a long time */
 	return 0;
 }
 
-/* How long until it goes on by itself. */
 static void hold(struct exchange *x, struct send_coded *coded, int64_t wait_ms)
 {
 	loop_timer_set(&coded->hold, mono_add_ms(loop_now(x->env->loop), wait_ms));
 }
 
-/* What the coder does next. False: nothing. */
+/* Selects the encoder's next operation. Returns false if there is none. */
 static bool want_next(struct send_coded *coded, const struct chain *body)
 {
 	if (coded->want != CODER_TAKE || !chain_empty(body))
@@ -173,7 +169,6 @@ static bool want_next(struct send_coded *coded, const struct chain *body)
 	return coded->want != CODER_TAKE;
 }
 
-/* FILTER_BUSY: it has to wait. */
 static int coder_step(struct exchange *x, struct send_coded *coded, struct chain *body,
 		      size_t *left)
 {
@@ -186,7 +181,7 @@ static int coder_step(struct exchange *x, struct send_coded *coded, struct chain
 	return takes ? err_pass(take(coded, body, left)) : err_pass(finish(coded));
 }
 
-/* As far as there is room. FILTER_BUSY: some is left of the body, or of what came of it. */
+/* Returns FILTER_BUSY if input or output is left, or if the body has ended. */
 static int pump(struct exchange *x, struct send_coded *coded, struct chain *body, bool end)
 {
 	size_t left = TURN_BYTES;
@@ -243,7 +238,7 @@ static void on_hold(void *arg)
 		exchange_fail(x, REASON_MEMORY);
 }
 
-/* ---- the beginning and the end --------------------------------------------------------------- */
+/* ---- start and end ---- */
 
 static void send_coded_fini(void *filter)
 {
@@ -299,7 +294,7 @@ static int negotiate_encoding(struct exchange *x, struct http_head *head)
 	case SERVE_CODED_NONE:
 		break;
 	}
-	/* Without its length the response would cost a client of HTTP/1.0 the connection. */
+	/* Without Content-Length, an HTTP/1.0 client would lose its connection. */
 	if ((x->is_head_only && !to_head) ||
 	    (x->request->version_major == 1 && x->request->version_minor == 0))
 		return 0;

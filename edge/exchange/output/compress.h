@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * compress: a body that is compressed on its way to the client, for send.c alone.
+ * compress: compresses a response body on its way to the client.
  *
- * What is compressed waits a moment for more, so that a few large pieces leave and not many small
- * ones; a source that pauses holds nothing back for longer. Of compressed bytes a block at most
- * waits here; when the client takes no more, the source waits.
+ * Output is delayed briefly so that it leaves in large chunks, and is flushed if the source pauses.
+ * At most one block of output waits here. When the client is slow, the source waits.
  */
 #pragma once
 

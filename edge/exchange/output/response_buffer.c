@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * response_buffer: nothing is copied for a client that keeps up. While blocks are tight nothing
- * more is held: then the origin waits, as without it.
+ * response_buffer: nothing is copied for a client that keeps up. While memory blocks are scarce,
+ * nothing more is buffered, and the origin waits.
  */
 #include "edge/exchange/output/response_buffer.h"
 
@@ -12,10 +12,9 @@ struct hold {
 	struct body_filter filter;
 	struct body_buffer buffer;
 	uint64_t max_bytes, n_given;
-	bool ended; /* the origin has said all */
+	bool ended; /* the origin has sent the whole body */
 };
 
-/* As much as there is room for. */
 static void hold_take(struct hold *hold, struct chain *body)
 {
 	struct chain part = { .n = 0 };

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * response_buffer: what a slow client has no room for waits here, up to a limit, so that the origin
- * can say all and serve others. The worker's thread.
+ * response_buffer: buffers a response for a slow client, up to a limit, to free the origin.
  */
 #pragma once
 

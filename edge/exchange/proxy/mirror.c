@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * mirror: the head is copied at once, the body as it passes. The answer is read and thrown away, so
- * that its connection can be kept; one that does not end is cut off.
- *
- * It begins to send and ends by a task of its own: neither happens while the exchange, or its
- * fetch, is at work.
+ * mirror: the head is copied at once, and the body as it passes. The response is read, up to a
+ * limit, so that the connection can be kept alive. A deferred task sends and ends the copy, never a
+ * callback of the exchange or of the fetch.
  */
 #include "edge/exchange/proxy/mirror.h"
 
@@ -19,8 +17,8 @@
 enum { MAX_ANSWER_BYTES = 1 << 20, TOTAL_MS = 60 * 1000 };
 
 enum mirror_state {
-	MIRROR_COPIES, /* the request is on its way to us */
-	MIRROR_WHOLE,  /* it is to be sent */
+	MIRROR_COPIES, /* the request is still arriving */
+	MIRROR_WHOLE,  /* it is ready to be sent */
 	MIRROR_SENT,
 	MIRROR_ENDED,
 };
@@ -28,10 +26,10 @@ enum mirror_state {
 struct mirror {
 	uint32_t kind;
 	enum mirror_state state;
-	LIST_ENTRY(mirror) link; /* env->mirrors */
+	LIST_ENTRY(mirror) link; /* ctx->mirrors */
 	struct exchange_env *env;
 	struct exchange_world *world; /* a reference */
-	struct exchange *exchange;    /* NULL: it has no more to say */
+	struct exchange *exchange;    /* NULL: detached */
 	struct exchange_cleanup cleanup;
 	uint32_t pool;
 	struct pool_request choice;
@@ -39,7 +37,7 @@ struct mirror {
 	struct addr from, to;
 	struct body_buffer body;
 	struct fetch *fetch; /* a reference; NULL: not begun */
-	uint64_t n_answered; /* bytes of the answer's body */
+	uint64_t n_answered;
 	struct loop_task task;
 	struct loop_timer total;
 	struct arena arena;
@@ -74,14 +72,13 @@ static void count(const struct mirror *mirror, enum edge_metric metric)
 	metric_add(mirror->env->metrics, metric, 1);
 }
 
-/* It ends in this turn, and not from inside. */
 static void end_soon(struct mirror *mirror)
 {
 	mirror->state = MIRROR_ENDED;
 	loop_defer_soon(mirror->env->loop, &mirror->task);
 }
 
-/* ---- what the fetch says --------------------------------------------------------------------- */
+/* ---- fetch events ---- */
 
 static void on_interim(void *arg, const struct http_head *head)
 {
@@ -114,7 +111,7 @@ static void on_pipe(void *arg, struct splice_pipe *pipe)
 {
 	(void)arg;
 	(void)pipe;
-	UNREACHABLE(); /* we do not use pipes */
+	UNREACHABLE(); /* a mirror uses no pipes */
 }
 
 static void on_trailers(void *arg, const struct http_head *trailers)
@@ -136,7 +133,7 @@ static void on_ready(void *arg)
 			return;
 		}
 		if (!chain_empty(body))
-			return; /* until it takes more */
+			return; /* until the fetch takes more */
 	}
 }
 
@@ -161,7 +158,7 @@ static const struct fetch_events mirror_events = {
 	.on_failed = on_failed,
 };
 
-/* ---- its own turns --------------------------------------------------------------------------- */
+/* ---- its task and timer ---- */
 
 static void mirror_send(struct mirror *mirror)
 {
@@ -230,7 +227,7 @@ static void is_whole(struct mirror *mirror)
 	loop_defer_soon(mirror->env->loop, &mirror->task);
 }
 
-/* What was seen already stays out. */
+/* Returns the body without the `n_seen` bytes that were already copied. */
 static struct chain unseen(const struct chain *body, uint64_t n_seen)
 {
 	struct iovec iov[CHAIN_SLICES];
@@ -241,7 +238,7 @@ static struct chain unseen(const struct chain *body, uint64_t n_seen)
 		struct span bytes = span_of(iov[i].iov_base, iov[i].iov_len);
 		struct span rest = span_from(bytes, MIN(n_seen, bytes.len));
 		n_seen -= bytes.len - rest.len;
-		if (rest.len) /* copied before anybody lets go of them */
+		if (rest.len) /* no owner: the bytes are copied before they are released */
 			chain_push(&fresh, (struct slice){ rest.at, (uint32_t)rest.len, NULL });
 	}
 	return fresh;
@@ -271,7 +268,7 @@ static int request_copy(struct exchange *x, struct mirror *mirror)
 		     : err_pass(http_head_copy(&upstream, &mirror->arena, &mirror->request));
 }
 
-/* What has come of the body before a route was asked. False: it does not fit. */
+/* Copies the part of the body that was buffered for a guard. Returns false if it does not fit. */
 static bool held_copy(const struct exchange *x, struct mirror *mirror)
 {
 	return !x->buffer || (!slab_is_tight(mirror->env->slab) &&

@@ -1,22 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * mirror: a copy of a request for another pool, whose answer nobody hears: a new version sees what
- * the old one is asked, and cannot do any harm.
+ * mirror: sends a copy of a request to another pool and discards the response (traffic shadowing).
  *
- * A copy lives by itself. It is sent when the request is whole, in a turn of its own, and outlives
- * the exchange. What could make others wait ends it: a body over the route's bound, too many copies
- * under way, memory that gets short. On the thread of its worker.
+ * The copy is sent by a deferred task once the request is complete, and outlives the exchange. It
+ * is dropped if it could delay other requests: its body exceeds the route's limit, too many copies
+ * are in flight, or memory is scarce. Everything runs on the worker's thread.
  */
 #pragma once
 
 #include "edge/exchange/machine/api.h"
 
-/* Of one worker; what would be more is not copied. */
+/* Per worker. Further requests are not copied. */
 enum { MIRROR_MAX_OPEN = 1024 };
 
-/* Makes x->mirror, if the route says so and chance does. The exchange has a pool. */
+/* Sets x->mirror if the route mirrors and the request is sampled. x->pool must be set. */
 void mirror_begin(struct exchange *x);
-/* Request body on its way: `at` is how many of its bytes the exchange has taken before these. */
+/* Copies request body bytes. `at` is the number of bytes that the exchange has consumed so far. */
 void mirror_body(struct exchange *x, const struct chain *body, uint64_t at, bool end);
-/* Ends all: for exchange_env_fini(). */
+/* Ends all copies when the worker stops. */
 void mirror_stop_all(struct exchange_env *env);

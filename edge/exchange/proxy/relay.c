@@ -139,7 +139,7 @@ void relay_adopt(struct exchange *x, struct fetch *fetch, struct http_head *head
 
 /* ---- the request ----------------------------------------------------------------------------- */
 
-/* The whole of it is here: an origin need not decode chunks. */
+/* A fully buffered body gets a Content-Length, so that the origin need not decode chunks. */
 static void buffer_frame(const struct exchange *x, struct http_head *upstream)
 {
 	if (x->trailers)

@@ -7,7 +7,6 @@
 
 #include "edge/exchange/machine/api.h"
 
-/* The FETCH stage. */
 enum exchange_step step_fetch(struct exchange *x);
 /* Builds x->upstream. Errors: -ENOBUFS. */
 int relay_make_upstream(struct exchange *x);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * websocket_tunnel: the handshakes. The bytes that follow move by the pumps of exchange.c and
- * relay.c.
+ * websocket_tunnel: only the handshakes. exchange.c and relay.c move the bytes that follow.
  */
 #include "edge/exchange/proxy/websocket_tunnel.h"
 
@@ -11,14 +10,13 @@
 
 enum {
 	KEY_BYTES = 16,    /* RFC 6455 4.1 */
-	MAX_KEY_TEXT = 64, /* 24 of them, if it is one */
+	MAX_KEY_TEXT = 64, /* a valid key has 24 */
 };
 
 static const struct span websocket = { (const uint8_t *)"websocket", 9 };
 static const struct span key_name = { (const uint8_t *)"Sec-WebSocket-Key", 17 };
 static const struct span accept_name = { (const uint8_t *)"Sec-WebSocket-Accept", 20 };
 
-/* Empty: there is none. */
 static struct span value_of(const struct http_head *head, struct span name)
 {
 	for (uint16_t i = 0; i < head->n_fields; i++) {
@@ -76,7 +74,7 @@ int tunnel_ask(struct http_head *upstream, struct span protocol, struct arena *a
 	return err_pass(key_add(upstream, arena));
 }
 
-/* RFC 6455 4.2.2. False: no key, or OpenSSL refuses. */
+/* RFC 6455 4.2.2. Returns false without a key, or if OpenSSL fails. */
 static bool accept_make(struct span key, char ret_text[CRYPTO_BASE64_BYTES(CRYPTO_SHA1_BYTES)])
 {
 	static const char guid[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -92,7 +90,7 @@ static bool accept_make(struct span key, char ret_text[CRYPTO_BASE64_BYTES(CRYPT
 	return true;
 }
 
-/* HTTP/2 has no key that could be accepted. */
+/* HTTP/2 has no key to check. */
 static bool is_accepted(const struct http_head *upstream, const struct http_head *response)
 {
 	char expected[CRYPTO_BASE64_BYTES(CRYPTO_SHA1_BYTES)];
@@ -103,7 +101,7 @@ static bool is_accepted(const struct http_head *upstream, const struct http_head
 	       span_eq(value_of(response, accept_name), span_str(expected));
 }
 
-/* The client hears an answer to its own key, or to none. */
+/* Replaces the origin's Sec-WebSocket-Accept with one for the client's key, if it sent one. */
 static int accept_renew(const struct http_head *request, struct http_head *response,
 			struct arena *arena)
 {
@@ -121,7 +119,7 @@ int tunnel_judge(const struct http_head *request, const struct http_head *upstre
 		 struct http_head *response, struct arena *arena)
 {
 	if (response->body != HTTP_BODY_TUNNEL) {
-		/* To an extended CONNECT a success is a tunnel, whatever the origin meant. */
+		/* A client of extended CONNECT would take any 2xx for an open tunnel. */
 		bool misleads = request->version_major > 1 && request->upgrade.len &&
 				response->status < 300;
 		return misleads ? TUNNEL_BROKEN : TUNNEL_NONE;

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * websocket_tunnel: a request that asks for another protocol (Upgrade, or HTTP/2's extended
- * CONNECT), and what the origin says to it. For exchange.c and relay.c.
+ * websocket_tunnel: the handshake for WebSocket and other protocol upgrades (HTTP/1.1 Upgrade, or
+ * HTTP/2 extended CONNECT).
  *
- * The key of a WebSocket handshake belongs to a connection of HTTP/1.1 (RFC 6455 1.3); HTTP/2 has
- * none (RFC 8441 5). So where one side has one and the other has not, it is made or answered here.
+ * HTTP/1.1 has a handshake key per connection (RFC 6455 1.3), and HTTP/2 has none (RFC 8441 5).
+ * Between the two versions, the edge generates or answers the key.
  */
 #pragma once
 
@@ -13,18 +13,18 @@
 
 enum { TUNNEL_MAX_PROTOCOL = 64 };
 
-/* Of the protocols that a request asks for the first that the route lets through; empty: none, and
- * the request goes on without. A request with a body asks for none. */
+/* Returns the first requested protocol that the route allows. If there is none, or the request has
+ * a body, the result is empty and the request continues without an upgrade. */
 struct span tunnel_choose(const struct route_proxy_conf *proxy, const struct http_head *request);
-/* Makes `upstream` ask for it. Errors: -ENOBUFS, -EIO (no random numbers). */
+/* Adds the upgrade to the origin request. Errors: -ENOBUFS, -EIO (no random numbers). */
 int tunnel_ask(struct http_head *upstream, struct span protocol, struct arena *arena);
 
 enum tunnel_outcome {
 	TUNNEL_NONE = 0,   /* an ordinary response */
-	TUNNEL_OPEN = 1,   /* bytes flow from here on */
-	TUNNEL_BROKEN = 2, /* the origin says what it may not: 502 */
+	TUNNEL_OPEN = 1,   /* the upgrade succeeded */
+	TUNNEL_BROKEN = 2, /* the origin's handshake is invalid: 502 */
 };
-/* What an origin's head means; one that opens a tunnel is made to fit what the client asked.
- * `upstream` is the head that the origin got. Errors: -ENOBUFS, -EIO. */
+/* Classifies the origin's response to `upstream`. A response that opens a tunnel is adapted to the
+ * client's handshake. Errors: -ENOBUFS, -EIO. */
 int tunnel_judge(const struct http_head *request, const struct http_head *upstream,
 		 struct http_head *response, struct arena *arena);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rescue_in: TLS has said who brings it, and the marker says whose it is.
+ * rescue_in: TLS identifies the forwarding edge, and Meridian-Rescue the original client.
  */
 #include "edge/exchange/rescue/rescue_in.h"
 
@@ -8,7 +8,8 @@
 #include "edge/http/edge_metrics.h"
 #include "edge/rescue/targets.h"
 
-/* Out of the request. NULL: it has none, or it has made more than one hop. */
+/* Removes and parses the header. Returns NULL if it is missing, invalid or repeated (a second hop).
+ */
 static const struct marker *marker_take(struct exchange *x)
 {
 	const struct http_field *field = http_head_find(x->request, HTTP_NAME_MERIDIAN_RESCUE);
@@ -27,7 +28,7 @@ static void client_take(struct exchange *x)
 	if (!x->world->forward->client.request_id)
 		x->client.id = SPAN_NONE;
 	x->request->scheme = conn_is_tls(x->conn) ? SPAN_LIT("https") : SPAN_LIT("http");
-	if (x->request->upgrade.len) /* a tunnel is judged by the way that it has come here */
+	if (x->request->upgrade.len) /* a tunnel's handshake depends on this hop's version */
 		return;
 	x->request->version_major = x->marker->version_major;
 	x->request->version_minor = x->marker->version_minor;
@@ -52,7 +53,7 @@ enum close_reason guest_arrive(struct exchange *x)
 	return is_taken ? REASON_DONE : REASON_RESCUE_DECLINED;
 }
 
-/* Nothing was done for it that may not be done again, and another edge may do better. */
+/* Declining means that the request is safe to repeat, and that another edge may do better. */
 static bool is_declined(const struct exchange *x)
 {
 	return !x->marker || x->reason == REASON_RESCUE_DECLINED || x->reason == REASON_NO_ROUTE ||
@@ -63,7 +64,7 @@ int guest_head_finish(const struct exchange *x, struct http_head *head)
 {
 	if (!x->guest)
 		return 0;
-	http_head_remove(head, HTTP_NAME_MERIDIAN_RESCUE); /* no origin has a request repeated */
+	http_head_remove(head, HTTP_NAME_MERIDIAN_RESCUE); /* an origin must not cause a retry */
 	if (!is_declined(x))
 		return 0;
 	return err_pass(

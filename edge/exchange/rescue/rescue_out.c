@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rescue_out: the havens are asked one after the other. Our own origins come before them, or after
- * them if it is not for their failure that the request leaves.
+ * rescue_out: tries the rescue targets in order. The local origins come first, or last if their
+ * failure is not the reason for forwarding.
  */
 #include "edge/exchange/rescue/rescue_out.h"
 
@@ -11,20 +11,19 @@
 #include "edge/rescue/rescue_header.h"
 #include "edge/rescue/targets.h"
 
-/* In the order of their counters. */
+/* In the order of their metrics. */
 enum carry_cause { CARRY_NO_ORIGIN, CARRY_DRAINED, CARRY_EXCESS, CARRY_ERRORS };
 
 struct carry {
 	enum carry_cause cause;
-	enum close_reason
-		at_home;     /* why our origins have failed; REASON_DONE: they were not asked */
-	struct haven *haven; /* where it is; NULL: here */
-	bool is_answered;    /* there */
+	enum close_reason at_home; /* REASON_DONE: the local origins were not tried */
+	struct haven *haven;       /* NULL: this region */
+	bool is_answered;          /* by the target */
 	struct havens_tried tried;
-	struct fetch_detour detour; /* without a request: it was not made yet */
+	struct fetch_detour detour; /* its request is NULL until it is built */
 };
 
-/* ---- the request as the other edge gets it ---- */
+/* ---- the forwarded request ---- */
 
 static bool marker_add(struct exchange *x, struct http_head *head)
 {
@@ -44,7 +43,7 @@ static bool marker_add(struct exchange *x, struct http_head *head)
 	       http_head_set(head, HTTP_NAME_MERIDIAN_RESCUE, text) == 0;
 }
 
-/* NULL: there is no room for it. */
+/* Returns NULL if the arena is full. */
 static const struct http_head *request_make(struct exchange *x)
 {
 	struct http_head *head = arena_take(x->arena, sizeof(*head));
@@ -58,15 +57,15 @@ static const struct http_head *request_make(struct exchange *x)
 		fields[i] = head->fields[i];
 	head->fields = fields;
 	head->max_fields = (uint16_t)(n + 1);
-	head->expects_continue = false; /* we answer that */
+	head->expects_continue = false; /* this edge answers it */
 	head->upgrade = x->upgrade;
 	return marker_add(x, head) ? head : NULL;
 }
 
-/* ---- may it go? ---- */
+/* ---- eligibility ---- */
 
-/* Guards take out what was for them alone. If the route was chosen by that, the other edge would
- * choose another. */
+/* Guards remove the headers and parameters that were meant for them. If the route was matched by
+ * those, the other edge would select a different one. */
 static bool keeps_route(const struct exchange *x)
 {
 	struct match_request request = exchange_match_request(x);
@@ -78,14 +77,14 @@ static bool keeps_route(const struct exchange *x)
 		route == x->route);
 }
 
-/* That has no request without a host, and its upgrade is a GET: guards have judged no other. */
+/* HTTP/2 needs a host, and its upgrade arrives as a GET, which must be what the guards checked. */
 static bool fits_http2(const struct exchange *x)
 {
 	return x->request->authority.len &&
 	       (!x->upgrade.len || x->request->method == HTTP_METHOD_GET);
 }
 
-/* False: it stays, whatever happens. A probe must test this region. */
+/* Returns false if the request must never be forwarded. A probe must test this region. */
 static bool begin(struct exchange *x, enum carry_cause cause)
 {
 	if (!x->carry && !x->guest && x->service->conf->rescue && fits_http2(x) &&
@@ -109,7 +108,7 @@ static void move_on(struct exchange *x)
 	carry->detour.pool = haven ? &haven->pool : NULL;
 }
 
-/* Wherever it has failed, it is the route's own pool that says what may be done twice. */
+/* The route's own pool decides what may be retried, wherever the request failed. */
 static bool may_repeat(const struct exchange *x, enum close_reason reason, bool untouched)
 {
 	const struct retry_case what = { .cause = retry_cause_of(reason, untouched),

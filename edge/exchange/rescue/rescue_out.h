@@ -1,23 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rescue_out: a request that cannot be served here goes to an edge that can
- * (docs/guides/dns/rescue.md). It has passed our guards and our cache; all else that a route does
- * is done there (rescue_in.h). It is the exchange's own fetch that goes there, so nothing of the
- * response is stored.
+ * rescue_out: forwards a request that this region cannot serve to another region's edge
+ * (docs/guides/dns/rescue.md). The local guards and cache have run, and the other edge applies the
+ * rest of the route (rescue_in.h). The exchange's own fetch is used, so the response is not cached.
  *
- * All but carry_is_away() and carry_if_failed() is for a world with havens.
+ * The three checks before the fetch, and rescue_out_on_stuck(), need rescue to be configured.
  */
 #pragma once
 
 #include "edge/exchange/machine/api.h"
 
-/* Before the fetch, each with its cause. carry_is_away() says whether it begins with the detour. */
+/* The checks before the fetch, one for each cause. Each may set x->is_rescued_out. */
 void carry_if_drained(struct exchange *x);
 void carry_if_failing(struct exchange *x);
 void carry_if_excess(struct exchange *x);
-/* The cache's fetch has failed. `untouched`: it was another request's. True: it is away. */
+/* A cache fill has failed. `untouched`: it was another request's. Returns x->is_rescued_out. */
 bool carry_if_failed(struct exchange *x, enum close_reason reason, bool untouched);
-/* As fetch_events.on_stuck. */
+/* Implements fetch_events.on_stuck. */
 bool carry_on(struct exchange *x, enum close_reason reason, bool untouched,
 	      struct fetch_detour *ret_detour);
 

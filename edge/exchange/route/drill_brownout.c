@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drill_brownout: see the header. It comes before guards and the cache: it is the edge that is
- * unwell.
+ * drill_brownout: runs before the guards and the cache, because it simulates an unhealthy edge.
  */
 #include "edge/exchange/route/drill_brownout.h"
 

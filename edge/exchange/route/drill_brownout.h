@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drill_brownout: for a drill, a service's requests wait, and some of them fail.
+ * drill_brownout: injects latency and errors into a service's requests during a drill.
  */
 #pragma once
 
 #include "edge/exchange/machine/api.h"
 
-/* Of one service. The control thread writes, workers read; relaxed. */
+/* Per service. The control thread writes and workers read, with relaxed ordering. */
 struct brownout {
 	_Atomic uint32_t latency_ms, error_pct;
 	_Atomic bool has_origin_fault; /* `origin-errors` or `origin-hang` */
 };
 
-/* All off; for free(). Errors: -ENOMEM. */
+/* All faults are off. The caller frees the array with free(). Errors: -ENOMEM. */
 int brownouts_new(size_t n_services, struct brownout **ret_brownouts);
 
 static inline bool brownout_is_on(const struct exchange *x)

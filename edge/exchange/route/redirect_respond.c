@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * local_reply: the route's templates, filled in with what is known of the exchange.
+ * redirect_respond: expands the route's templates with the request's variables.
  */
 #include "edge/exchange/route/redirect_respond.h"
 
@@ -24,7 +24,6 @@ enum exchange_step reply_text(struct exchange *x)
 	return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
 }
 
-/* By the route's words, or by these. */
 static enum exchange_step send_elsewhere(struct exchange *x, const struct answer *answer,
 					 unsigned status)
 {
@@ -66,7 +65,7 @@ bool reply_to_challenge(struct exchange *x)
 	return true;
 }
 
-/* One plain name in the folder of challenges: "../", however it is written, would lead anywhere. */
+/* Only a plain name in the challenge directory: "../", in any encoding, could lead anywhere. */
 static bool is_token_path(struct span path)
 {
 	if (!span_starts(path, SPAN_LIT(ACME_PATH)))
@@ -114,8 +113,7 @@ bool reply_as_last(struct exchange *x)
 	switch ((enum forward_hops)forward_hops(x->request)) {
 	case FORWARD_HOPS_LEFT:
 		return false;
-	case FORWARD_HOPS_NONE: /* who is the last answers OPTIONS itself; TRACE we do not reflect
-				 */
+	case FORWARD_HOPS_NONE: /* the last hop answers OPTIONS; TRACE is never echoed */
 		if (x->request->method == HTTP_METHOD_TRACE)
 			exchange_refuse(x, REASON_METHOD_REFUSED);
 		else

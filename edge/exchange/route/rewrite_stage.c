@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rewrite_stage: first the service's changes, then the route's.
+ * rewrite_stage: the service's rules run first, then the route's.
  */
 #include "edge/exchange/route/rewrite_stage.h"
 
@@ -33,7 +33,7 @@ static int request_change(const struct exchange *x, struct http_head *head)
 	return r < 0 ? err_pass(r) : err_pass(fields_apply(x->route->request_fields, &facts, head));
 }
 
-/* What is to stand in Host; empty: what the client has said. */
+/* Expands a configured Host header. An empty result keeps the client's. */
 static int authority_make(struct exchange *x)
 {
 	const struct var_template *host = fields_host(x->route->request_fields);
@@ -57,7 +57,7 @@ static int authority_make(struct exchange *x)
 	return ALTER_DONE;
 }
 
-/* The client's head as the cache is to see it. */
+/* Builds the request as the cache sees it. */
 static int asked_make(struct exchange *x)
 {
 	enum { ROOM_FIELDS = 8 };
@@ -95,7 +95,7 @@ static int url_make(struct exchange *x)
 
 int alter_begin(struct exchange *x)
 {
-	bool proxied = x->route->conf->proxy.set; /* files may leave it to a pool */
+	bool proxied = x->route->conf->proxy.set; /* a files route may fall back to a pool */
 	int r = proxied ? choice_pool_make(x) : 0;
 
 	if (r == 0)
@@ -126,7 +126,7 @@ static int choosing_add(const struct var_template *choosing, struct facts *facts
 	return more.at ? err_pass(cache_key_add(key, more, arena, key)) : err_new(-ENOBUFS);
 }
 
-/* Pools of one route may answer one URL in their own ways. */
+/* The pools of one route may respond differently to the same URL. */
 static int pool_add(const struct exchange *x, uint32_t pool_at, struct cache_key *key)
 {
 	const char *more = arena_printf(x->arena, "\np%s", x->world->pools[pool_at].conf->name);
@@ -147,7 +147,7 @@ int alter_key(const struct exchange *x, const struct route *route, uint32_t pool
 		r = pool_add(x, pool_at, ret_key);
 	if (r < 0 || (!x->service->choosing && !route->choosing))
 		return err_pass(r);
-	/* Variables speak of the client's fields, not of what was made of them. */
+	/* Variables refer to the headers as received, before the header rules. */
 	known.fields = x->request->fields;
 	known.n_fields = x->request->n_fields;
 	request_facts(x, &facts);
@@ -218,7 +218,7 @@ static bool names_origin(const struct exchange *x, struct span url, struct span 
 	       span_eq(asked.host, named.host) && origin_set_has(origins, SPAN_NONE, port);
 }
 
-/* The URL as the client is to see it. .at NULL: no room. */
+/* Returns the URL for the client; .at is NULL if the arena is full. */
 static struct span url_turn(const struct exchange *x, struct span url, struct arena *arena)
 {
 	struct turn_back way = {

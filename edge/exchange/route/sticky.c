@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sticky: a key is hashed the same on all edges, so that they choose alike. The cookie's value is
- * the number that a view has for the origin, in hexadecimal digits; what is no such number is as if
- * it were not there.
+ * sticky: all edges hash a key alike, so they select the same origin. The cookie's value is the
+ * origin's ID in hexadecimal. An invalid value is ignored.
  */
 #include "edge/exchange/route/sticky.h"
 
@@ -14,7 +13,7 @@
 
 enum { STICKY_DIGITS = 16, COOKIE_BYTES = 512 };
 
-/* Of the cookie that remembers a route's pool. */
+/* The attributes of the cookie that records a route's pool. */
 static const struct pool_sticky_conf split_cookie = {
 	.path = "/",
 	.ttl_ms = 30LL * 86400 * MS_PER_S,
@@ -26,7 +25,7 @@ static const struct pool_sticky_conf split_cookie = {
 
 static uint64_t key_hash(struct span key)
 {
-	return key.len ? hash_fixed(key, 0) | 1 : 0; /* 0 means that there is none */
+	return key.len ? hash_fixed(key, 0) | 1 : 0; /* 0 means no key */
 }
 
 uint64_t choice_client_hash(const struct addr *client)
@@ -74,7 +73,7 @@ static const char *same_site_text(const struct pool_sticky_conf *conf)
 	UNREACHABLE();
 }
 
-/* `text`: "name=value". */
+/* `pair` is "name=value". */
 static int cookie_write(const struct exchange *x, const struct pool_sticky_conf *conf,
 			const char *pair, struct http_head *head)
 {
@@ -95,7 +94,7 @@ static int cookie_write(const struct exchange *x, const struct pool_sticky_conf 
 
 /* ---- the pool -------------------------------------------------------------------------------- */
 
-/* Another service's clients fall another way: else the same ones would be first everywhere. */
+/* The hash is seeded per service. Otherwise the same clients would get every canary. */
 static int split_point_make(struct exchange *x)
 {
 	uint64_t seed = hash_fixed(span_str(x->service->conf->name), 0);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sticky: which pool of a route that splits an exchange gets, what the choice of an origin hangs
- * on, and the cookies that keep a client at what it got.
+ * sticky: sticky sessions and traffic splitting. It selects a route's pool, builds the input for
+ * origin selection, and sets the cookies that keep a client at its pool and origin.
  */
 #pragma once
 
@@ -10,19 +10,17 @@
 
 struct exchange;
 
-/* What `client_hash` and `hash` hash, the same on all edges; 0: nothing is known, and chance
- * decides. The key is expanded in the arena. */
+/* The hashes for `client_hash` and `hash`, equal on all edges. 0 means no key, and the origin is
+ * then selected at random. The key is expanded in the arena. */
 uint64_t choice_client_hash(const struct addr *client);
 uint64_t choice_key_hash(const struct exchange_pool *pool, struct facts *facts,
 			 struct arena *arena);
 
-/* x->pool, of a route to one or to several. Errors: -ENOBUFS. */
+/* Sets x->pool. Errors: -ENOBUFS. */
 int choice_pool_make(struct exchange *x);
-/* The head of any answer: a cookie, if the route's pools are remembered by one and the client has
- * none. Errors: -ENOBUFS. */
+/* Sets the split cookie on any response, if the client needs one. Errors: -ENOBUFS. */
 int choice_split_add(const struct exchange *x, struct http_head *head);
-/* For this pool, by its place in the world. */
+/* `pool_at` is an index into the worker's configuration. */
 struct pool_request choice_make(struct exchange *x, uint32_t pool_at);
-/* The head of a fetch's answer: a cookie, if the origin is another than the client's cookie says.
- * Errors: -ENOBUFS. */
+/* Sets the session cookie if the origin differs from the one in the client's. Errors: -ENOBUFS. */
 int choice_cookie_add(const struct exchange *x, struct http_head *head);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * outcome_sample: see the header. A request yields one sample for its origin, and another before
- * that if it stalls. Waiting begins when the request is complete, and ends with the response's
- * header; if that announces a length, with the first byte of the body. Uploads, streams and tunnels
- * therefore never stall.
+ * outcome_sample: a request yields one sample for its origin, and another before that if it stalls.
+ * Waiting begins when the request is complete. It ends with the response head or, if that announces
+ * a length, with the first body byte. Uploads, streams and tunnels therefore never stall.
  */
 #include "edge/exchange/telemetry/outcome_sample.h"
 
@@ -23,7 +22,7 @@ struct outcome {
 	struct outcome_sample sample;
 	struct loop_timer stall;
 	mono_t waits_since; /* MONO_NEVER: the request is not complete */
-	int64_t header_ms;  /* after that */
+	int64_t header_ms;  /* from then until the response head */
 	bool awaits_body;   /* a successful header has announced one */
 	bool has_stalled, is_recorded, client_closed;
 };
@@ -252,7 +251,7 @@ void outcome_on_finish(struct exchange *x)
 		outcome_on_client_close(x);
 	if (x->outcome->awaits_body && is_failure(reason_status(x->reason)))
 		record(x, true);
-	else if (x->outcome->awaits_body && !is_waiting(x)) /* a stall was its body's */
+	else if (x->outcome->awaits_body && !is_waiting(x)) /* any stall was in the body */
 		record_success(x, x->outcome->has_stalled ? waited_ms(x) : x->outcome->header_ms);
 	loop_timer_stop(&x->outcome->stall);
 }

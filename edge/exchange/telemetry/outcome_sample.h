@@ -14,6 +14,6 @@ void outcome_on_origin(struct exchange *x);
 void outcome_on_request_end(struct exchange *x);
 /* The client has closed its side of the connection. */
 void outcome_on_client_close(struct exchange *x);
-/* The response's header is about to be sent. Returns 0. */
+/* The response head is about to be sent. Returns 0. */
 int outcome_on_head(struct exchange *x, const struct http_head *head);
 void outcome_on_finish(struct exchange *x);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * trace_span: see the header.
+ * trace_span: starts the span, and passes it to the exporter's ring when the exchange ends.
  */
 #include "edge/exchange/telemetry/trace_span.h"
 
@@ -41,7 +41,7 @@ static void export_span(const struct exchange *x)
 	exchange_facts(x, &facts);
 	facts.duration_us = exchange_elapsed_us(x);
 	trace_record_fill(record, x->trace, &facts, x->route ? route_text(x->route) : NULL);
-	/* Durations go by the loop's clock, which stands still during a turn. */
+	/* Durations use the loop's clock, which does not advance during an iteration. */
 	record->ended_us = wall_read_us() - mono_diff_us(mono_read(), loop_now(x->env->loop));
 	record->timed_in = facts.status == 101 ? (struct metric_series){ .group = NULL }
 					       : metric_series_of(exchange_service_metrics(x),

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * trace_span: an exchange as a span of a trace. Its own request names it as the parent, and so does
- * all that is made of that: for an origin, a cache's fill, a mirror, a guard's question, another
- * edge.
+ * trace_span: records an exchange as a span of a distributed trace. The request names the span as
+ * its parent, and so does every request derived from it: for an origin, a cache fill, a mirror,
+ * forward authentication or a rescue.
  */
 #pragma once
 
 #include "edge/exchange/machine/api.h"
 #include "edge/trace/traceparent.h"
 
-/* In a world with a tracer, once the client is known. Sets x->trace, if the arena has room. */
+/* Needs a tracer and a known client. Sets x->trace, unless the arena is full. */
 void traced_begin(struct exchange *x);
 void traced_end(const struct exchange *x);
 void trace_span_describe(const struct exchange *x, struct facts *facts);
