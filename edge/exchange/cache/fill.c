@@ -134,6 +134,23 @@ static int condition_add(struct fill *fill)
 	return err_pass(r);
 }
 
+/* Adds Range, and copies the slice to the arena. There is no If-Range, because the origin would
+ * then send the whole of a changed representation. One slice of it is enough to show the change. */
+static int fill_slice_ask(const struct fill_slice *slice, struct arena *arena,
+			  struct http_head *request, struct fill_slice *ret_slice)
+{
+	uint64_t from = slice->index * slice->bytes;
+	struct fill_slice copy = *slice;
+	const char *range = arena_printf(arena, "bytes=%llu-%llu", (unsigned long long)from,
+					 (unsigned long long)(from + slice->bytes - 1));
+
+	copy.whole.text = arena_copy(arena, slice->whole.text);
+	if (!range || !copy.whole.text.at)
+		return err_new(-ENOBUFS);
+	*ret_slice = copy;
+	return err_pass(http_head_add(request, HTTP_NAME_RANGE, span_str(range)));
+}
+
 static int fill_make(struct fill *fill, const struct fill_setup *setup)
 {
 	int r = http_head_copy(setup->request, &fill->arena, &fill->request);

@@ -10,10 +10,17 @@
 
 #include "edge/cache/rules.h"
 #include "edge/cache/store.h"
-#include "edge/exchange/cache/fill_slice.h"
 #include "edge/fetch/fetch.h"
 
 struct fill;
+
+/* The slice that a fill requests. */
+struct fill_slice {
+	uint64_t bytes; /* of each slice; 0: the whole response is requested */
+	uint64_t index;
+	bool continues;         /* it continues a response that another slice began */
+	struct cache_key whole; /* the URL's key, for a response that is not a slice */
+};
 
 struct fill_setup {
 	struct exchange_env *env;
