@@ -29,11 +29,6 @@ bool lookup_applies(const struct http_head *request)
 	       request->body == HTTP_BODY_NONE && !request->upgrade.len;
 }
 
-static int64_t now_s(const struct exchange *x)
-{
-	return loop_wall_s(x->env->loop);
-}
-
 /* ---- what a client may receive --------------------------------------------------------------- */
 
 /* Such an object was stored under `set_cookie: explicit`: by another route, or before a reload or a
@@ -47,7 +42,7 @@ int lookup_find(struct exchange *x, struct cache_key *key, struct arena *arena,
 		struct cache_found *ret_found)
 {
 	struct cache *store = cache_rules_store(x->lookup->rules);
-	int r = cache_find(store, key, x->asked, arena, now_s(x), ret_found);
+	int r = cache_find(store, key, x->asked, arena, lookup_now_s(x), ret_found);
 
 	if (r == 0 && ret_found->object && has_foreign_cookie(x->lookup, ret_found->object)) {
 		cache_forget(store, ret_found->object);
@@ -65,8 +60,8 @@ bool lookup_may_reuse(const struct exchange *x, const struct cache_object *objec
 		return false;
 	cache_object_life(object, &life);
 	if (object == lookup->stored) /* the origin failed, and the fill fell back on it */
-		return reuse_after_failure(&life, now_s(x), lookup->say);
-	return reuse_judge(&life, now_s(x), lookup->say) != REUSE_ASK;
+		return reuse_after_failure(&life, lookup_now_s(x), lookup->say);
+	return reuse_judge(&life, lookup_now_s(x), lookup->say) != REUSE_ASK;
 }
 
 /* ---- waiting --------------------------------------------------------------------------------- */
@@ -382,6 +377,8 @@ bool lookup_load_start(struct exchange *x, struct cache_flight *flight)
 	return false;
 }
 
+static enum exchange_step lookup_watch(struct exchange *x);
+
 /* No usable object is stored: joins an in-flight fetch, or starts one. */
 static enum exchange_step ask(struct exchange *x, bool pass)
 {
@@ -445,7 +442,7 @@ static enum exchange_step look(struct exchange *x)
 	if (!found.object || lookup->bypass)
 		return ask(x, found.pass);
 	cache_object_life(found.object, &life);
-	switch (reuse_judge(&life, now_s(x), lookup->say)) {
+	switch (reuse_judge(&life, lookup_now_s(x), lookup->say)) {
 	case REUSE_FRESH:
 		return lookup_serve(x, found.object, LOOKUP_HIT);
 	case REUSE_STALE:
@@ -478,7 +475,7 @@ bool lookup_outlives(struct exchange *x)
 	if (!lookup->stored)
 		return false;
 	cache_object_life(lookup->stored, &life);
-	if (!reuse_after_failure(&life, now_s(x), lookup->say))
+	if (!reuse_after_failure(&life, lookup_now_s(x), lookup->say))
 		return false;
 	lookup_leave(x); /* the fetch has nothing to read */
 	lookup_serve(x, lookup->stored, LOOKUP_STALE);
@@ -503,7 +500,7 @@ static enum exchange_step go_solo(struct exchange *x, const struct cache_object 
 
 	if (!cache_object_is_shareable(object))
 		cache_mark_pass(cache_rules_store(lookup->rules), &lookup->key,
-				cache_rules_pass_until_s(lookup->rules, now_s(x)));
+				cache_rules_pass_until_s(lookup->rules, lookup_now_s(x)));
 	lookup->solo = true;
 	lookup_leave(x);
 	return STEP_AGAIN;
@@ -526,7 +523,8 @@ static enum exchange_step flight_brought(struct exchange *x, struct cache_object
 	return lookup_serve(x, object, lookup->outcome);
 }
 
-enum exchange_step lookup_watch(struct exchange *x)
+/* Checks the in-flight fetch, and then serves its object, bypasses the cache or waits. */
+static enum exchange_step lookup_watch(struct exchange *x)
 {
 	struct cache_object *object;
 	enum close_reason reason;

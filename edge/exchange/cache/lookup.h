@@ -61,6 +61,10 @@ struct lookup {
 	struct exchange_cleanup cleanup;
 };
 
+static inline int64_t lookup_now_s(const struct exchange *x)
+{
+	return loop_wall_s(x->env->loop);
+}
 /* May a cache answer this request? An unsafe one goes to the origin, and invalidates its URL. */
 bool lookup_applies(const struct http_head *request);
 bool lookup_is_hit(const struct exchange *x); /* needs x->lookup */
@@ -74,8 +78,6 @@ int lookup_find(struct exchange *x, struct cache_key *key, struct arena *arena,
 /* May this request use the object of another request's fetch? Only if the cache could have served
  * it that object (RFC 9111 4). */
 bool lookup_may_reuse(const struct exchange *x, const struct cache_object *object);
-/* Checks the in-flight fetch, and then serves its object, bypasses the cache or waits. */
-enum exchange_step lookup_watch(struct exchange *x);
 enum lookup_wait { LOOKUP_WAITS, LOOKUP_CHANGED };
 /* Resumes the exchange when the in-flight fetch leaves (state, filled). Returns LOOKUP_CHANGED if
  * it already has. Errors: -ENOMEM. */

@@ -16,11 +16,6 @@ enum {
 /* No representation is this long, so a range that starts beyond it is a suffix range. */
 #define FAR_AWAY (UINT64_C(1) << 62)
 
-static int64_t now_s(const struct exchange *x)
-{
-	return loop_wall_s(x->env->loop);
-}
-
 /* The slice in which the client's range starts; 0 if that depends on the unknown total length. */
 static uint64_t first_index(const struct exchange *x)
 {
@@ -94,12 +89,13 @@ static bool goes_whole(struct exchange *x, const struct cache_key *key,
 {
 	struct reuse_life life;
 
-	if (found->slices.whole_until_s > now_s(x) || cache_load_can(slices_store(x), key))
+	if (found->slices.whole_until_s > lookup_now_s(x) || cache_load_can(slices_store(x), key))
 		return true;
 	if (!found->object)
 		return false;
 	cache_object_life(found->object, &life);
-	return found->object->status == 200 || reuse_judge(&life, now_s(x), NULL) != REUSE_ASK;
+	return found->object->status == 200 ||
+	       reuse_judge(&life, lookup_now_s(x), NULL) != REUSE_ASK;
 }
 
 enum round { ROUND_SLICES, ROUND_WHOLE, ROUND_PASS };

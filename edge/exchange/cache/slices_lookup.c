@@ -10,11 +10,6 @@
 
 enum { MAX_TRIES = 8, MAX_FORESEEN = 4096 };
 
-static int64_t now_s(const struct exchange *x)
-{
-	return loop_wall_s(x->env->loop);
-}
-
 bool slices_are_alone(const struct lookup *lookup)
 {
 	return lookup->bypass || (lookup->say && cache_control_says(lookup->say, CACHE_NO_CACHE));
@@ -164,7 +159,7 @@ static enum slices_got slice_look(struct exchange *x, struct cache_object **ret_
 	if (!found.object || lookup->bypass || !serves(slices, slices->index, found.object))
 		return slice_ask(x, found.pass);
 	cache_object_life(found.object, &life);
-	switch (reuse_judge(&life, now_s(x), lookup->say)) {
+	switch (reuse_judge(&life, lookup_now_s(x), lookup->say)) {
 	case REUSE_FRESH:
 		slices->outcome = LOOKUP_HIT;
 		break;
@@ -263,7 +258,7 @@ static enum slices_got flight_failed(struct exchange *x, enum close_reason reaso
 	lookup_leave(x);
 	if (lookup->stored && serves(slices, slices->index, lookup->stored)) {
 		cache_object_life(lookup->stored, &life);
-		if (reuse_after_failure(&life, now_s(x), lookup->say)) {
+		if (reuse_after_failure(&life, lookup_now_s(x), lookup->say)) {
 			slices->outcome = LOOKUP_STALE;
 			*ret_object = cache_object_ref(lookup->stored);
 			return GOT_SLICE;
@@ -350,8 +345,8 @@ static bool needs_origin(struct exchange *x, uint64_t index)
 		return !cache_load_can(slices_store(x), &lookup->key);
 	cache_object_life(found.object, &life);
 	return !serves(lookup->slices, index, found.object) ||
-	       (reuse_judge(&life, now_s(x), lookup->say) == REUSE_ASK &&
-		!reuse_after_failure(&life, now_s(x), lookup->say));
+	       (reuse_judge(&life, lookup_now_s(x), lookup->say) == REUSE_ASK &&
+		!reuse_after_failure(&life, lookup_now_s(x), lookup->say));
 }
 
 uint64_t slices_first_missing(struct exchange *x)
@@ -383,7 +378,7 @@ static void ahead_begin(struct exchange *x)
 	bool there = slice_find(x, index, &found) < 0;
 	if (!there && found.object && serves(slices, index, found.object)) {
 		cache_object_life(found.object, &life);
-		there = reuse_judge(&life, now_s(x), lookup->say) != REUSE_ASK;
+		there = reuse_judge(&life, lookup_now_s(x), lookup->say) != REUSE_ASK;
 	}
 	if (there)
 		return;
