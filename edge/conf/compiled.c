@@ -12,7 +12,7 @@
 #include "core/base/obj.h"
 #include "core/geo/country_map.h"
 #include "core/log/log.h"
-#include "edge/exchange/drill_brownout.h"
+#include "edge/exchange/route/drill_brownout.h"
 #include "edge/log/variables.h"
 #include "edge/rescue/budget.h"
 

@@ -6,7 +6,7 @@
  */
 #include "core/base/error.h"
 #include "edge/control/control_priv.h"
-#include "edge/exchange/drill_brownout.h"
+#include "edge/exchange/route/drill_brownout.h"
 
 /* ---- capacity ---- */
 

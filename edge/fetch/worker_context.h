@@ -79,7 +79,7 @@ static inline void exchange_world_unref(struct exchange_world *world)
 }
 
 /* Free lists keep ended exchanges and fetches, so that the steady state allocates nothing. */
-SLIST_HEAD(exchange_stock, exchange);
+SLIST_HEAD(exchange_stock, exchange_machine);
 SLIST_HEAD(fetch_stock, fetch);
 LIST_HEAD(fetch_list, fetch);
 LIST_HEAD(fill_list, fill);

@@ -8,7 +8,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/exchange/sticky.h"
+#include "edge/exchange/route/sticky.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/tcp/client_hello.h"
 #include "edge/tcp/tcp_connect.h"

@@ -12,8 +12,9 @@ LAYERS = "tests/lint/layers.txt"
 INCLUDE = re.compile(r'^\s*#\s*include\s+["<]([^">]+)[">]')
 LINE = re.compile(r"^(\w+) \((.*)\):(.*(?:\n\t.*)*)", re.M)
 
-# A library's headers, and the path prefixes that may include them.
+# A library's headers or a private header, and the path prefixes that may include them.
 WRAPPERS = {
+    r"edge/exchange/machine/machine\.h": ["edge/exchange/machine/", "edge/exchange/exchange.c"],
     r"event2/|event\.h": ["core/event/loop.", "core/admin/admin"],
     r"openssl/": ["core/base/crypto.", "core/tls/", "core/net/", "edge/tls/", "edge/guard/jwt_key.c", "edge/acme/cert_bundle.c",
                   "edge/acme/jws.c"],
