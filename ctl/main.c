@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl: the operator's command. Commands are in files of their own (cmd_*.c).
+ * main: the entry point of meridianctl. Each command has its own file in ctl/cmd/.
  */
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl audit: who has changed what, and whether the file that says so is as it was written.
+ * audit: `meridianctl audit` lists admin changes, or verifies the hash chain of an audit log.
  */
 #include "core/admin/audit_log.h"
 #include "core/base/error.h"

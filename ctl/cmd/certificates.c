@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl certificates: when an edge's certificates end, and how it stands with those by ACME.
+ * certificates: `meridianctl certificates` shows TLS expiry and ACME state, or forces a renewal.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl cluster: the operator's side of identity: the cluster's keys, who is admitted, and
- * who is thrown out.
+ * cluster: `meridianctl cluster` creates the CA, issues member certificates and evicts members.
  */
 #include <stdio.h>
 #include <time.h>
@@ -12,7 +11,7 @@
 #include "core/base/small_file.h"
 #include "ctl/lib/suggest.h"
 
-/* `json` is moved. */
+/* Takes ownership of `json`. */
 static int say_json(struct ctl *ctl, json_t *json)
 {
 	command_print_json(ctl, json);
@@ -43,7 +42,7 @@ static int init(struct ctl *ctl, int argc, char **argv)
 	return COMMAND_OK;
 }
 
-/* "edge", "gtm", or both with a comma. 0: neither. */
+/* Parses "edge", "gtm", or both with a comma. Returns 0 for anything else. */
 static unsigned roles_of(const char *text)
 {
 	struct span rest = span_str(text), word;
@@ -105,7 +104,7 @@ static int admit(struct ctl *ctl, int argc, char **argv)
 	return do_admit(ctl, argv[1], out, &admission);
 }
 
-/* How many members of that name there are; the last one's id. */
+/* Returns the number of members with this name. `ret_id` is the ID of the last one. */
 static size_t find_member(const json_t *status, const char *name, struct buf *ids,
 			  struct member_id *ret_id)
 {
@@ -127,7 +126,7 @@ static size_t find_member(const json_t *status, const char *name, struct buf *id
 	return n;
 }
 
-/* By its id, or by its name: then a member is asked who that is. */
+/* `name` is a member ID in hex, or a member name, which is looked up in /status. */
 static int identify(struct ctl *ctl, const char *name, struct member_id *ret_id)
 {
 	json_t *status = NULL;

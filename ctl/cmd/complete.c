@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl complete: what may follow on a command line, by the forms of the commands. The
- * scripts of all shells ask here, so none of them knows a command.
+ * complete: shell completion from the commands' usage strings, so no shell script lists commands.
  */
 #include <ctype.h>
 
@@ -16,21 +15,21 @@ static const char common[] =
 #undef X
 	"--json --help";
 
-/* A form, taken apart. */
+/* A parsed usage string. */
 struct grammar {
 	struct part {
-		struct span option; /* none: it stands by its place */
-		struct span value;  /* "up|down", "REGION"; none: the option has none */
+		struct span option; /* empty: a positional argument */
+		struct span value;  /* "up|down", "REGION"; empty: the option is a flag */
 	} parts[MAX_PARTS];
 	size_t n;
 };
 
 struct line {
 	struct ctl *ctl;
-	char **words; /* those that are whole */
+	char **words; /* the complete words */
 	size_t n;
 	struct span begun;
-	json_t *offers; /* its keys */
+	json_t *offers; /* its keys are the completions */
 	bool has_asked;
 };
 
@@ -53,7 +52,7 @@ static void grammar_add(struct grammar *grammar, const char *usage)
 	}
 }
 
-/* The nth with that option, or with none. */
+/* Returns the nth part with this option. An empty option selects positional arguments. */
 static const struct part *part_of(const struct grammar *grammar, struct span option, size_t nth)
 {
 	for (size_t i = 0; i < grammar->n; i++) {
@@ -80,7 +79,7 @@ static void offer(struct line *line, struct span word)
 		json_object_setn(line->offers, (const char *)word.at, word.len, json_null());
 }
 
-/* Of the member that the environment names, if it answers at once. */
+/* Queries the member that the environment selects, once and with a short timeout. */
 static void offer_members(struct line *line, const char *key)
 {
 	struct ask_answer answer;
@@ -114,7 +113,7 @@ static void offer_values(struct line *line, struct span choices)
 	}
 }
 
-/* Nothing, if the line is not of this form. */
+/* Adds nothing if the command line does not match this grammar. */
 static void offer_next(struct line *line, const struct grammar *grammar)
 {
 	const struct part *open = NULL;

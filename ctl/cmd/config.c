@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * config: a member's configuration: show, check, diff, apply. The member judges; the file is
- * written from here, with the operator's rights, for a daemon that could write what root reads at
- * its next start would be root.
+ * config: `meridianctl config` shows, checks, diffs and applies a member's configuration. The
+ * member validates the file, but meridianctl writes it, with the operator's privileges. A daemon
+ * that could write what root reads at its next start could become root.
  */
 #include <signal.h>
 #include <sys/stat.h>
@@ -19,9 +19,8 @@
 
 enum { MAX_FILE_BYTES = 8 << 20 };
 
-/* The operator's file. */
 struct given {
-	const char *path; /* NULL: none; the member's own is meant */
+	const char *path; /* the operator's file; NULL: the member's own */
 	struct buf text;
 };
 
@@ -30,7 +29,7 @@ static bool is_for_gtm(const struct given *given)
 	return conf_text_has_key(buf_span(&given->text), "dns");
 }
 
-/* ---- what the member says ---- */
+/* ---- the member's validation result ---- */
 
 static void print_change(struct buf *out, const json_t *change)
 {
@@ -56,7 +55,7 @@ static void print_restart(struct buf *out, const char *mark, const json_t *answe
 	}
 }
 
-/* Places are named as the operator knows the file. */
+/* Error locations get the operator's path in place of the member's. */
 static void print_messages(struct buf *err, const json_t *verdict, const struct given *given)
 {
 	struct span rest = span_str(string_at(verdict, "messages")), line;
@@ -71,7 +70,7 @@ static void print_messages(struct buf *err, const json_t *verdict, const struct 
 	}
 }
 
-/* Has the member try a configuration. `ret_differs`: the changes are printed, too. */
+/* Submits a configuration to the member. If `ret_differs` is set, also prints the changes. */
 static int attempt(struct ctl *ctl, struct ask ask, const struct given *given, bool *ret_differs)
 {
 	struct ask_answer answer;
@@ -174,7 +173,7 @@ static int reload_by(struct ctl *ctl, const char *page, const struct given *give
 	return attempt(ctl, (struct ask){ .path = page }, given, &differs);
 }
 
-/* With the owner and the mode of the file that it is to replace. */
+/* The staged file gets the owner and mode of the file that it will replace. */
 static int stage(const char *staged, const struct given *given, const struct stat *like)
 {
 	int r = small_file_create(staged, buf_span(&given->text), like->st_mode & ACCESSPERMS);
@@ -219,8 +218,8 @@ static int replace(struct ctl *ctl, const char *file, const struct given *given)
 	return status;
 }
 
-/* The member goes on without us: Ctrl-C, or a terminal that has gone, would leave it with one
- * configuration in use and another in its file. */
+/* Blocks signals, because the member reloads even if meridianctl dies. Ctrl-C or a hangup would
+ * leave it with one configuration in use and another in its file. */
 static int replace_undisturbed(struct ctl *ctl, const char *file, const struct given *given)
 {
 	sigset_t held, before;
@@ -236,7 +235,7 @@ static int replace_undisturbed(struct ctl *ctl, const char *file, const struct g
 	return status;
 }
 
-/* We may be root, and it is the member who names the file. */
+/* The member supplies this path, and meridianctl may be running as root. */
 static bool is_of_a_member(const char *file)
 {
 	CLEANUP(buf_fini) struct buf text;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl dnssec: the keys of a GTM's zones, and what their parents have to publish.
+ * dnssec: `meridianctl dnssec` lists a GTM's zone keys and the DS records for the parent zones.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl drain, undrain: no new clients for a region or a service there, which is for the GTMs
- * to do; or for an edge or an origin, which is for edges.
+ * drain: `meridianctl drain` and `undrain`. GTMs drain regions and services. Edges drain themselves
+ * and their origins.
  */
 #include "core/base/error.h"
 #include "ctl/cmd/override.h"
@@ -10,7 +10,7 @@
 
 struct wish {
 	struct override words;
-	const char *on; /* "1", "0"; NULL: only show */
+	const char *on; /* "1" or "0"; NULL: only list the drains */
 	const char *pool, *server;
 };
 
@@ -82,7 +82,7 @@ static int tell_edge(struct ctl *ctl, const struct wish *wish, const char *edge)
 				 &view, done);
 }
 
-/* Who has both roles may run as either. */
+/* A member with both roles may run as either daemon. */
 static bool is_edge(const json_t *member)
 {
 	const json_t *roles = json_object_get(member, "roles");
@@ -92,7 +92,7 @@ static bool is_edge(const json_t *member)
 	return span_eq(span_str(json_string_value(json_array_get(roles, 0))), SPAN_LIT("edge"));
 }
 
-/* One that fails does not keep the others from hearing it. */
+/* A failure on one edge does not stop the requests to the others. */
 static int tell_region(struct ctl *ctl, const struct wish *wish)
 {
 	CLEANUP(json_drop) json_t *root = NULL;
@@ -149,7 +149,7 @@ static int tell_edges(struct ctl *ctl, const struct wish *wish, const char *edge
 	return wish->words.region ? tell_region(ctl, wish) : tell_edge(ctl, wish, edge);
 }
 
-/* Drains of regions and services are kept by the GTMs. `region` NULL: all regions. */
+/* The GTMs hold the drains of regions and services. A NULL `region` lists all regions. */
 static int list(struct ctl *ctl, const char *region)
 {
 	int status = tell_edges(ctl, &(struct wish){ .words.region = region }, NULL);

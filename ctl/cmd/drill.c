@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl drill: failover is rehearsed. The work is in drill/.
+ * drill: the subcommands of `meridianctl drill`. ctl/drill/ runs the failover drill itself.
  */
 #include "core/base/error.h"
 #include "ctl/drill/report_html.h"
@@ -12,9 +12,9 @@
 #define USUAL_FOLDER "state/drills"
 
 struct given {
-	const char *word; /* behind the verb; NULL: none */
+	const char *word; /* the argument of the subcommand, or NULL */
 	const char *folder, *reason;
-	const char *url, *ca, *target; /* replace the file's; NULL: not given */
+	const char *url, *ca, *target; /* if set, these override the drill file */
 	bool as_html;
 };
 
@@ -55,7 +55,7 @@ static int run_and_report(struct ctl *ctl, const struct drill *drill, const stru
 	return status;
 }
 
-/* `folder` NULL: a dry run. */
+/* A NULL `dir` makes this a dry run. */
 static int rehearse(struct ctl *ctl, struct conf *conf, struct drill *drill, const char *target,
 		    const char *folder)
 {
@@ -126,7 +126,7 @@ static int order(struct ctl *ctl, const char *what, const char *reason, const ch
 			  "%s", done);
 }
 
-/* Who names a drill in a hurry is not sent away: there is only one. */
+/* A drill name is accepted and ignored, because only one drill runs at a time. */
 static int do_abort(struct ctl *ctl, const struct given *given)
 {
 	return order(ctl, "abort", given->reason,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl events: the timelines of several members as one. Each is asked for what is later than
- * the last event that it has told, so one that was away for a while is caught up with.
+ * events: `meridianctl events` merges the timelines of several members. Each query starts after the
+ * member's last reported event, so a member that was unreachable for a while catches up.
  */
 #include "core/conf/conf.h"
 #include "ctl/lib/table.h"
@@ -12,12 +12,12 @@ enum { MAX_MEMBERS = 100, US_PER_MS = 1000, US_PER_S = 1000000 };
 struct reading {
 	bool of_all;
 	int64_t since_us;
-	json_t *last_us; /* by whom we ask; "": the member that the operator means */
-	json_t *silent;  /* those of whom we have said that they do not answer */
-	json_t *news;    /* of this round */
+	json_t *last_us; /* newest event time by member; "": the connected or --at member */
+	json_t *silent;  /* members already reported as unreachable */
+	json_t *news;    /* the events of this round */
 };
 
-/* ---- asking ---- */
+/* ---- fetching ---- */
 
 static void path_for(const struct reading *reading, const char *at, struct buf *path)
 {
@@ -27,7 +27,7 @@ static void path_for(const struct reading *reading, const char *at, struct buf *
 	buf_printf(path, "/events?after=%lld", MAX(last_us, (long long)reading->since_us));
 }
 
-/* All see members come and go: one is enough to tell of it. */
+/* All members log membership changes, so only those of the first member are kept. */
 static void take(struct reading *reading, const char *at, const json_t *answer)
 {
 	json_t *event;
@@ -41,7 +41,7 @@ static void take(struct reading *reading, const char *at, const json_t *answer)
 	}
 }
 
-/* `first`: who has been asked already, and may turn out to be the same. */
+/* `first` names the member that was already queried. `at` may resolve to the same one. */
 static void ask_other(struct ctl *ctl, struct reading *reading, const char *at, const char *first)
 {
 	CLEANUP(buf_fini) struct buf path;
@@ -81,7 +81,7 @@ static int ask_all(struct ctl *ctl, struct reading *reading, const char *first)
 	return status;
 }
 
-/* ---- telling ---- */
+/* ---- printing ---- */
 
 /* The fields of log events are a stable interface. Some are shown under the standard term. */
 static const char *field_label(const char *key)
@@ -130,7 +130,7 @@ static void print_event(struct ctl *ctl, const json_t *event)
 		   string_at(event, "event"));
 	json_object_foreach(json_object_get(event, "fields"), key, value)
 	{
-		if (strcmp(key, "hash") != 0) /* of the audit log's chain */
+		if (strcmp(key, "hash") != 0) /* the audit log's hash chain */
 			print_field(&line, field_label(key), value);
 	}
 	if (number_at(event, "times"))

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl explain: the steps by which a GTM chose, as it tells them.
+ * explain: `meridianctl explain` prints the steps of a GTM's steering decision for one client.
  */
 #include "core/base/addr.h"
 #include "core/base/error.h"

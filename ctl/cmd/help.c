@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl help, manual: what the commands say of themselves, for a terminal and for man(1).
+ * help: `meridianctl help` and `manual` print the commands' descriptions as text or as a man page.
  */
 #include "ctl/lib/suggest.h"
 
@@ -24,14 +24,14 @@ static const struct command_form exits[] = {
 	{ NULL, NULL },
 };
 
-/* What stands before a form, and before each line of its help. */
+/* The prefixes of a usage line and of each line of its help. */
 struct style {
 	const char *form, *line;
 };
 static const struct style terminal = { "  ", "      " }, roff = { ".TP\n.B ", "\\&" },
 			  roff_option = { ".TP\n.I ", "\\&" };
 
-/* To roff a bare '-' is a hyphen, which no shell takes for an option. */
+/* roff prints a bare '-' as a hyphen, which does not work when pasted into a shell. */
 static void print_line(struct buf *out, const struct style *style, struct span line)
 {
 	for (size_t i = 0; i < line.len; i++) {

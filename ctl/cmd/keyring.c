@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl keyring: the cluster's secrets are replaced while it runs: install a new one, use it
- * when all have it, remove the old one.
+ * keyring: `meridianctl keyring` rotates gossip secrets in a live cluster: install, use, remove.
  */
 #include <stdio.h>
 
@@ -10,7 +9,6 @@
 #include "ctl/lib/command.h"
 #include "ctl/lib/table.h"
 
-/* "eu-west-2 (dead), …" */
 static void add_missing(struct grid *table, const json_t *without)
 {
 	const json_t *member;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl override: what a region is to get, whatever the signs say. The GTM checks the words.
+ * override: `meridianctl override` forces a region up or down. The GTM validates the arguments.
  */
 #include "ctl/cmd/override.h"
 
@@ -158,7 +158,7 @@ int override_give(struct ctl *ctl, const struct override *override)
 	char done[256] = "";
 
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
-	if (override->service && !override->service[0]) /* which would mean all */
+	if (override->service && !override->service[0]) /* "" would select all services */
 		return command_usage(ctl);
 	buf_add_str(&path, "/override");
 	path_add(&path, "region", override->region);

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * override: an order for the GTMs, which `drain` gives too.
+ * override: sends and prints the GTMs' steering overrides. `drain` uses them too.
  */
 #pragma once
 
 #include "ctl/lib/command.h"
 
-/* As the operator has written it; NULL: he has not. */
+/* The arguments as typed. NULL: not given. */
 struct override {
 	const char *region, *kind, *service, *share, *lasts, *ramp, *reason;
 };
@@ -16,5 +16,5 @@ const char *override_state(const json_t *override);
 /* Appends a sentence about such an item, as printable ASCII without a line end. */
 void override_describe(struct buf *out, const json_t *override);
 
-/* And shows all that are in force. Returns enum command_exit. */
+/* Sends the override to a GTM, and prints all active ones. Returns enum command_exit. */
 int override_give(struct ctl *ctl, const struct override *override);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * overview: see the header.
+ * overview: the tables of regions, traffic and steering.
  */
 #include "ctl/cmd/overview.h"
 
@@ -9,7 +9,7 @@
 
 typedef void (*rows_fn)(struct grid *table, const char *name, const json_t *item);
 
-/* Rows for each of what an object has by name. */
+/* Prints a table, calling `rows` for each key of the object `items`. */
 static int print_named(struct buf *out, const char *const *headings, size_t n_headings,
 		       json_t *items, rows_fn rows)
 {
@@ -84,7 +84,7 @@ int glance_regions(struct buf *out, const json_t *overview)
 	return print_named(out, headings, ARRAY_LEN(headings), rows, region_row);
 }
 
-/* What was not measured is not zero. */
+/* A missing measurement is shown as "-", not as zero. */
 static void measure_cell(struct grid *table, const json_t *number, double factor, const char *unit)
 {
 	if (json_is_number(number))

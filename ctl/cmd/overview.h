@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * overview: a member's /overview as tables, for status and top. Errors of all: -ENOMEM.
+ * overview: prints a member's /overview as tables, for status and top. Errors: -ENOMEM.
  */
 #pragma once
 
@@ -8,9 +8,9 @@
 #include "ctl/lib/table.h"
 
 int glance_regions(struct buf *out, const json_t *overview); /* state and utilization */
-int glance_traffic(struct buf *out, const json_t *overview); /* how its requests fare */
-/* Which regions answer whose clients, behind an empty line; nothing, without a GTM. */
+int glance_traffic(struct buf *out, const json_t *overview); /* cache hits, errors, latency */
+/* Prints an empty line, then the regions that each region's clients get. Needs data from a GTM. */
 int glance_answers(struct buf *out, const json_t *overview);
 
-/* "37%", or "-" where there is no capacity to compare with. */
+/* Adds "37%", or "-" if the capacity is unknown. */
 void load_cell(struct grid *table, long long load, long long capacity);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl pool: the servers of an edge's pools: who they are, and changes by hand.
+ * pool: `meridianctl pool` lists the origins of an edge's pools, and changes them at run time.
  */
 #include "core/base/error.h"
 #include "ctl/lib/suggest.h"
@@ -11,7 +11,6 @@ struct wish {
 	bool backup;
 };
 
-/* What is asked of a server, and what is said when it is done. */
 static const struct verb {
 	const char *name, *method, *query, *done;
 } verbs[] = {

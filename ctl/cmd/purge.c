@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl purge: the cluster's edges forget what they have stored, or take it for stale. One
- * edge tells all others; it is asked who has done it until all have, or patience ends.
+ * purge: `meridianctl purge` removes cached responses on all edges, or marks them stale. One edge
+ * broadcasts the purge. --wait polls that edge until all have confirmed or the timeout expires.
  */
 #include "ctl/lib/command.h"
 
@@ -17,7 +17,6 @@ struct wish {
 	bool all, soft, here, wait;
 };
 
-/* How many of them were said. */
 static unsigned n_said(const struct wish *wish)
 {
 	return (wish->url != NULL) + (wish->prefix != NULL) + (wish->tag != NULL) + wish->all;
@@ -36,7 +35,6 @@ static void path_compose(const struct wish *wish, struct buf *path)
 	path_add(path, "here", wish->here ? "1" : NULL);
 }
 
-/* What has come of it. */
 static const char *outcome(const struct wish *wish, const json_t *answer)
 {
 	if (json_is_true(json_object_get(answer, "known")))
@@ -46,7 +44,7 @@ static const char *outcome(const struct wish *wish, const json_t *answer)
 	return wish->soft ? "marked stale" : "purged";
 }
 
-/* A row of the answer is one edge, or a `count` of them that have no names here. */
+/* A row of the response is one edge, or `count` edges whose names the member does not know. */
 static size_t n_edges_in(const json_t *row)
 {
 	const json_t *count = json_object_get(row, "count");
@@ -98,7 +96,7 @@ static void print_laggards(struct buf *out, const json_t *answer)
 	}
 }
 
-/* Asks until all have confirmed, or patience ends; the answer is kept up to date. */
+/* Polls until all edges have confirmed or the timeout expires. Updates `answer` in place. */
 static int wait_all(struct ctl *ctl, json_t *answer)
 {
 	const struct timespec pause = { .tv_nsec = LOOK_MS * NS_PER_MS };

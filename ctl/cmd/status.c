@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl status: whether anything is wrong, then a table of regions. With --all, also the
- * tables of members, services and steering.
+ * status: `meridianctl status` prints problems and regions; --all adds members, services, steering.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -25,8 +24,7 @@ static const char *role_text(const json_t *member)
 	return edge ? "edge" : gtm ? "gtm" : "";
 }
 
-/* The last word of one who has gone counts no more. "~": not its own, but its share of its
- * region's. */
+/* A departed member's last report is not shown. "~" marks an estimate from the region's total. */
 static void count_cell(struct grid *table, const json_t *member, long long n)
 {
 	if (is_alive(member))
@@ -74,7 +72,7 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 
 typedef void (*row_fn)(struct grid *table, const json_t *owner, const json_t *item);
 
-/* A row for each item of the list that each of `owners` has at `key`. */
+/* Prints a row for each item of the list at `key` in each of `owners`. */
 static int print_items(struct buf *out, const char *const *headings, size_t n_headings,
 		       const json_t *owners, const char *key, row_fn row)
 {
@@ -104,7 +102,7 @@ static void service_row(struct grid *table, const json_t *member, const json_t *
 		grid_cell(table, "%lld/%lld", number_at(service, "origins_up"),
 			  number_at(service, "origins"));
 		grid_cell(table, "%lld%%", number_at(service, "share_pct"));
-	} else { /* gone, or known in its region alone */
+	} else { /* the edge is offline, or only its own region has these details */
 		grid_cell(table, "-");
 		grid_cell(table, "-");
 	}
@@ -135,7 +133,6 @@ static void steering_row(struct grid *table, const json_t *name, const json_t *s
 	grid_cell(table, "%s", strcmp(why, "up") == 0 ? "" : why);
 }
 
-/* Of a GTM. */
 static int print_steering(struct buf *out, const json_t *names)
 {
 	static const char *const headings[] = { "NAME",
@@ -150,7 +147,7 @@ static int print_steering(struct buf *out, const json_t *names)
 	return print_items(out, headings, ARRAY_LEN(headings), names, "regions", steering_row);
 }
 
-/* Of an edge that has a part in it. */
+/* `requests` is NULL unless the member is an edge that takes part in rescue. */
 static void print_rescue(struct buf *out, const json_t *requests)
 {
 	if (requests)
@@ -165,7 +162,7 @@ static void print_rescue(struct buf *out, const json_t *requests)
 			   number_at(requests, "declined"));
 }
 
-/* By region and name, as people look for them; the view has them by id. */
+/* Sorts by region and name for the reader. The view is sorted by ID. */
 static int compare_members(const void *a, const void *b)
 {
 	const json_t *const *x = a, *const *y = b;

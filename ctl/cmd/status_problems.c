@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * status_problems: the widest impact comes first: the cluster, then regions, members, and the
- * origins and certificates of the edge that answered.
+ * status_problems: orders problems by impact: cluster, regions, members, origins, certificates.
  */
 #include "ctl/cmd/status_problems.h"
 
@@ -152,7 +151,7 @@ static void add_regions(struct problems *problems, const json_t *overview)
 
 /* ---- members ---- */
 
-/* NULL: nothing is wrong with the member itself. One that has left was stopped on purpose. */
+/* Returns NULL if the member itself is healthy, or has left, which is deliberate. */
 static const char *member_problem(const json_t *member)
 {
 	if (has_text(member, "state", "left"))

@@ -6,9 +6,9 @@
 
 #include "core/base/json.h"
 
-/* A line that says whether anything is wrong, then the problems. `overview` NULL: the request for
- * it failed. Unless `lists_all`, only the first few problems of each kind are listed. Failed
- * reloads are found in `status.metrics` (the text of /metrics) and `status.timeline` (/events). */
+/* Prints a summary line, then the problems. `overview` is NULL if its request failed. Unless
+ * `lists_all`, only the first few problems of each kind are listed. Failed reloads are found in
+ * `status.metrics` (the text of /metrics) and `status.timeline` (/events). */
 void problems_print(struct buf *out, const json_t *status, const json_t *overview, bool lists_all);
 /* Only the lines on overrides, drills, incidents and warnings. */
 void problems_print_notices(struct buf *out, const json_t *overview);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * meridianctl top: how requests fare in each region, live.
+ * top: `meridianctl top` shows live traffic, errors and latency for each region.
  */
 #include "core/base/error.h"
 #include "ctl/cmd/overview.h"

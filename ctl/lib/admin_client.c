@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_client: see the header.
+ * admin_client: builds admin API requests, and turns failures into error messages.
  */
 #include "ctl/lib/admin_client.h"
 
@@ -32,7 +32,7 @@ void path_add(struct buf *path, const char *key, const char *value)
 	buf_add_percent(path, span_str(value));
 }
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
 static void fault(struct ask_answer *answer, int r, const char *who, const char *text)
 {
@@ -40,7 +40,7 @@ static void fault(struct ask_answer *answer, int r, const char *who, const char 
 	snprintf(answer->error, ASK_ERROR_MAX, "%s: %s", who, text);
 }
 
-/* Our admin pages say what is wrong as {"error": …}. */
+/* Admin handlers report a failure as {"error": …}. */
 static void refused(struct ask_answer *answer, const char *admin)
 {
 	const char *error = json_string_value(json_object_get(answer->json, "error"));
@@ -60,7 +60,7 @@ static const char *unix_socket_of(const struct ask_door *door)
 									   : NULL;
 }
 
-/* libcurl says only "Couldn't connect to server", whatever is wrong with a unix socket. */
+/* libcurl reports every unix socket failure as "Couldn't connect to server". */
 static void unreachable(struct ask_answer *answer, const struct ask_door *door,
 			const struct fetch_response *response)
 {
@@ -133,7 +133,7 @@ static void url_compose(const struct ask_door *door, const struct ask *ask, stru
 	path_add(url, "at", door->at && !is_named ? door->at : ask->at);
 }
 
-/* The token crosses no network in the clear. */
+/* The token must never cross a network unencrypted. */
 static bool is_private(const struct ask_door *door)
 {
 	struct span admin = span_str(ask_address(door));
@@ -156,7 +156,7 @@ static int token_compose(const struct ask_door *door, struct buf *field)
 	return err_pass(r);
 }
 
-/* For the audit log: the socket sees root, whoever has become him. */
+/* Names the user for the audit log. Under sudo, the socket's peer credentials show only root. */
 static const char *from_compose(char field[MAX_FIELD_BYTES])
 {
 	const char *user = getenv("SUDO_USER");
@@ -214,7 +214,7 @@ void ask_cancel(struct asking *asking)
 	free(asking);
 }
 
-/* ---- a loop for the time of one ---- */
+/* ---- blocking requests, each on a temporary loop ---- */
 
 struct waiting {
 	struct loop *loop;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * command: finds the command, reads options. Options are few and long, so a dozen lines do; and
- * a misspelt one is said in our own words.
+ * command: parses options without getopt, because they are few, all long, and get typo suggestions.
  */
 #include "ctl/lib/command.h"
 
@@ -25,7 +24,7 @@ const struct command *const commands[] = {
 };
 const struct command_option command_no_options[] = { { .name = NULL } };
 
-/* ---- what is said ---- */
+/* ---- output ---- */
 
 int command_fail(struct ctl *ctl, int status, const char *fmt, ...)
 {
@@ -102,7 +101,7 @@ static const struct command_option *find(const struct command_option *options, s
 	return NULL;
 }
 
-/* Others stay, as does all behind a "--". */
+/* Unknown options stay in argv, as does everything after "--". */
 static int take_options(struct ctl *ctl, const struct command_option *options, int *argc,
 			char **argv)
 {
@@ -143,7 +142,7 @@ int command_options(struct ctl *ctl, const struct command_option *options, int *
 		if (strncmp(argv[i], "--", 2) == 0 && argv[i][2])
 			return suggest_option(ctl, argv[i], options);
 	}
-	if (ctl->words) /* argv ends where they do */
+	if (ctl->words) /* `words` points into argv */
 		ctl->n_words = (size_t)(argv + *argc - ctl->words);
 	return COMMAND_OK;
 }
@@ -159,7 +158,7 @@ static int door_complete(struct ctl *ctl)
 {
 	struct ask_door *door = &ctl->door;
 
-	if (door->at && !door->at[0]) /* a script's empty variable must not mean another member */
+	if (door->at && !door->at[0]) /* an empty shell variable must not select another member */
 		return command_fail(ctl, COMMAND_USAGE, "--at needs a value");
 #define X(field, option, value, variable, help) door->field = or_variable(door->field, variable);
 #include "ctl/lib/admin_options.def"
@@ -255,7 +254,7 @@ int command_run(struct ctl *ctl, int argc, char **argv)
 	return ctl->command->run(ctl, argc - 1, argv + 1);
 }
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
 int command_ask(struct ctl *ctl, const struct ask *ask, json_t **ret_json)
 {

@@ -23,7 +23,7 @@ static int start(const char *program, const char *path, int err_fd, pid_t *ret_p
 		program = beside;
 	const union {
 		const char *given[5];
-		char *taken[5]; /* and not written to */
+		char *taken[5]; /* posix_spawnp() does not write to it */
 	} words = { { program, "--check", "--", path, NULL } };
 	posix_spawn_file_actions_init(&actions);
 	int r = -posix_spawn_file_actions_adddup2(&actions, err_fd, STDERR_FILENO);

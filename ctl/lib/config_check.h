@@ -6,6 +6,6 @@
 
 #include "core/base/buf.h"
 
-/* Runs `program --check path`: the one beside ours, else by PATH. Returns its exit status, with
- * what it has printed in `said`. Errors: -ENOENT, others of starting a process. */
+/* Runs `program --check path`, from meridianctl's directory or else from PATH. Returns its exit
+ * status, and appends its standard error to `output`. Errors: -ENOENT and other spawn errors. */
 int config_check(const char *program, const char *path, struct buf *said);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * local_admin: chooses the admin endpoint on this host when the operator has named none. The
- * candidates are the sockets of the packaged daemons, then the default port.
+ * local_admin: without --admin, selects a packaged daemon's unix socket, or else the default port.
  */
 #pragma once
 
@@ -23,8 +22,8 @@ struct local_admin {
 	char note[256];      /* for error messages: why no socket is used; "": one is */
 };
 
-/* In the syntax of --admin. Only the first call probes the candidates. */
+/* Returns the address in the syntax of --admin. Only the first call probes the candidates. */
 const char *local_admin_address(struct local_admin *local);
 
-/* Why connecting to a unix socket failed with this errno. */
+/* Describes the errno of a failed connect() to a unix socket. */
 const char *local_admin_cause(int error);

@@ -8,7 +8,7 @@
 
 /* Reports "unknown NOUN 'word'", with the nearest of the keys of `known` if one is near. */
 void suggest_report(struct ctl *ctl, const char *noun, const char *word, json_t *known);
-/* The same, but silent and false if the word is known or no key is near. */
+/* Like suggest_report(), but silent and false if the word is known or no key is near. */
 bool suggest_if_near(struct ctl *ctl, const char *noun, const char *word, json_t *known);
 
 /* Both return COMMAND_USAGE. `options`: those of the command; the common ones are added. */
@@ -17,8 +17,8 @@ int suggest_option(struct ctl *ctl, const char *word, const struct command_optio
 /* Compares ctl->words with the forms of ctl->command. Silent if they match one. */
 void suggest_subcommand(struct ctl *ctl);
 
-/* After a member has refused `ask`: looks up the names in it, and reports those that are near a
- * name that the cluster has. True: a report explains the refusal. */
+/* Looks up the names in a refused request, and reports those that are near a name in the cluster.
+ * Returns true if a report explains the refusal. */
 bool suggest_names(struct ctl *ctl, const struct ask *ask, const struct ask_answer *answer);
 
 /* An object whose keys are the `field` of each item of a JSON list. Owned by the caller. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * table: keeps all cells, then knows how wide each column is.
+ * table: buffers all cells, because a column's width is known only after the last row.
  */
 #include "ctl/lib/table.h"
 

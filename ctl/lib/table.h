@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * table: rows of text in aligned columns, plain ASCII, for a terminal. Bytes that are not printable
- * ASCII are shown as '?', for what is shown may come from afar. Main thread.
+ * table: prints text in aligned columns. Bytes that are not printable ASCII become '?', because the
+ * text may come from a remote member. Main thread only.
  */
 #pragma once
 
@@ -11,18 +11,17 @@ struct grid;
 
 enum { TABLE_MAX_COLUMNS = 16, TABLE_MAX_ROWS = 65536 };
 
-/* `headings`: one a column; with a '>' before it, the column is aligned to the right (numbers).
- * Errors: -ENOMEM. */
+/* Takes one heading per column. A leading '>' aligns the column right. Errors: -ENOMEM. */
 int grid_new(const char *const *headings, size_t n_columns, struct grid **ret_table);
-void grid_free(struct grid *table); /* NULL is fine */
-/* The next cell, row by row from the left; copied. Errors stick: grid_print() tells. */
+void grid_free(struct grid *table); /* accepts NULL */
+/* Adds a cell, row by row from the left. Errors are sticky, and grid_print() returns them. */
 __attribute__((format(printf, 2, 3))) void grid_cell(struct grid *table, const char *fmt, ...);
-/* Headings and rows, two spaces between columns, none at the end of a line. Errors: -ENOMEM. */
+/* Prints headings and rows, with two spaces between columns and none trailing. Errors: -ENOMEM. */
 int grid_print(const struct grid *table, struct buf *out);
 
 enum { DURATION_TEXT_MAX = 48 };
 /* In the two largest units: "45s", "1h 30m". Returns `text`. */
 const char *duration_text(long long seconds, char text[DURATION_TEXT_MAX]);
 
-/* Appends text with what is not printable ASCII as '?'. */
+/* Appends text, replacing bytes that are not printable ASCII with '?'. */
 void text_add_plain(struct buf *out, const char *text);

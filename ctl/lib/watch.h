@@ -7,13 +7,13 @@
 #include "ctl/lib/command.h"
 
 struct watch {
-	const char *every,
-		*count; /* what --every and --count have said; NULL: a second, for ever */
-	bool redraws;   /* on a terminal, each round takes the place of the last */
+	const char *every, *count;                /* option values; NULL: 1 s, unlimited */
+	bool redraws;                             /* on a terminal, each round replaces the last */
 	int (*round)(struct ctl *ctl, void *arg); /* returns enum command_exit */
 	void *arg;
 };
 
-/* If the first round fails, that is the end. A later one may: members restart. Returns what the
- * last has. */
+/* Repeats `round` until interrupted. Only a failure of the first round is fatal, because members
+ * may restart later. Returns the last round's status. Terminal modes are never changed, so a signal
+ * needs no cleanup. */
 int watch_run(struct ctl *ctl, const struct watch *watch);
