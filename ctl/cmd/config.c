@@ -4,8 +4,12 @@
  * member validates the file, but meridianctl writes it, with the operator's privileges. A daemon
  * that could write what root reads at its next start could become root.
  */
+#include <fcntl.h>
+#include <libgen.h>
 #include <signal.h>
+#include <spawn.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 
 #include "core/admin/admin.h"
 #include "core/base/error.h"
@@ -15,7 +19,6 @@
 #include "core/conf/conf_text.h"
 #include "core/process/reload.h"
 #include "ctl/lib/command.h"
-#include "ctl/lib/config_check.h"
 
 enum { MAX_FILE_BYTES = 8 << 20 };
 
@@ -123,6 +126,51 @@ static int show(struct ctl *ctl, const struct given *given)
 
 	return given->path ? command_usage(ctl)
 			   : command_show(ctl, &(struct ask){ .path = "/config" }, &view);
+}
+
+static int start(const char *program, const char *path, int err_fd, pid_t *ret_pid)
+{
+	CLEANUP(free_drop) char *own = realpath("/proc/self/exe", NULL);
+	char beside[SMALL_FILE_PATH_MAX];
+	posix_spawn_file_actions_t actions;
+
+	if (own && small_file_path(dirname(own), program, beside) == 0 && access(beside, X_OK) == 0)
+		program = beside;
+	const union {
+		const char *given[5];
+		char *taken[5]; /* posix_spawnp() does not write to it */
+	} words = { { program, "--check", "--", path, NULL } };
+	posix_spawn_file_actions_init(&actions);
+	int r = -posix_spawn_file_actions_adddup2(&actions, err_fd, STDERR_FILENO);
+	if (r == 0)
+		r = -posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null",
+						      O_WRONLY, 0);
+	if (r == 0)
+		r = -posix_spawnp(ret_pid, program, &actions, NULL, words.taken, environ);
+	posix_spawn_file_actions_destroy(&actions);
+	return r < 0 ? err_new(r) : 0;
+}
+
+/* Runs `program --check path`, from meridianctl's directory or else from PATH. Returns its exit
+ * status, and appends its standard error to `output`. Errors: -ENOENT and other spawn errors.
+ * meridianctl thus links neither daemon, and cannot disagree with them. */
+static int config_check(const char *program, const char *path, struct buf *said)
+{
+	char piece[4096];
+	int ends[2], status;
+	pid_t pid = 0;
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return err_new(-errno);
+	int r = start(program, path, ends[1], &pid);
+	close(ends[1]);
+	for (ssize_t n; (n = read(ends[0], piece, sizeof(piece))) > 0;)
+		buf_add(said, span_of(piece, (size_t)n));
+	close(ends[0]);
+	if (r < 0)
+		return err_pass(r);
+	return waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? WEXITSTATUS(status)
+								    : EXIT_FAILURE;
 }
 
 static int check_here(struct ctl *ctl, const struct given *given)

@@ -4,8 +4,8 @@
  * member's last reported event, so a member that was unreachable for a while catches up.
  */
 #include "core/conf/conf.h"
+#include "ctl/lib/command.h"
 #include "ctl/lib/table.h"
-#include "ctl/lib/watch.h"
 
 enum { MAX_MEMBERS = 100, US_PER_MS = 1000, US_PER_S = 1000000 };
 

@@ -6,7 +6,7 @@
 #include "core/base/obj.h"
 #include "ctl/cmd/overview.h"
 #include "ctl/cmd/status_problems.h"
-#include "ctl/lib/watch.h"
+#include "ctl/lib/command.h"
 
 static bool is_alive(const json_t *member)
 {

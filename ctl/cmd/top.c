@@ -5,7 +5,7 @@
 #include "core/base/error.h"
 #include "ctl/cmd/overview.h"
 #include "ctl/cmd/status_problems.h"
-#include "ctl/lib/watch.h"
+#include "ctl/lib/command.h"
 
 static bool is_standalone(const json_t *overview)
 {

@@ -99,6 +99,18 @@ int command_show(struct ctl *ctl, const struct ask *ask, const struct command_vi
 int command_show_done(struct ctl *ctl, const struct ask *ask, const struct command_view *view,
 		      const char *done);
 
+struct watch {
+	const char *every, *count;                /* option values; NULL: 1 s, unlimited */
+	bool redraws;                             /* on a terminal, each round replaces the last */
+	int (*round)(struct ctl *ctl, void *arg); /* returns enum command_exit */
+	void *arg;
+};
+
+/* Repeats `round` until interrupted. Only a failure of the first round is fatal, because members
+ * may restart later. Returns the last round's status. Terminal modes are never changed, so a signal
+ * needs no cleanup. */
+int watch_run(struct ctl *ctl, const struct watch *watch);
+
 /* JSON accessors. A missing key gives "-", 0 or false. */
 const char *string_at(const json_t *object, const char *key);
 long long number_at(const json_t *object, const char *key);
