@@ -27,9 +27,7 @@ static int print_changes(struct buf *out, const json_t *root)
 		grid_cell(table, "%lld", number_at(change, "status"));
 		grid_cell(table, "%s %s", string_at(change, "method"), string_at(change, "target"));
 	}
-	r = grid_print(table, out);
-	grid_free(table);
-	return err_pass(r);
+	return grid_finish(table, out);
 }
 
 static int verify(struct ctl *ctl, const char *file)

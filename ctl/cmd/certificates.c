@@ -71,9 +71,7 @@ static int print_part(struct buf *out, const json_t *root, const struct part *pa
 	for (size_t i = 0; i < json_array_size(rows); i++)
 		part->add(table, json_array_get(rows, i), number_at(root, "now"));
 	buf_add_byte(out, '\n');
-	r = grid_print(table, out);
-	grid_free(table);
-	return err_pass(r);
+	return grid_finish(table, out);
 }
 
 static int print_all(struct buf *out, const json_t *root)
@@ -108,7 +106,7 @@ static bool is_well(const json_t *root)
 	for (size_t i = 0; i < json_array_size(served); i++)
 		well &= number_at(json_array_get(served, i), "expires_at") > number_at(root, "now");
 	for (size_t i = 0; i < json_array_size(acme); i++)
-		well &= strcmp(string_at(json_array_get(acme, i), "state"), "valid") == 0;
+		well &= has_text(json_array_get(acme, i), "state", "valid");
 	return well;
 }
 

@@ -15,8 +15,7 @@ static void add_zone(struct grid *table, struct buf *records, const json_t *zone
 	json_array_foreach(json_object_get(zone, "keys"), i, key)
 	{
 		grid_cell(table, "%s", string_at(zone, "name"));
-		grid_cell(table, "%lld",
-			  (long long)json_integer_value(json_object_get(key, "tag")));
+		grid_cell(table, "%lld", number_at(key, "tag"));
 		grid_cell(table, "%s", string_at(key, "algorithm"));
 		grid_cell(table, "%s", string_at(key, "signs"));
 		if (json_is_string(json_object_get(key, "next")))
@@ -56,16 +55,12 @@ static int print_zones(struct buf *out, const json_t *root)
 	if (r < 0)
 		return err_pass(r);
 	buf_init(&records, COMMAND_MAX_OUTPUT_BYTES);
-	json_array_foreach(zones, i, zone)
-	{
-		add_zone(table, &records, zone);
-	}
-	r = grid_print(table, out);
+	json_array_foreach(zones, i, zone) add_zone(table, &records, zone);
+	r = grid_finish(table, out);
 	if (records.len)
 		buf_add_str(out, "\nDS records for the parent zones:\n");
 	buf_add(out, buf_span(&records));
 	buf_fini(&records);
-	grid_free(table);
 	return err_pass(r);
 }
 

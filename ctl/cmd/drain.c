@@ -49,7 +49,7 @@ static int print_drains(struct buf *out, const json_t *root)
 		text_add_plain(out, string_at(root, "node"));
 		buf_add_str(out, ": no edge or origin drains are active\n");
 	}
-	if (json_is_true(json_object_get(root, "unsaved")))
+	if (flag_at(root, "unsaved"))
 		buf_add_str(out, "! The edge could not save this change, so a restart will undo "
 				 "it. See edge.drains in its log.\n");
 	return 0;
@@ -106,10 +106,9 @@ static int tell_region(struct ctl *ctl, const struct wish *wish)
 		const json_t *member = json_array_get(members, i);
 		const char *name = string_at(member, "name");
 
-		if (strcmp(string_at(member, "region"), wish->words.region) != 0 ||
-		    !is_edge(member))
+		if (!has_text(member, "region", wish->words.region) || !is_edge(member))
 			continue;
-		if (strcmp(string_at(member, "state"), "left") == 0) {
+		if (has_text(member, "state", "left")) {
 			command_warn(ctl,
 				     "skipped %s, which has left the cluster; repeat the command "
 				     "when it is back",

@@ -45,8 +45,7 @@ static int run_and_report(struct ctl *ctl, const struct drill *drill, const stru
 	buf_add_byte(&ctl->err, '\n');
 	command_flush(ctl);
 	r = shelf_put(folder, report);
-	status = show(ctl, report, drill_print_report,
-		      strcmp(string_at(report, "outcome"), "pass") == 0);
+	status = show(ctl, report, drill_print_report, has_text(report, "outcome", "pass"));
 	if (r < 0)
 		return command_fail(ctl, COMMAND_FAILED,
 				    "cannot save the report in %s: %s; check the free space and "

@@ -36,7 +36,7 @@ static void take(struct reading *reading, const char *at, const json_t *answer)
 	json_array_foreach(json_object_get(answer, "events"), i, event)
 	{
 		json_object_set(reading->last_us, at, json_object_get(event, "at_us"));
-		if (!at[0] || strcmp(string_at(event, "event"), "cluster.member") != 0)
+		if (!at[0] || !has_text(event, "event", "cluster.member"))
 			json_array_append(reading->news, event);
 	}
 }
@@ -51,8 +51,7 @@ static void ask_other(struct ctl *ctl, struct reading *reading, const char *at, 
 	ctl->ask(&ctl->door, &(struct ask){ .path = buf_text(&path), .at = at }, &answer);
 	if (answer.r == 0 && strcmp(string_at(answer.json, "member"), first) != 0)
 		take(reading, at, answer.json);
-	if (answer.r < 0 && !is_standalone_error(&answer) &&
-	    !json_is_true(json_object_get(reading->silent, at))) {
+	if (answer.r < 0 && !is_standalone_error(&answer) && !flag_at(reading->silent, at)) {
 		command_warn(ctl, "cannot get the events of %s: %s", at[0] == '@' ? "a GTM" : at,
 			     answer.error);
 	}
@@ -73,7 +72,7 @@ static int ask_all(struct ctl *ctl, struct reading *reading, const char *first)
 				    MAX_MEMBERS);
 	json_array_foreach(members, i, member)
 	{
-		if (strcmp(string_at(member, "state"), "alive") == 0)
+		if (has_text(member, "state", "alive"))
 			ask_other(ctl, reading, string_at(member, "name"), first);
 	}
 	if (json_is_true(json_object_get(json_object_get(root, "view"), "regional")))

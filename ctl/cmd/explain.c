@@ -64,9 +64,7 @@ static int print_explanation(struct buf *out, const json_t *root)
 		grid_cell(table, "%s", step_label(string_at(step, "step")));
 		grid_cell(table, "%s", string_at(step, "text"));
 	}
-	r = grid_print(table, out);
-	grid_free(table);
-	return err_pass(r);
+	return grid_finish(table, out);
 }
 
 static const struct command_view explanation_view = {

@@ -40,24 +40,19 @@ static int print_secrets(struct buf *out, const json_t *root)
 		return err_pass(r);
 	json_array_foreach(secrets, i, secret)
 	{
-		grid_cell(table, "%lld",
-			  (long long)json_integer_value(json_object_get(secret, "id")));
+		grid_cell(table, "%lld", number_at(secret, "id"));
 		grid_cell(table, "%s", string_at(secret, "mark"));
-		grid_cell(table, "%s",
-			  json_is_true(json_object_get(secret, "in_use")) ? "yes" : "-");
-		grid_cell(table, "%lld of %lld",
-			  (long long)json_integer_value(json_object_get(secret, "members")),
-			  (long long)json_integer_value(json_object_get(root, "members")));
+		grid_cell(table, "%s", flag_at(secret, "in_use") ? "yes" : "-");
+		grid_cell(table, "%lld of %lld", number_at(secret, "members"),
+			  number_at(root, "members"));
 		add_missing(table, json_object_get(secret, "without"));
 	}
-	r = grid_print(table, out);
-	grid_free(table);
-	return err_pass(r);
+	return grid_finish(table, out);
 }
 
 static int print_installed(struct buf *out, const json_t *root)
 {
-	long long id = json_integer_value(json_object_get(root, "id"));
+	long long id = number_at(root, "id");
 
 	buf_printf(out,
 		   "secret %lld is being distributed. When `meridianctl keyring list` shows that "
@@ -71,14 +66,14 @@ static int print_used(struct buf *out, const json_t *root)
 	buf_printf(out,
 		   "secret %lld is now in use; the other secrets are accepted until they are "
 		   "removed\n",
-		   json_integer_value(json_object_get(root, "id")));
+		   number_at(root, "id"));
 	return 0;
 }
 
 static int print_removed(struct buf *out, const json_t *root)
 {
 	buf_printf(out, "secret %lld is removed and is no longer accepted\n",
-		   json_integer_value(json_object_get(root, "id")));
+		   number_at(root, "id"));
 	return 0;
 }
 

@@ -83,9 +83,7 @@ static int print_overrides(struct buf *out, const json_t *root)
 			grid_cell(table, "-");
 		grid_cell(table, "%s", string_at(one, "reason"));
 	}
-	r = grid_print(table, out);
-	grid_free(table);
-	return err_pass(r);
+	return grid_finish(table, out);
 }
 
 static const struct command_view overrides_view = {

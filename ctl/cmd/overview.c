@@ -21,9 +21,7 @@ static int print_named(struct buf *out, const char *const *headings, size_t n_he
 	if (r < 0)
 		return err_pass(r);
 	json_object_foreach(items, name, item) rows(table, name, item);
-	r = grid_print(table, out);
-	grid_free(table);
-	return err_pass(r);
+	return grid_finish(table, out);
 }
 
 void load_cell(struct grid *table, long long load, long long capacity)

@@ -57,8 +57,8 @@ static void origin_row(struct grid *table, const char *pool, const json_t *origi
 	grid_cell(table, "%.20s", string_at(origin, "by"));
 	grid_cell(table, "%s", role_of(origin));
 	grid_cell(table, "%s", state_of(origin));
-	grid_cell(table, "%lld", (long long)json_integer_value(json_object_get(origin, "weight")));
-	grid_cell(table, "%lld", (long long)json_integer_value(json_object_get(load, "in_hand")));
+	grid_cell(table, "%lld", number_at(origin, "weight"));
+	grid_cell(table, "%lld", number_at(load, "in_hand"));
 	grid_cell(table, "%s", reason_of(origin));
 }
 
@@ -81,13 +81,9 @@ static void pool_rows(struct grid *table, const json_t *pool)
 	size_t i;
 
 	json_array_foreach(json_object_get(pool, "origins"), i, item)
-	{
 		origin_row(table, string_at(pool, "name"), item);
-	}
 	json_array_foreach(json_object_get(pool, "removed"), i, item)
-	{
 		removed_row(table, string_at(pool, "name"), item);
-	}
 }
 
 static int pools_print(struct buf *out, const json_t *pools)
@@ -101,13 +97,8 @@ static int pools_print(struct buf *out, const json_t *pools)
 
 	if (r < 0)
 		return err_pass(r);
-	json_array_foreach(pools, i, pool)
-	{
-		pool_rows(table, pool);
-	}
-	r = grid_print(table, out);
-	grid_free(table);
-	return err_pass(r);
+	json_array_foreach(pools, i, pool) pool_rows(table, pool);
+	return grid_finish(table, out);
 }
 
 static void troubles_print(struct buf *out, const json_t *pools)
@@ -140,7 +131,7 @@ static int list(struct ctl *ctl, const char *pool)
 	if (pool && !json_object_get(names, pool))
 		suggest_report(ctl, "pool", pool, names);
 	for (size_t i = json_array_size(pools); pool && i-- > 0;) {
-		if (strcmp(string_at(json_array_get(pools, i), "name"), pool) != 0)
+		if (!has_text(json_array_get(pools, i), "name", pool))
 			json_array_remove(pools, i);
 	}
 	if (ctl->as_json) {

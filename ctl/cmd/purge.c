@@ -37,9 +37,9 @@ static void path_compose(const struct wish *wish, struct buf *path)
 
 static const char *outcome(const struct wish *wish, const json_t *answer)
 {
-	if (json_is_true(json_object_get(answer, "known")))
+	if (flag_at(answer, "known"))
 		return "skipped: this purge number was already applied";
-	if (json_integer_value(json_object_get(answer, "records")) == 0)
+	if (number_at(answer, "records") == 0)
 		return "nothing to purge: no cache store can hold a matching response";
 	return wish->soft ? "marked stale" : "purged";
 }
@@ -65,7 +65,7 @@ static struct progress progress_of(const json_t *answer)
 
 	json_array_foreach(json_object_get(answer, "edges"), i, row)
 	{
-		bool confirmed = json_is_true(json_object_get(row, "confirmed"));
+		bool confirmed = flag_at(row, "confirmed");
 
 		progress.n += n_edges_in(row);
 		progress.n_confirmed += confirmed ? n_edges_in(row) : 0;
@@ -86,7 +86,7 @@ static void print_laggards(struct buf *out, const json_t *answer)
 		const char *region = json_string_value(json_object_get(edge, "region"));
 		const char *state = json_string_value(json_object_get(edge, "state"));
 
-		if (json_is_true(json_object_get(edge, "confirmed")) || !name || !region || !state)
+		if (flag_at(edge, "confirmed") || !name || !region || !state)
 			continue;
 		buf_add_str(out, before);
 		if (n_edges_in(edge) > 1)

@@ -28,8 +28,7 @@ static const char *role_text(const json_t *member)
 static void count_cell(struct grid *table, const json_t *member, long long n)
 {
 	if (is_alive(member))
-		grid_cell(table, "%s%lld",
-			  json_is_true(json_object_get(member, "load_is_share")) ? "~" : "", n);
+		grid_cell(table, "%s%lld", flag_at(member, "load_is_share") ? "~" : "", n);
 	else
 		grid_cell(table, "-");
 }
@@ -48,16 +47,15 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 		return err_pass(r);
 	json_array_foreach(members, i, member)
 	{
-		bool ours = strcmp(string_at(member, "id"), self) == 0;
+		bool ours = has_text(member, "id", self);
 
 		grid_cell(table, "%.40s%s", string_at(member, "name"), ours ? " *" : "");
 		grid_cell(table, "%.24s", string_at(member, "region"));
 		grid_cell(table, "%s", role_text(member));
 		grid_cell(table, "%s%s%s%s", string_at(member, "state"),
-			  json_is_true(json_object_get(member, "stale")) ? ", stale" : "",
+			  flag_at(member, "stale") ? ", stale" : "",
 			  flag_at(member, "draining") ? ", draining" : "",
-			  json_is_true(json_object_get(member, "remembered")) ? ", unconfirmed"
-									      : "");
+			  flag_at(member, "remembered") ? ", unconfirmed" : "");
 		grid_cell(table, "%s", string_at(member, "gossip"));
 		count_cell(table, member, number_at(member, "load_rps"));
 		load_cell(table, number_at(member, "load_rps"),
@@ -65,9 +63,7 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 		count_cell(table, member, number_at(member, "open_connections"));
 		grid_cell(table, "%.16s", string_at(member, "version"));
 	}
-	r = grid_print(table, out);
-	grid_free(table);
-	return r < 0 ? err_pass(r) : 0;
+	return grid_finish(table, out);
 }
 
 typedef void (*row_fn)(struct grid *table, const json_t *owner, const json_t *item);
@@ -84,12 +80,8 @@ static int print_items(struct buf *out, const char *const *headings, size_t n_he
 	if (r < 0)
 		return err_pass(r);
 	json_array_foreach(owners, i, owner)
-	{
 		json_array_foreach(json_object_get(owner, key), k, item) row(table, owner, item);
-	}
-	r = grid_print(table, out);
-	grid_free(table);
-	return r < 0 ? err_pass(r) : 0;
+	return grid_finish(table, out);
 }
 
 static void service_row(struct grid *table, const json_t *member, const json_t *service)
@@ -119,14 +111,14 @@ static int print_services(struct buf *out, const json_t *members)
 
 static void steering_row(struct grid *table, const json_t *name, const json_t *site)
 {
-	bool is_up = json_is_true(json_object_get(site, "up"));
+	bool is_up = flag_at(site, "up");
 	const char *why = string_at(
 		site, json_is_string(json_object_get(site, "why_fewer")) ? "why_fewer" : "why");
 
 	grid_cell(table, "%s", string_at(name, "name"));
 	grid_cell(table, "%.24s", string_at(site, "region"));
 	grid_cell(table, "%s%s", is_up ? "up" : "down",
-		  json_is_true(json_object_get(name, "fail_open")) ? ", fail open" : "");
+		  flag_at(name, "fail_open") ? ", fail open" : "");
 	load_cell(table, number_at(site, "full_pct"), json_object_get(site, "full_pct") ? 100 : 0);
 	grid_cell(table, "%lld%%", number_at(site, "admits_own_pct"));
 	grid_cell(table, "%lld%%", number_at(site, "admits_guests_pct"));

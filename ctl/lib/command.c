@@ -36,9 +36,7 @@ int command_fail(struct ctl *ctl, int status, const char *fmt, ...)
 	va_start(args, fmt);
 	(void)vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	buf_add_str(&ctl->err, "meridianctl: ");
-	buf_add_str(&ctl->err, text);
-	buf_add_byte(&ctl->err, '\n');
+	buf_printf(&ctl->err, "meridianctl: %s\n", text);
 	return status;
 }
 

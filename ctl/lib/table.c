@@ -134,11 +134,18 @@ int grid_print(const struct grid *table, struct buf *out)
 		if (table->right[column])
 			pad(out, space);
 		text_add_plain(out, table->cells[i]);
-		if (last) {
+		if (last)
 			buf_add_byte(out, '\n');
-			continue;
-		}
-		pad(out, (table->right[column] ? 0 : space) + 2);
+		else
+			pad(out, (table->right[column] ? 0 : space) + 2);
 	}
 	return out->failed ? err_new(-ENOMEM) : 0;
+}
+
+int grid_finish(struct grid *table, struct buf *out)
+{
+	int r = grid_print(table, out);
+
+	grid_free(table);
+	return err_pass(r);
 }

@@ -18,6 +18,7 @@ void grid_free(struct grid *table); /* accepts NULL */
 __attribute__((format(printf, 2, 3))) void grid_cell(struct grid *table, const char *fmt, ...);
 /* Prints headings and rows, with two spaces between columns and none trailing. Errors: -ENOMEM. */
 int grid_print(const struct grid *table, struct buf *out);
+int grid_finish(struct grid *table, struct buf *out); /* grid_print(), then grid_free() */
 
 enum { DURATION_TEXT_MAX = 48 };
 /* In the two largest units: "45s", "1h 30m". Returns `text`. */
