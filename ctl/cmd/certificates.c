@@ -88,10 +88,8 @@ static int print_all(struct buf *out, const json_t *root)
 		const json_t *row = json_array_get(acme, i);
 		if (!json_is_string(json_object_get(row, "problem")))
 			continue;
-		buf_add_byte(out, '\n');
-		text_add_plain(out, string_at(row, "name"));
-		buf_add_str(out, ": ");
-		text_add_plain(out, string_at(row, "problem"));
+		text_add_after(out, "\n", string_at(row, "name"));
+		text_add_after(out, ": ", string_at(row, "problem"));
 		buf_add_byte(out, '\n');
 	}
 	return err_pass(r);

@@ -32,8 +32,6 @@ static bool is_for_gtm(const struct given *given)
 	return conf_text_has_key(buf_span(&given->text), "dns");
 }
 
-/* ---- the member's validation result ---- */
-
 static void print_change(struct buf *out, const json_t *change)
 {
 	json_t *from = json_object_get(change, "from"), *to = json_object_get(change, "to");
@@ -106,8 +104,6 @@ static int attempt(struct ctl *ctl, struct ask ask, const struct given *given, b
 		return COMMAND_CONFIG;
 	return answer.r < 0 ? command_refused(ctl, &ask, &answer) : COMMAND_OK;
 }
-
-/* ---- show, check, diff ---- */
 
 static int print_config(struct buf *out, const json_t *root)
 {
@@ -211,8 +207,6 @@ static int diff(struct ctl *ctl, const struct given *given)
 
 	return status == COMMAND_OK && differs ? COMMAND_NO : status;
 }
-
-/* ---- apply ---- */
 
 static int reload_by(struct ctl *ctl, const char *page, const struct given *given)
 {
@@ -330,8 +324,6 @@ static int apply(struct ctl *ctl, const struct given *given)
 		buf_add_str(&ctl->out, "applied\n");
 	return status;
 }
-
-/* ---- the command ---- */
 
 typedef int (*verb_fn)(struct ctl *ctl, const struct given *given);
 

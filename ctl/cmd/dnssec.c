@@ -27,8 +27,7 @@ static void add_zone(struct grid *table, struct buf *records, const json_t *zone
 		if (!json_is_string(json_object_get(key, "ds")))
 			continue;
 		text_add_plain(records, string_at(zone, "name"));
-		buf_add_str(records, " IN DS ");
-		text_add_plain(records, string_at(key, "ds"));
+		text_add_after(records, " IN DS ", string_at(key, "ds"));
 		buf_add_byte(records, '\n');
 	}
 	const json_t *awaited = json_object_get(zone, "awaits_ds_of");

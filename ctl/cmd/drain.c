@@ -26,14 +26,10 @@ static void print_drain(struct buf *out, const char *edge, const json_t *drain)
 	text_add_plain(out, text);
 	if (json_object_get(drain, "left_s"))
 		buf_printf(out, " for another %s", duration_text(number_at(drain, "left_s"), left));
-	if (json_object_get(drain, "who")) {
-		buf_add_str(out, ", by ");
-		text_add_plain(out, string_at(drain, "who"));
-	}
-	if (json_object_get(drain, "reason")) {
-		buf_add_str(out, ": ");
-		text_add_plain(out, string_at(drain, "reason"));
-	}
+	if (json_object_get(drain, "who"))
+		text_add_after(out, ", by ", string_at(drain, "who"));
+	if (json_object_get(drain, "reason"))
+		text_add_after(out, ": ", string_at(drain, "reason"));
 	buf_add_byte(out, '\n');
 }
 
@@ -89,7 +85,7 @@ static bool is_edge(const json_t *member)
 
 	if (json_array_size(roles) != 1)
 		return json_array_size(json_object_get(member, "services")) > 0;
-	return span_eq(span_str(json_string_value(json_array_get(roles, 0))), SPAN_LIT("edge"));
+	return has_role(member, "edge");
 }
 
 /* A failure on one edge does not stop the requests to the others. */

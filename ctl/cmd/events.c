@@ -17,8 +17,6 @@ struct reading {
 	json_t *news;    /* the events of this round */
 };
 
-/* ---- fetching ---- */
-
 static void path_for(const struct reading *reading, const char *at, struct buf *path)
 {
 	long long last_us = number_at(reading->last_us, at);
@@ -79,8 +77,6 @@ static int ask_all(struct ctl *ctl, struct reading *reading, const char *first)
 		ask_other(ctl, reading, "@gtm", first);
 	return status;
 }
-
-/* ---- printing ---- */
 
 /* The fields of log events are a stable interface. Some are shown under the standard term. */
 static const char *field_label(const char *key)

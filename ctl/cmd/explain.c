@@ -19,13 +19,12 @@ static void print_answer(struct buf *out, const json_t *answer)
 		buf_add_str(out, "Answer:  SERVFAIL\n");
 		return;
 	}
-	buf_add_str(out, "Region:  ");
-	text_add_plain(out, region ? region : "none (fallback addresses)");
+	text_add_after(out, "Region:  ", region ? region : "none (fallback addresses)");
 	buf_add_str(out, "\nAnswer: ");
 	json_array_foreach(addresses, i, address)
 	{
-		buf_add_byte(out, ' ');
-		text_add_plain(out, json_string_value(address) ? json_string_value(address) : "-");
+		text_add_after(out, " ",
+			       json_string_value(address) ? json_string_value(address) : "-");
 	}
 	buf_printf(out, " (TTL %lld s, ECS scope /%lld)\n", number_at(answer, "ttl_s"),
 		   number_at(answer, "scope"));
@@ -51,10 +50,8 @@ static int print_explanation(struct buf *out, const json_t *root)
 	int r = grid_new(headings, ARRAY_LEN(headings), &table);
 	if (r < 0)
 		return err_pass(r);
-	buf_add_str(out, "Name:    ");
-	text_add_plain(out, string_at(root, "name"));
-	buf_add_str(out, "\nClient:  ");
-	text_add_plain(out, string_at(root, "client"));
+	text_add_after(out, "Name:    ", string_at(root, "name"));
+	text_add_after(out, "\nClient:  ", string_at(root, "client"));
 	buf_add_byte(out, '\n');
 	if (json_is_object(json_object_get(root, "answer")))
 		print_answer(out, json_object_get(root, "answer"));

@@ -29,12 +29,9 @@ void override_describe(struct buf *out, const json_t *override)
 	long long kept_pct = number_at(override, "keeps_pct");
 	char left[DURATION_TEXT_MAX];
 
-	if (service) {
-		buf_add_str(out, "Service ");
-		text_add_plain(out, service);
-	}
-	buf_add_str(out, service ? " in region " : "Region ");
-	text_add_plain(out, string_at(override, "region"));
+	if (service)
+		text_add_after(out, "Service ", service);
+	text_add_after(out, service ? " in region " : "Region ", string_at(override, "region"));
 	buf_printf(out, " is %s%s: it keeps %lld%% of its clients", override_state(override),
 		   has_text(override, "kind", "clear") ? " from a drain or override" : "",
 		   kept_pct);

@@ -20,9 +20,6 @@ static const struct verb {
 	{ "remove", "DELETE", "", "was removed" },
 };
 
-/* ---- list --------------------------------------------------------------------------------------
- */
-
 static const char *state_of(const json_t *origin)
 {
 	if (flag_at(origin, "draining"))
@@ -112,10 +109,9 @@ static void troubles_print(struct buf *out, const json_t *pools)
 			json_object_get(json_object_get(pool, "discover"), "trouble"));
 		if (!trouble || !trouble[0])
 			continue;
-		buf_add_str(out, "\n");
-		text_add_plain(out, string_at(pool, "name"));
-		buf_add_str(out, " may be out of date, because service discovery fails: ");
-		text_add_plain(out, trouble);
+		text_add_after(out, "\n", string_at(pool, "name"));
+		text_add_after(out,
+			       " may be out of date, because service discovery fails: ", trouble);
 		buf_add_byte(out, '\n');
 	}
 }
@@ -145,9 +141,6 @@ static int list(struct ctl *ctl, const char *pool)
 	troubles_print(&ctl->out, pools);
 	return COMMAND_OK;
 }
-
-/* ---- changes -----------------------------------------------------------------------------------
- */
 
 static int change(struct ctl *ctl, const struct wish *wish, const struct verb *verb, char **argv)
 {

@@ -172,8 +172,7 @@ static void print_source(struct buf *out, const json_t *root, bool shows_all)
 		 view && shows_all ? "* Reported" : "Reported", string_at(root, "node"),
 		 string_at(root, "program"), string_at(root, "version"),
 		 view ? "" : ", standalone");
-	buf_add_byte(out, '\n');
-	text_add_plain(out, text);
+	text_add_after(out, "\n", text);
 	if (!view && json_object_get(root, "pools"))
 		buf_add_str(out, " For origins, run: meridianctl pool list");
 	else if (!shows_all)

@@ -29,8 +29,7 @@ __attribute__((format(printf, 2, 3))) static void add(struct problems *problems,
 	va_start(args, fmt);
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	buf_add_str(&problems->lines, "! ");
-	text_add_plain(&problems->lines, text);
+	text_add_after(&problems->lines, "! ", text);
 	buf_add_byte(&problems->lines, '\n');
 }
 
@@ -42,8 +41,6 @@ static void end_kind(struct problems *problems, const char *kind)
 			   problems->n_of_kind - problems->max_of_kind, kind);
 	problems->n_of_kind = 0;
 }
-
-/* ---- the cluster ---- */
 
 static void add_override(struct problems *problems, const json_t *override)
 {
@@ -88,8 +85,6 @@ static void add_notices(struct problems *problems, const json_t *overview)
 	}
 	end_kind(problems, "the cluster");
 }
-
-/* ---- regions ---- */
 
 static const json_t *site_of(const json_t *service, const char *region)
 {
@@ -148,8 +143,6 @@ static void add_regions(struct problems *problems, const json_t *overview)
 	}
 	end_kind(problems, "regions");
 }
-
-/* ---- members ---- */
 
 /* Returns NULL if the member itself is healthy, or has left, which is deliberate. */
 static const char *member_problem(const json_t *member)
@@ -359,8 +352,6 @@ static void add_reloads(struct problems *problems, const json_t *status)
 		    string_at(failure, json_object_get(failure, "reason") ? "reason" : "error"));
 	end_kind(problems, "reloads");
 }
-
-/* ---- printing ---- */
 
 static void print_lines(struct buf *out, struct problems *problems)
 {

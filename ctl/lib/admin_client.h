@@ -8,11 +8,7 @@
 #include "core/net/http_client.h"
 #include "ctl/lib/local_admin.h"
 
-enum {
-	ASK_TIMEOUT_MS = 10000,
-	ASK_MAX_BYTES = 32 * 1024 * 1024,
-	ASK_ERROR_MAX = 512,
-};
+enum { ASK_TIMEOUT_MS = 10000, ASK_MAX_BYTES = 32 * 1024 * 1024, ASK_ERROR_MAX = 512 };
 
 /* The admin endpoint and its credentials. All fields except `admin` may be NULL. */
 struct ask_door {
@@ -48,8 +44,7 @@ typedef void (*ask_fn)(const struct ask_door *door, const struct ask *ask,
 void ask_admin(const struct ask_door *door, const struct ask *ask, struct ask_answer *ret_answer);
 
 /* Runs on the HTTP client's loop. Unless cancelled, `fn` runs once, in a later iteration, and
- * borrows the response. `endpoint` must live until then. Errors: -ENOMEM, -E2BIG, token file I/O.
- */
+ * borrows the response. `endpoint` must live until then. Errors: -ENOMEM, -E2BIG, file errors. */
 struct asking;
 typedef void (*ask_answer_fn)(const struct ask_answer *answer, void *arg);
 int ask_start(struct fetcher *fetcher, const struct ask_door *door, const struct ask *ask,

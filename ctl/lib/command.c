@@ -49,8 +49,7 @@ void command_warn(struct ctl *ctl, const char *fmt, ...)
 	(void)vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
 	size_t start = ctl->err.len;
-	buf_add_str(&ctl->err, "meridianctl: ");
-	text_add_plain(&ctl->err, text);
+	text_add_after(&ctl->err, "meridianctl: ", text);
 	buf_add_byte(&ctl->err, '\n');
 	if (start && memmem(ctl->err.at, start, ctl->err.at + start, ctl->err.len - start))
 		ctl->err.len = start;

@@ -106,9 +106,8 @@ struct watch {
 	void *arg;
 };
 
-/* Repeats `round` until interrupted. Only a failure of the first round is fatal, because members
- * may restart later. Returns the last round's status. Terminal modes are never changed, so a signal
- * needs no cleanup. */
+/* Repeats `round` until interrupted. Only the first round's failure is fatal: members may restart.
+ * Returns the last status. Terminal modes are not changed, so a signal needs no cleanup. */
 int watch_run(struct ctl *ctl, const struct watch *watch);
 
 /* JSON accessors. A missing key gives "-", 0 or false. */

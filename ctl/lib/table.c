@@ -28,6 +28,12 @@ void text_add_plain(struct buf *out, const char *text)
 		buf_add_byte(out, *text >= 0x20 && *text < 0x7f ? (uint8_t)*text : '?');
 }
 
+void text_add_after(struct buf *out, const char *prefix, const char *text)
+{
+	buf_add_str(out, prefix);
+	text_add_plain(out, text);
+}
+
 const char *duration_text(long long seconds, char text[DURATION_TEXT_MAX])
 {
 	static const struct {

@@ -26,3 +26,4 @@ const char *duration_text(long long seconds, char text[DURATION_TEXT_MAX]);
 
 /* Appends text, replacing bytes that are not printable ASCII with '?'. */
 void text_add_plain(struct buf *out, const char *text);
+void text_add_after(struct buf *out, const char *prefix, const char *text); /* prefix: unfiltered */
