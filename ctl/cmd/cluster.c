@@ -109,11 +109,9 @@ static size_t find_member(const json_t *status, const char *name, struct buf *id
 			  struct member_id *ret_id)
 {
 	const json_t *members = json_object_get(json_object_get(status, "view"), "members");
-	const json_t *member;
-	size_t i, n = 0;
+	size_t n = 0;
 
-	json_array_foreach(members, i, member)
-	{
+	JSON_EACH (member, members) {
 		const char *its_name = json_string_value(json_object_get(member, "name"));
 		const char *id = json_string_value(json_object_get(member, "id"));
 

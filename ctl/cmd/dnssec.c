@@ -9,11 +9,7 @@
 
 static void add_zone(struct grid *table, struct buf *records, const json_t *zone)
 {
-	const json_t *key;
-	size_t i;
-
-	json_array_foreach(json_object_get(zone, "keys"), i, key)
-	{
+	JSON_EACH (key, json_object_get(zone, "keys")) {
 		grid_cell(table, "%s", string_at(zone, "name"));
 		grid_cell(table, "%lld", number_at(key, "tag"));
 		grid_cell(table, "%s", string_at(key, "algorithm"));
@@ -43,10 +39,9 @@ static int print_zones(struct buf *out, const json_t *root)
 {
 	static const char *const headings[] = { "ZONE",  ">KEY TAG",  "ALGORITHM",
 						"SIGNS", "NEXT STEP", "SIGNED UNTIL" };
-	const json_t *zones = json_object_get(root, "signed_zones"), *zone;
+	const json_t *zones = json_object_get(root, "signed_zones");
 	struct grid *table;
 	struct buf records;
-	size_t i;
 
 	if (!json_is_array(zones))
 		return err_new(-ENOENT);
@@ -54,7 +49,8 @@ static int print_zones(struct buf *out, const json_t *root)
 	if (r < 0)
 		return err_pass(r);
 	buf_init(&records, COMMAND_MAX_OUTPUT_BYTES);
-	json_array_foreach(zones, i, zone) add_zone(table, &records, zone);
+	JSON_EACH (zone, zones)
+		add_zone(table, &records, zone);
 	r = grid_finish(table, out);
 	if (records.len)
 		buf_add_str(out, "\nDS records for the parent zones:\n");

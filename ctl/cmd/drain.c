@@ -154,15 +154,12 @@ static int list(struct ctl *ctl, const char *region)
 	ctl->door.at = NULL;
 	CLEANUP(json_drop)
 	json_t *root = command_look_up(ctl, (struct ask){ .path = "/override", .at = "@gtm" });
-	const json_t *one;
-	size_t i;
 
 	if (!root && region && status == COMMAND_OK)
 		command_warn(
 			ctl,
 			"no GTM answered, so drains of the region and its services are not listed");
-	json_array_foreach(json_object_get(root, "overrides"), i, one)
-	{
+	JSON_EACH (one, json_object_get(root, "overrides")) {
 		if (has_text(one, "kind", "up") || (region && !has_text(one, "region", region)))
 			continue;
 		override_describe(&ctl->out, one);

@@ -28,11 +28,7 @@ static void path_for(const struct reading *reading, const char *at, struct buf *
 /* All members log membership changes, so only those of the first member are kept. */
 static void take(struct reading *reading, const char *at, const json_t *answer)
 {
-	json_t *event;
-	size_t i;
-
-	json_array_foreach(json_object_get(answer, "events"), i, event)
-	{
+	JSON_EACH (event, json_object_get(answer, "events")) {
 		json_object_set(reading->last_us, at, json_object_get(event, "at_us"));
 		if (!at[0] || !has_text(event, "event", "cluster.member"))
 			json_array_append(reading->news, event);
@@ -61,15 +57,13 @@ static int ask_all(struct ctl *ctl, struct reading *reading, const char *first)
 {
 	CLEANUP(json_drop) json_t *root = NULL;
 	int status = command_ask(ctl, &(struct ask){ .path = "/status" }, &root);
-	const json_t *members = json_object_get(json_object_get(root, "view"), "members"), *member;
-	size_t i;
+	const json_t *members = json_object_get(json_object_get(root, "view"), "members");
 
 	if (json_array_size(members) > MAX_MEMBERS)
 		return command_fail(ctl, COMMAND_FAILED,
 				    "--all supports at most %d members; choose one with --at",
 				    MAX_MEMBERS);
-	json_array_foreach(members, i, member)
-	{
+	JSON_EACH (member, members) {
 		if (has_text(member, "state", "alive"))
 			ask_other(ctl, reading, string_at(member, "name"), first);
 	}

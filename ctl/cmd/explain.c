@@ -11,9 +11,8 @@
 /* Without a region, the answer is the name's fallback, or SERVFAIL if that has no address. */
 static void print_answer(struct buf *out, const json_t *answer)
 {
-	const json_t *addresses = json_object_get(answer, "addresses"), *address;
+	const json_t *addresses = json_object_get(answer, "addresses");
 	const char *region = json_string_value(json_object_get(answer, "region"));
-	size_t i;
 
 	if (!region && json_array_size(addresses) == 0) {
 		buf_add_str(out, "Answer:  SERVFAIL\n");
@@ -21,8 +20,7 @@ static void print_answer(struct buf *out, const json_t *answer)
 	}
 	text_add_after(out, "Region:  ", region ? region : "none (fallback addresses)");
 	buf_add_str(out, "\nAnswer: ");
-	json_array_foreach(addresses, i, address)
-	{
+	JSON_EACH (address, addresses) {
 		text_add_after(out, " ",
 			       json_string_value(address) ? json_string_value(address) : "-");
 	}
@@ -42,8 +40,6 @@ static int print_explanation(struct buf *out, const json_t *root)
 {
 	static const char *const headings[] = { "STEP", "DETAIL" };
 	struct grid *table;
-	const json_t *step;
-	size_t i;
 
 	if (!json_is_array(json_object_get(root, "steps")))
 		return err_new(-ENOENT);
@@ -56,8 +52,7 @@ static int print_explanation(struct buf *out, const json_t *root)
 	if (json_is_object(json_object_get(root, "answer")))
 		print_answer(out, json_object_get(root, "answer"));
 	buf_add_byte(out, '\n');
-	json_array_foreach(json_object_get(root, "steps"), i, step)
-	{
+	JSON_EACH (step, json_object_get(root, "steps")) {
 		grid_cell(table, "%s", step_label(string_at(step, "step")));
 		grid_cell(table, "%s", string_at(step, "text"));
 	}

@@ -29,17 +29,15 @@ static int print_secrets(struct buf *out, const json_t *root)
 {
 	static const char *const headings[] = { ">SECRET", "FINGERPRINT", "IN USE", ">LIVE MEMBERS",
 						"MISSING ON" };
-	const json_t *secrets = json_object_get(root, "secrets"), *secret;
+	const json_t *secrets = json_object_get(root, "secrets");
 	struct grid *table;
-	size_t i;
 
 	if (!json_is_array(secrets))
 		return err_new(-ENOENT);
 	int r = grid_new(headings, ARRAY_LEN(headings), &table);
 	if (r < 0)
 		return err_pass(r);
-	json_array_foreach(secrets, i, secret)
-	{
+	JSON_EACH (secret, secrets) {
 		grid_cell(table, "%lld", number_at(secret, "id"));
 		grid_cell(table, "%s", string_at(secret, "mark"));
 		grid_cell(table, "%s", flag_at(secret, "in_use") ? "yes" : "-");

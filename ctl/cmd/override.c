@@ -50,10 +50,9 @@ static int print_overrides(struct buf *out, const json_t *root)
 	static const char *const headings[] = { "REGION",        "SERVICE",     "OVERRIDE",
 						">CLIENTS KEPT", ">AFTER RAMP", ">ENDS IN",
 						"REASON" };
-	const json_t *overrides = json_object_get(root, "overrides"), *one;
+	const json_t *overrides = json_object_get(root, "overrides");
 	char left[DURATION_TEXT_MAX];
 	struct grid *table;
-	size_t i;
 
 	if (!json_is_array(overrides))
 		return err_new(-ENOENT);
@@ -64,8 +63,7 @@ static int print_overrides(struct buf *out, const json_t *root)
 	int r = grid_new(headings, ARRAY_LEN(headings), &table);
 	if (r < 0)
 		return err_pass(r);
-	json_array_foreach(overrides, i, one)
-	{
+	JSON_EACH (one, overrides) {
 		grid_cell(table, "%s", string_at(one, "region"));
 		grid_cell(table, "%s",
 			  json_is_null(json_object_get(one, "service"))

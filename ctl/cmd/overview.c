@@ -36,11 +36,8 @@ void load_cell(struct grid *table, long long load, long long capacity)
 static json_t *regions_with_drains(const json_t *overview)
 {
 	json_t *regions = json_deep_copy(json_object_get(overview, "regions"));
-	const json_t *override;
-	size_t i;
 
-	json_array_foreach(json_object_get(overview, "overrides"), i, override)
-	{
+	JSON_EACH (override, json_object_get(overview, "overrides")) {
 		json_t *region = json_object_get(regions, string_at(override, "region"));
 
 		if (!json_is_string(json_object_get(override, "service")) &&
@@ -121,12 +118,10 @@ int glance_traffic(struct buf *out, const json_t *overview)
 
 static void answer_rows(struct grid *table, const char *name, const json_t *service)
 {
-	const json_t *flow, *names = json_object_get(service, "names");
+	const json_t *names = json_object_get(service, "names");
 	const char *first = json_string_value(json_array_get(names, 0));
-	size_t i;
 
-	json_array_foreach(json_object_get(service, "flows"), i, flow)
-	{
+	JSON_EACH (flow, json_object_get(service, "flows")) {
 		grid_cell(table, "%s%s", first ? first : "-",
 			  json_array_size(names) > 1 ? ", ..." : "");
 		grid_cell(table, "%.40s", name);

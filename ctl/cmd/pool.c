@@ -74,12 +74,9 @@ static void removed_row(struct grid *table, const char *pool, const json_t *serv
 
 static void pool_rows(struct grid *table, const json_t *pool)
 {
-	const json_t *item;
-	size_t i;
-
-	json_array_foreach(json_object_get(pool, "origins"), i, item)
+	JSON_EACH (item, json_object_get(pool, "origins"))
 		origin_row(table, string_at(pool, "name"), item);
-	json_array_foreach(json_object_get(pool, "removed"), i, item)
+	JSON_EACH (item, json_object_get(pool, "removed"))
 		removed_row(table, string_at(pool, "name"), item);
 }
 
@@ -87,24 +84,19 @@ static int pools_print(struct buf *out, const json_t *pools)
 {
 	static const char *const headings[] = { "POOL",  "SERVER",  "ADDRESS",    "SOURCE", "ROLE",
 						"STATE", ">WEIGHT", ">IN FLIGHT", "REASON" };
-	const json_t *pool;
 	struct grid *table;
-	size_t i;
 	int r = grid_new(headings, ARRAY_LEN(headings), &table);
 
 	if (r < 0)
 		return err_pass(r);
-	json_array_foreach(pools, i, pool) pool_rows(table, pool);
+	JSON_EACH (pool, pools)
+		pool_rows(table, pool);
 	return grid_finish(table, out);
 }
 
 static void troubles_print(struct buf *out, const json_t *pools)
 {
-	const json_t *pool;
-	size_t i;
-
-	json_array_foreach(pools, i, pool)
-	{
+	JSON_EACH (pool, pools) {
 		const char *trouble = json_string_value(
 			json_object_get(json_object_get(pool, "discover"), "trouble"));
 		if (!trouble || !trouble[0])

@@ -60,11 +60,8 @@ struct progress {
 static struct progress progress_of(const json_t *answer)
 {
 	struct progress progress = { .is_complete = true };
-	const json_t *row;
-	size_t i;
 
-	json_array_foreach(json_object_get(answer, "edges"), i, row)
-	{
+	JSON_EACH (row, json_object_get(answer, "edges")) {
 		bool confirmed = flag_at(row, "confirmed");
 
 		progress.n += n_edges_in(row);
@@ -76,12 +73,10 @@ static struct progress progress_of(const json_t *answer)
 
 static void print_laggards(struct buf *out, const json_t *answer)
 {
-	const json_t *edges = json_object_get(answer, "edges"), *edge;
+	const json_t *edges = json_object_get(answer, "edges");
 	const char *before = "; not confirmed: ";
-	size_t i;
 
-	json_array_foreach(edges, i, edge)
-	{
+	JSON_EACH (edge, edges) {
 		const char *name = json_string_value(json_object_get(edge, "name"));
 		const char *region = json_string_value(json_object_get(edge, "region"));
 		const char *state = json_string_value(json_object_get(edge, "state"));

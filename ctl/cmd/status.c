@@ -39,14 +39,11 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 						"STATE",        "GOSSIP ADDRESS", ">REQ/S",
 						">UTILIZATION", ">CONNECTIONS",   "VERSION" };
 	struct grid *table;
-	const json_t *member;
-	size_t i;
 	int r = grid_new(headings, ARRAY_LEN(headings), &table);
 
 	if (r < 0)
 		return err_pass(r);
-	json_array_foreach(members, i, member)
-	{
+	JSON_EACH (member, members) {
 		bool ours = has_text(member, "id", self);
 
 		grid_cell(table, "%.40s%s", string_at(member, "name"), ours ? " *" : "");
@@ -72,15 +69,14 @@ typedef void (*row_fn)(struct grid *table, const json_t *owner, const json_t *it
 static int print_items(struct buf *out, const char *const *headings, size_t n_headings,
 		       const json_t *owners, const char *key, row_fn row)
 {
-	const json_t *owner, *item;
 	struct grid *table;
-	size_t i, k;
 	int r = grid_new(headings, n_headings, &table);
 
 	if (r < 0)
 		return err_pass(r);
-	json_array_foreach(owners, i, owner)
-		json_array_foreach(json_object_get(owner, key), k, item) row(table, owner, item);
+	JSON_EACH (owner, owners)
+		JSON_EACH (item, json_object_get(owner, key))
+			row(table, owner, item);
 	return grid_finish(table, out);
 }
 
@@ -232,15 +228,13 @@ static int print_details(struct buf *out, const json_t *root)
 
 static void print_unchecked(struct buf *out, const json_t *pools)
 {
-	const json_t *pool, *origin;
-	size_t i, k, n = 0;
+	size_t n = 0;
 
-	json_array_foreach(pools, i, pool)
-	{
-		json_array_foreach(json_object_get(pool, "origins"), k, origin) n +=
-			has_text(origin, "health", "unknown") &&
-			!json_is_object(json_object_get(origin, "check")) &&
-			!has_text(origin, "reason", "not checked yet");
+	JSON_EACH (pool, pools) {
+		JSON_EACH (origin, json_object_get(pool, "origins"))
+			n += has_text(origin, "health", "unknown") &&
+			     !json_is_object(json_object_get(origin, "check")) &&
+			     !has_text(origin, "reason", "not checked yet");
 	}
 	if (n > 0)
 		buf_printf(out,

@@ -173,12 +173,11 @@ static int severity_of(const json_t *service)
 /* One line for an edge, which names its worst service. */
 static void add_edge_services(struct problems *problems, const json_t *edge, const char *name)
 {
-	const json_t *service, *worst = NULL;
+	const json_t *worst = NULL;
 	char origins[80] = "", others[64] = "";
-	size_t i, n = 0;
+	size_t n = 0;
 
-	json_array_foreach(json_object_get(edge, "services"), i, service)
-	{
+	JSON_EACH (service, json_object_get(edge, "services")) {
 		n += severity_of(service) > 0;
 		if (severity_of(service) > severity_of(worst))
 			worst = service;
@@ -197,27 +196,24 @@ static void add_edge_services(struct problems *problems, const json_t *edge, con
 
 static void add_members(struct problems *problems, const json_t *view, const json_t *overview)
 {
-	const json_t *members = json_object_get(view, "members"), *member, *state;
+	const json_t *members = json_object_get(view, "members"), *state;
 	/* An edge of a large region has no GTM in its view. */
 	json_t *gtms = flag_at(view, "regional") ? json_object_get(overview, "gtms") : NULL;
 	const char *name;
-	size_t i;
 
 	json_object_foreach(gtms, name, state)
 	{
 		if (span_eq(span_str(json_string_value(state)), SPAN_LIT("dead")))
 			add(problems, "GTM %s is dead", name);
 	}
-	json_array_foreach(members, i, member)
-	{
+	JSON_EACH (member, members) {
 		if (member_problem(member))
 			add(problems, "%s %s in %s %s", has_role(member, "edge") ? "Edge" : "GTM",
 			    string_at(member, "name"), string_at(member, "region"),
 			    member_problem(member));
 	}
 	end_kind(problems, "members");
-	json_array_foreach(members, i, member)
-	{
+	JSON_EACH (member, members) {
 		if (has_text(member, "state", "alive"))
 			add_edge_services(problems, member, string_at(member, "name"));
 	}
@@ -260,14 +256,11 @@ static void add_pool(struct problems *problems, const json_t *pool)
 
 static void add_pools(struct problems *problems, const json_t *pools)
 {
-	const json_t *pool, *origin;
-	size_t i, k;
-
-	json_array_foreach(pools, i, pool) add_pool(problems, pool);
+	JSON_EACH (pool, pools)
+		add_pool(problems, pool);
 	end_kind(problems, "pools");
-	json_array_foreach(pools, i, pool)
-	{
-		json_array_foreach(json_object_get(pool, "origins"), k, origin)
+	JSON_EACH (pool, pools) {
+		JSON_EACH (origin, json_object_get(pool, "origins"))
 			add_origin(problems, string_at(pool, "name"), origin);
 	}
 	end_kind(problems, "origins");
@@ -275,16 +268,11 @@ static void add_pools(struct problems *problems, const json_t *pools)
 
 static void add_certificates(struct problems *problems, const json_t *certificates)
 {
-	const json_t *row;
-	size_t i;
-
-	json_array_foreach(json_object_get(certificates, "served"), i, row)
-	{
+	JSON_EACH (row, json_object_get(certificates, "served")) {
 		if (number_at(row, "expires_at") <= number_at(certificates, "now"))
 			add(problems, "Certificate %s has expired", string_at(row, "name"));
 	}
-	json_array_foreach(json_object_get(certificates, "acme"), i, row)
-	{
+	JSON_EACH (row, json_object_get(certificates, "acme")) {
 		if (!has_text(row, "state", "valid"))
 			add(problems, "ACME certificate %s is %s: see meridianctl certificates",
 			    string_at(row, "name"), string_at(row, "state"));
@@ -313,11 +301,9 @@ static long metric_value(const char *metrics, const char *line)
 /* The event of a failed certificate reload, unless certificates have been loaded since. */
 static const json_t *certificate_failure(const json_t *events)
 {
-	const json_t *event, *failure = NULL;
-	size_t i;
+	const json_t *failure = NULL;
 
-	json_array_foreach(events, i, event)
-	{
+	JSON_EACH (event, events) {
 		if (has_text(event, "event", "certificates.kept"))
 			failure = json_object_get(event, "fields");
 		else if (has_text(event, "event", "certificates.loaded") ||

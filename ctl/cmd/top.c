@@ -9,11 +9,7 @@
 
 static bool is_standalone(const json_t *overview)
 {
-	const json_t *warning;
-	size_t i;
-
-	json_array_foreach(json_object_get(overview, "warnings"), i, warning)
-	{
+	JSON_EACH (warning, json_object_get(overview, "warnings")) {
 		if (json_is_string(warning) &&
 		    strstr(json_string_value(warning), "is in no cluster"))
 			return true;
