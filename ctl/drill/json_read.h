@@ -6,13 +6,6 @@
 
 #include "ctl/lib/command.h"
 
-/* Declares `item`. A value that is not an array has no items. */
-/* NOLINTBEGIN(bugprone-macro-parentheses): a name that is declared */
-#define JSON_EACH(item, array)                                                                     \
-	for (size_t item##_i = 0, item##_on = 1; item##_on; item##_on = 0)                         \
-		for (json_t * item; (item = json_array_get(array, item##_i)); item##_i++)
-/* NOLINTEND(bugprone-macro-parentheses) */
-
 static inline bool has_number_at(const json_t *object, const char *key)
 {
 	const json_t *value = json_object_get(object, key);
