@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * direct_channel: between the lines and the thread that reads and writes letters.
+ * direct_channel: carries direct messages (RPC) between TCP connections and the control thread.
  */
 #include <stdatomic.h>
 
@@ -10,7 +10,7 @@
 
 enum { MAX_UNREAD_BYTES = 8 << 20 };
 
-/* The process's, for a letter may outlive its cluster. */
+/* Process-wide, because a queued message may outlive its cluster. */
 static atomic_size_t unread_bytes;
 
 extern const struct cluster_channel direct_channel;

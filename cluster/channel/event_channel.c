@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * event_channel: gives the core of events what happens and does what it says, as agent.c does it
- * for membership: our own go to the journal first, messages out, and what is to be done to the
- * thread that does it.
+ * event_channel: replicates cluster-wide events, such as cache purges. It connects the pure
+ * protocol (cluster/events) to the journal, the transports and the event handler's thread.
  */
 #include <stdio.h>
 
@@ -26,8 +25,7 @@ struct event_channel {
 
 static bool step_events(struct agent *agent, const struct events_event *event);
 
-/* ---- what is to be done ------------------------------------------------------------------------
- */
+/* ---- delivery to the handler ---- */
 
 struct todo_mail {
 	struct mail mail;
@@ -80,7 +78,7 @@ static int give_one(struct agent *agent, const struct events_todo *said)
 	return err_pass(give(agent, &todo));
 }
 
-/* What cannot be given has failed; what comes behind it will be refused for that. */
+/* A task that cannot be posted counts as failed, and the tasks after it are not posted. */
 static void give_all(struct agent *agent, const struct events_actions *actions)
 {
 	struct events_event failed = { .kind = EVENTS_FAILED };
@@ -99,8 +97,7 @@ static void give_all(struct agent *agent, const struct events_actions *actions)
 		step_events(agent, &failed);
 }
 
-/* ---- a step ------------------------------------------------------------------------------------
- */
+/* ---- protocol steps ---- */
 
 /* `issued` NULL: rewrites the whole journal. */
 static void write_down(struct agent *agent, const struct signed_event *issued)
@@ -222,10 +219,9 @@ int cluster_done(struct cluster *cluster, const struct member_id *owner, uint64_
 	return err_pass(agent_post(cluster, on_posted_event, AGENT_ARGS(event), SPAN_NONE));
 }
 
-/* ---- who there is ------------------------------------------------------------------------------
- */
+/* ---- members and signatures ---- */
 
-/* Two regions say that he is theirs: one of them lies, so neither confirms for him. */
+/* Two regions claim the member. One of them is wrong, so neither may acknowledge for it. */
 static bool is_disputed(const struct view *view, size_t i)
 {
 	const struct member_id *id = &view->members[i].id;
@@ -277,7 +273,7 @@ static void event_channel_fill_view(struct agent *agent, struct view *view)
 	view->beyond = *events_beyond(events);
 }
 
-/* Purges are the edges': a GTM that has been taken over cannot empty their caches. */
+/* Only edges may issue events, so that a compromised GTM cannot purge their caches. */
 static bool verify(void *arg, const struct signed_event *event, struct span bytes)
 {
 	struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
@@ -315,14 +311,13 @@ static int sign(void *arg, struct span bytes, uint8_t ret_signature[EVENT_SIGNAT
 	return err_pass(agent->signer->sign(agent->signer->arg, bytes, ret_signature));
 }
 
-/* ---- start and stop ----------------------------------------------------------------------------
- */
+/* ---- start and stop ---- */
 
 static void on_recalled(void *arg, const struct signed_event *event)
 {
 	struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
 
-	/* The folder may have had another key; that log is not ours. */
+	/* The directory may have held another identity before, whose events are ignored. */
 	if (member_id_equal(&event->owner, &agent->identity->certificate.id))
 		(void)events_recall(CHANNEL_STATE(agent, event_channel)->events, event);
 }

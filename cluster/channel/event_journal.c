@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * event_journal: a record is a head with a checksum, and the message that others get.
+ * event_journal: a record is a header with a checksum, followed by the event's gossip message.
  */
 #include "cluster/channel/event_journal.h"
 
@@ -31,20 +31,20 @@ struct journal {
 	char *path; /* owned */
 	struct journal_out out;
 	struct loop_thread thread;
-	/* Who writes: */
-	size_t n_bytes; /* in the file, once all is written that waits */
+	/* The cluster thread's: */
+	size_t n_bytes; /* the file's size after all pending writes */
 	size_t long_bytes;
-	/* Atomic: what came could not be written, and the file is empty. */
+	/* Atomic: a write failed, and the file was emptied. */
 	bool is_cut;
 	bool lacks_space; /* atomic: the last write failed on a full or read-only disk */
-	/* The thread's, once it runs: */
+	/* The writer thread's, once it runs: */
 	int fd;
-	STAILQ_HEAD(, mail) written; /* and not synced */
+	STAILQ_HEAD(, mail) written; /* but not yet synced */
 	struct loop_task task;
-	int r; /* why it was cut: what comes one by one is not for it, until all has come */
+	int r; /* the last error; appends are skipped until a rewrite succeeds */
 };
 
-/* Goes there with records, and comes back as the word that they are written. */
+/* Carries records to the writer thread, and returns as the completion. */
 struct order {
 	struct mail mail;
 	struct journal *journal;
@@ -54,8 +54,7 @@ struct order {
 	uint64_t number;
 };
 
-/* ---- records -----------------------------------------------------------------------------------
- */
+/* ---- records ---- */
 
 void journal_put(struct buf *out, struct door *door, const struct signed_event *event)
 {
@@ -72,7 +71,7 @@ void journal_put(struct buf *out, struct door *door, const struct signed_event *
 	out->failed |= len == 0;
 }
 
-/* Cuts off one record of any version. False: the checksum fails, as after a crash. */
+/* Takes one record of any version from `rest`. Returns false if it is damaged, as after a crash. */
 static bool record_cut(struct span *rest, uint32_t *ret_version, struct span *ret_bytes)
 {
 	struct record record;
@@ -142,8 +141,7 @@ static int file_load(struct journal *journal,
 	return r == -ENOENT ? 0 : err_pass(r);
 }
 
-/* ---- the thread --------------------------------------------------------------------------------
- */
+/* ---- the writer thread ---- */
 
 static int file_renew(struct journal *journal, struct span records)
 {
@@ -168,8 +166,8 @@ static void on_word(struct mail *mail, bool dropped)
 	free(order);
 }
 
-/* Purges go on without a disk. One that is missing between others would be missed by nobody; an
- * empty file says to the next life that it does not know what we said, and so all will doubt. */
+/* Purges continue without a disk. A gap in the file would go unnoticed, but an empty file shows the
+ * next process that its history is lost, and all edges then revalidate their caches. */
 static void file_cut(struct journal *journal)
 {
 	bool is_empty =
@@ -211,7 +209,7 @@ static int order_write(struct journal *journal, const struct order *order)
 			      : err_pass(fd_write_all(journal->fd, buf_span(&order->records)));
 }
 
-/* The mailbox closes when the thread has ended, and then nobody posts. */
+/* The mailbox closes only after the thread has ended, and nothing is posted after that. */
 static void on_order(struct mail *mail, bool dropped)
 {
 	struct order *order = CONTAINER_OF(mail, struct order, mail);
@@ -224,8 +222,7 @@ static void on_order(struct mail *mail, bool dropped)
 	loop_defer(journal->thread.loop, &journal->task);
 }
 
-/* ---- who writes --------------------------------------------------------------------------------
- */
+/* ---- the cluster thread ---- */
 
 /* Purge numbers start at the clock, so they are not reused even if none of them is saved. */
 static int file_open(struct journal *journal)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * event_journal: our own events on disk, in the folder of our identity: an event is told to others
- * when it is written, so that no crash makes us forget what they know of us. A thread of its own
- * writes, and syncs once for all that has come meanwhile.
+ * event_journal: the write-ahead log of this member's events (purges), in its identity directory.
+ * An event is sent only after it is written, so a crash cannot lose one that other members have. A
+ * separate thread writes, with one sync for each batch.
  *
- * Opened and closed by who owns it; the rest is the cluster's thread.
+ * The owner opens and closes the journal. All other calls come from the cluster thread.
  */
 #pragma once
 
@@ -15,35 +15,35 @@
 
 #define JOURNAL_FILE "events"
 
-enum { JOURNAL_MAX_BYTES = 192 * 1024 * 1024 /* it doubles before it is written anew */ };
+enum { JOURNAL_MAX_BYTES = 192 * 1024 * 1024 /* it may double before it is compacted */ };
 
 struct journal;
 
 struct journal_out {
-	struct mailbox *mailbox; /* where the others run */
-	/* All up to this number is written, or cannot be, which was logged. */
+	struct mailbox *mailbox; /* the callback runs in its thread */
+	/* Everything up to this number is written, or has failed and was logged. */
 	void (*written)(void *arg, uint64_t number);
 	void *arg;
 };
 
-/* Reads what is there: fn with each event, in order, borrowed for the call. What a crash has cut
- * off in the middle was told to nobody. A full or read-only disk is only logged.
- * Errors: -ENOMEM, -FORMAT_ENEWER, those of the file. */
+/* Calls fn with each saved event, in order and borrowed. A record that a crash cut short was never
+ * sent, and is dropped. A full or read-only disk is only logged. Errors: -ENOMEM, -FORMAT_ENEWER,
+ * and file errors. */
 int journal_open(const char *folder, void (*fn)(void *arg, const struct signed_event *event),
 		 void *arg, const struct journal_out *out, struct journal **ret_journal);
-/* All is written when it returns. NULL is fine. */
+/* Completes all pending writes. NULL is fine. */
 void journal_close(struct journal *journal);
 
-/* What such a file holds: fn with each event, up to the first that is none. How many bytes they
- * are. */
+/* Calls fn with each event of a journal file, up to the first invalid record. Returns the length of
+ * the valid part. */
 size_t journal_read(struct span file, void (*fn)(void *arg, const struct signed_event *event),
 		    void *arg);
-/* It is to be written anew, with what is still kept: it is long, or a disk has failed. */
+/* Whether the file needs a rewrite with the retained events: it is too long, or a write failed. */
 bool journal_wants_all(const struct journal *journal);
 /* Its disk was full or read-only, and has space now. */
 bool journal_can_recover(const struct journal *journal);
-/* One event as the file has it. */
+/* Appends the record of one event. */
 void journal_put(struct buf *out, struct door *door, const struct signed_event *event);
-/* `records` is moved. `is_whole`: in the place of all that is there. Errors: -ENOMEM: nothing is
- * written, and no word comes. */
+/* Takes ownership of `records`. With `is_rewrite`, they replace the file. Errors: -ENOMEM; nothing
+ * is then written, and written() is not called. */
 int journal_write(struct journal *journal, struct buf *records, bool is_whole, uint64_t number);

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * key_channel: what all members agree on before they listen to each other: the keyring, and who was
- * evicted. Each member says as a fact of its own which keyring it has; whoever sees a later one
- * takes it. So the same fact offers a change and confirms it, and it does not matter whom the
- * operator told, who was away, or who has died since. What was taken is kept in the identity's
- * folder, for the configured file may be root's.
+ * key_channel: replicates the gossip keyring and the eviction list. Each member publishes its own
+ * as facts, and adopts any newer one that it sees. One fact thus both offers and confirms a change,
+ * whichever member the operator contacted and whichever members were down. Adopted state is saved
+ * in the identity directory, because the configured keyring file may belong to root.
  */
 #include "cluster/agent/channel.h"
 #include "cluster/agent/fact_signature.h"
@@ -17,7 +16,7 @@
 #include "core/state/state_file.h"
 
 enum {
-	/* Nobody was away for so many changes: who says so wants to use the numbers up. */
+	/* No member misses this many changes; such a jump tries to exhaust the revisions. */
 	MAX_REVISIONS_AHEAD = 65536,
 	SECONDS_A_DAY = 86400,
 	ENDS_SOON_S = 14 * SECONDS_A_DAY,
@@ -26,7 +25,7 @@ enum {
 extern const struct cluster_channel key_channel;
 struct key_channel {
 	struct file_age keyring_age; /* of the configured file */
-	int64_t keyring_saves_ns;    /* of limit_rate_take() */
+	int64_t keyring_saves_ns;    /* the rate limiter's state */
 	bool keyring_unsaved;
 	mono_t certificate_said_at;
 };
@@ -54,7 +53,7 @@ static void save_keyring(const struct agent *agent)
 	buf_fini(&text);
 }
 
-/* --- the keyring ---------------------------------------------------------------------------- */
+/* ---- the keyring ---- */
 
 static void say_keyring(struct agent *agent)
 {
@@ -77,8 +76,8 @@ static void take_keyring(struct agent *agent, const struct keyring *newer, const
 		 kv_str("from", from));
 }
 
-/* What operators do is on disk at once: who is killed now must not come back with a secret that was
- * removed. Only a member that makes one keyring after the other has to wait. */
+/* Saves at once, so that a member that is killed now does not restart with a removed secret. Only a
+ * flood of keyring changes is delayed. */
 static void save_keyring_soon(struct agent *agent)
 {
 	struct key_channel *channel = CHANNEL_STATE(agent, key_channel);
@@ -97,7 +96,7 @@ static void change_keyring(struct agent *agent, const struct keyring *newer, con
 	say_keyring(agent);
 }
 
-/* One that was written by hand has the number of the one before it. */
+/* A file that was edited by hand keeps the previous revision, which is then raised here. */
 static bool is_later_file(const struct keyring *ours, struct keyring *file)
 {
 	if (file->revision == ours->revision && keyring_compare(ours, file) != 0)
@@ -132,7 +131,7 @@ static void read_file_again(struct agent *agent)
 	crypto_wipe(&file, sizeof(file));
 }
 
-/* Empty: the same as we say, or nothing. */
+/* Returns the member's fact, or an empty span if it is missing or equals this member's. */
 static struct span other_words(const struct agent *agent, const struct member *member, uint32_t key)
 {
 	struct span theirs = facts_bytes(&member->facts, key);
@@ -153,7 +152,7 @@ static void look_at_keyring(struct agent *agent, const struct member *member)
 		change_keyring(agent, &theirs, proof_certificate(member->key)->name);
 }
 
-/* --- evictions ------------------------------------------------------------------------------ */
+/* ---- evictions ---- */
 
 static void say_evictions(struct agent *agent)
 {
@@ -200,7 +199,7 @@ static void look_at_evictions(struct agent *agent, const struct member *member)
 		take_evictions(agent, &theirs);
 }
 
-/* --- the life of both ----------------------------------------------------------------------- */
+/* ---- hooks ---- */
 
 static void load_learned_keyring(struct agent *agent)
 {
@@ -229,7 +228,7 @@ static int load_evictions(struct agent *agent)
 	buf_init(&bytes, EVICTIONS_MAX_BYTES);
 	if (r == 0)
 		r = state_file_load(&state_plain, path, &bytes);
-	/* One of another cluster is none of ours; the others will say what holds here. */
+	/* Another cluster's list is ignored; the other members will supply the right one. */
 	if (r == 0 &&
 	    !evictions_read(agent->identity->authority, buf_span(&bytes), 0, &agent->evictions))
 		LOG_WARN("cluster.evictions_unusable", kv_str("file", path));
@@ -258,7 +257,8 @@ static int key_channel_start(struct agent *agent, const struct cluster_start *st
 	return 0;
 }
 
-/* What we take we say, and a step may change who is there: so the group is asked anew each time. */
+/* Adopting a fact publishes it, which may change the member list, so the list is fetched each time.
+ */
 static void look_at_all(struct agent *agent, enum level level,
 			void (*look)(struct agent *agent, const struct member *member))
 {
@@ -300,7 +300,7 @@ static void key_channel_fill_view(struct agent *agent, struct view *view)
 	}
 }
 
-/* All sessions end with it: a person has to hear of that before. */
+/* All sessions end when the certificate expires, so the operator is warned in advance. */
 static void watch_certificate(struct agent *agent, struct key_channel *channel)
 {
 	mono_t now = loop_now(agent->loop);
@@ -332,7 +332,7 @@ static void key_channel_every_second(struct agent *agent)
 	read_file_again(agent);
 }
 
-/* --- orders --------------------------------------------------------------------------------- */
+/* ---- operator commands ---- */
 
 struct keyring_command {
 	enum keyring_change change;

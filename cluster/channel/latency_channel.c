@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * latency_channel: an edge's table of round-trip times, and the feed on lines and the clock.
+ * latency_channel: replicates client round-trip times from edges to GTMs. It owns an edge's RTT
+ * table, and connects the pure feed (cluster/latency) to TCP and the clock.
  */
 #include "cluster/agent/channel.h"
 #include "cluster/codec/rtt_codec.h"
@@ -23,7 +24,7 @@ static void on_timer(void *arg)
 	loop_timer_set(&channel->timer, feed_run(channel->feed, loop_now(agent->loop)));
 }
 
-/* --- into the table ------------------------------------------------------------------------- */
+/* ---- into the table ---- */
 
 static void find_news(struct agent *agent, struct rtt_table *rtts)
 {
@@ -53,7 +54,7 @@ int cluster_report_rtts(struct cluster *cluster, const struct rtt_sample *sample
 				   span_of(samples, n * sizeof(*samples))));
 }
 
-/* --- to the surveyor ------------------------------------------------------------------------ */
+/* ---- to the subscriber ---- */
 
 struct rows_mail {
 	struct mail mail;
@@ -81,7 +82,7 @@ static void give(struct agent *agent, const struct member_id *from, const struct
 	struct rows_mail *batch = certificate ? malloc(sizeof(*batch) + n * sizeof(*rows)) : NULL;
 
 	if (!batch)
-		return; /* what still has clients is told again within the hour */
+		return; /* a network that still has clients is reported again within the hour */
 	*batch = (struct rows_mail){
 		.mail.fn = on_rows_mail, .to = channel->surveyor, .from = *from, .n = n
 	};
@@ -90,7 +91,7 @@ static void give(struct agent *agent, const struct member_id *from, const struct
 	mailbox_post(channel->surveyor.mailbox, &batch->mail);
 }
 
-/* --- what the feed asks of us --------------------------------------------------------------- */
+/* ---- the feed's callbacks, and hooks ---- */
 
 static void on_take(void *arg, const struct member_id *from, const struct digest_row *rows,
 		    size_t n)

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * member_cache: the file is a row of the messages by which members tell each other of others, each
- * behind its length. They are read by a second core, which knows nothing else and never runs; views
- * take from it whom the first one does not know. A ward remembers his region, all others the WAN
- * group.
+ * member_cache: saves the live members in the file `remembered` of the identity directory, so that
+ * a restarted GTM can answer at once. Views mark them as cached until gossip confirms them or has
+ * had the time to. A member that reaches no other member keeps its cache, also on disk.
+ *
+ * The file is a sequence of length-prefixed gossip messages, about one member each; a member's
+ * messages are adjacent. They are loaded into a second SWIM instance that never runs. An edge that
+ * gossips only in its region saves that group, and other members save the WAN group.
  */
 #include "cluster/channel/member_cache.h"
 
@@ -20,9 +23,9 @@
 
 enum {
 	SAVE_MS = 30000,
-	SOON_MS = 2000, /* between two savings of news, and for each member: */
+	SOON_MS = 2000, /* the least time between two saves, plus for each member: */
 	SOON_MEMBER_MS = 10,
-	TELL_MS = 10000,        /* the living need so long, at most, to tell us of all others */
+	TELL_MS = 10000,        /* the longest that gossip needs to report all members */
 	REPORT_WAIT_MS = 10000, /* the longest delay of a save for a restarted edge's report */
 	MAX_FILE_BYTES = 64 * 1024 * 1024,
 	MAX_MEMBERS = 16384, /* that --check reads */
@@ -48,7 +51,7 @@ struct saving {
 	struct buf bytes;
 };
 
-/* --- saving --------------------------------------------------------------------------------- */
+/* ---- saving ---- */
 
 static void add_message(struct agent *agent, const struct swim_message *message, struct buf *out)
 {
@@ -165,14 +168,14 @@ static bool waits_for_report(struct agent *agent, struct member_cache *channel)
 	return false;
 }
 
-/* Who is cut off, or has been told nothing yet, knows less than the file. */
+/* A member that is isolated, or has received nothing yet, knows less than the file. */
 static bool knows_more(const struct agent *agent)
 {
 	return !agent->cached_members && !groups_alone(agent->groups) &&
 	       knows_an_edge(agent->view) && !agent->view->is_deaf;
 }
 
-/* Of what a successor would send clients to the wrong place without. */
+/* Hashes the state without which the next process would steer clients wrongly. */
 static uint64_t news_stamp(const struct view *view)
 {
 	uint64_t stamp = 0;
@@ -206,9 +209,9 @@ static void save(struct agent *agent, struct member_cache *channel)
 		saving_free(saving);
 }
 
-/* --- reading -------------------------------------------------------------------------------- */
+/* ---- loading ---- */
 
-/* The folder holds our private key: who can write there needs no false signature. */
+/* Signatures are not verified: write access to the directory also exposes the private key. */
 static bool trust(void *arg, void *key, struct span bytes,
 		  const uint8_t signature[SWIM_SIGNATURE_BYTES])
 {
@@ -273,9 +276,9 @@ static int member_cache_start(struct agent *agent, const struct cluster_start *s
 	return err_pass(errands_new(agent->mailbox, &channel->errands));
 }
 
-/* --- time ----------------------------------------------------------------------------------- */
+/* ---- expiry and periodic saves ---- */
 
-/* Those of `join` may be the ones that are gone. */
+/* Tries the cached members round robin, because the seeds in `join` may be gone. */
 static void call_one(struct agent *agent, struct member_cache *channel)
 {
 	size_t n;
@@ -367,7 +370,7 @@ static void end_member(struct reader *reader)
 	member->n_services = n;
 }
 
-/* The last member, or a new one after it. NULL: its certificate is invalid. */
+/* Returns the last member, or a new one after it, or NULL if its certificate is invalid. */
 static struct view_member *member_of(struct reader *reader, const struct swim_claim *claim)
 {
 	struct view *view = reader->view;

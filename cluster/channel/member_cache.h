@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * member_cache: the members that this member last saved, read without
- * joining the cluster and without writing anything. For --check. Any thread; it blocks.
+ * member_cache: reads the saved members (member_cache.c) for --check, without joining the cluster
+ * or writing anything. Any thread; it blocks.
  */
 #pragma once
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * secrets_channel: gives the core of shared secrets what happens and does what it says.
+ * secrets_channel: replicates the keys for session tickets and DNS cookies. It connects the pure
+ * protocol (cluster/secrets) to UDP, the clock and the subscriber's thread.
  */
 #include "cluster/agent/channel.h"
 #include "cluster/codec/secrets_codec.h"
@@ -40,7 +41,7 @@ static void give(const struct agent *agent, const struct secrets_channel *channe
 	LOG_INFO("cluster.secrets", kv_uint("version", ring->version),
 		 kv_bool("ours", member_id_equal(&ring->maker, &agent->identity->certificate.id)));
 	if (!mail)
-		return; /* the next one comes */
+		return; /* the subscriber gets the next ring */
 	mail->mail.fn = on_ring;
 	mail->keeper = &channel->keeper;
 	memcpy(mail->secrets.keys, ring->keys, sizeof(ring->keys));
@@ -71,7 +72,7 @@ static void on_timer(void *arg)
 	step(agent_enter(arg), &event);
 }
 
-/* Only who is in our role has a say in it, and only as such. */
+/* Accepts a ring only for this member's role, and from a member whose certificate has that role. */
 static bool secrets_channel_receive(struct agent *agent, const struct member_id *from,
 				    const struct addr *addr, struct span plain)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * stale_channel: once per second the cluster thread sends the control thread a heartbeat, and
- * publishes in the drain fact whether heartbeats are answered. The drain fact is gossiped urgently
- * and reaches the summaries of large regions.
+ * stale_channel: publishes the drain state, and detects a stalled control thread by sending it a
+ * heartbeat every second. Both go into the drain fact, which is gossiped urgently and reaches the
+ * summaries of large regions.
  */
 #include "cluster/agent/channel.h"
 #include "cluster/codec/fact_codec.h"
@@ -10,7 +10,7 @@
 #include "core/base/error.h"
 #include "core/log/log.h"
 
-/* Counted, because the control thread may read it after the cluster has stopped. */
+/* Reference-counted, because the control thread may read it after the cluster has stopped. */
 struct heartbeat {
 	struct snapshot snapshot;
 	atomic_bool is_pending;
@@ -67,7 +67,7 @@ static void on_heartbeat(struct snapshot *snapshot, void *arg)
 	snapshot_unref(snapshot);
 }
 
-/* False: the previous one is still unanswered. */
+/* Returns false if the previous heartbeat is still unanswered. */
 static bool heartbeat_send(struct stale_channel *channel)
 {
 	if (!channel->heartbeat) {
